@@ -2,7 +2,7 @@
  * A mesh of real processes in a separate folder: a chain, validators as `swarmkeep validator run`, founded with an
  * operator's commands. It uses only loopback, and ends with the tests.
  */
-import { copyFile, mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -23,6 +23,7 @@ import { certifyGroupKeys } from "../../src/committee/client/mesh/certification.
 import { createOperatorFolder, openOperatorFolder } from "../../src/committee/client/mesh/operator-folder.js";
 import { LOCAL_PARAMETERS, type MeshParameters } from "../../src/committee/client/mesh/parameters.js";
 import { type Validators, openValidators } from "../../src/committee/client/swarm-signature.js";
+import { readAccountKeystore } from "../../src/base/runtime/account-keystore.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { type MeshFile, readMeshFile, writeMeshFile } from "../../src/base/runtime/mesh-file.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
@@ -62,6 +63,8 @@ export interface MeshOptions {
   readonly settings?: (number: number) => Partial<ValidatorSettings>;
   /** Whether `skipPast` may set its clocks ahead, which programs other than Node do not follow. Not for a shared mesh. */
   readonly skipsWaits?: boolean;
+  /** Path of a release's program, which then creates all folders, deploys its contracts and runs in `startAll`. */
+  readonly release?: string;
   /** Starts the processes. By default, all start without a failpoint. */
   readonly start?: (mesh: ScenarioMesh) => Promise<void>;
 }
@@ -74,6 +77,8 @@ export class ScenarioMesh {
   ledger!: MeshLedger;
   validators: ValidatorProcess[] = [];
   clock: MeshClock | undefined;
+  /** Environment in which `command` and `daemon` run the program of `release`. */
+  released: Record<string, string> | undefined;
   #clients: Validators | undefined;
   #stopFinalising: (() => void) | undefined;
   #pace: MeshOptions["pace"];
@@ -92,6 +97,9 @@ export class ScenarioMesh {
     open.add(local);
     try {
       if (options.skipsWaits === true) local.clock = new MeshClock(local.folder);
+      if (options.release !== undefined) {
+        local.released = { TEST_PROGRAM: options.release, NODE_COMPILE_CACHE: join(local.folder, "compiled") };
+      }
       await local.#deploy(options);
       await (options.start?.(local) ?? local.startAll());
       await local.untilOffice();
@@ -142,36 +150,52 @@ export class ScenarioMesh {
     const rpc = network === undefined ? this.node.url : `http://${await network.publish(chainPort)}`;
     if (pace !== undefined) await this.#untilFinality();
     const operatorFolder = join(this.folder, "operator");
-    const operator = await createOperatorFolder(operatorFolder, PASSPHRASE, {
-      rootName: "Test root CA",
-      parameters: { ...LOCAL_PARAMETERS, ...LENIENT, committeeSize: count, ...parameters },
-      now: Math.floor(Date.now() / 1000),
-      cost: LIGHT_KDF,
-    });
-    await operator.close();
+    const operator = await this.#makeOperator({ ...LENIENT, committeeSize: count, ...parameters });
     for (let number = 1; number <= count; number++) this.validators.push(await this.makeValidator(number, ports));
     const accounts = this.validators.map(({ place }) => place.account);
-    await this.fund([operator.address, this.registrar.address, ...accounts]);
+    await this.fund([operator, this.registrar.address, ...accounts]);
     const grant = join(this.folder, "registrar.json");
     const expiry = Math.floor(Date.now() / 1000) + 86_400;
     await writeFile(
       grant,
       JSON.stringify({ account: this.registrar.address, scopes: SCOPES, indexes: 1_000_000, candidates: 4, expiry }),
     );
-    await succeed([
-      "mesh",
-      "deploy",
-      `--data=${operatorFolder}`,
-      `--rpc=${rpc}`,
-      `--chain-id=${LOCAL_CHAIN_ID}`,
-      "--own-node",
-      "--confirmations=1",
-      `--registrar=${grant}`,
-      "--member",
-      ...this.validators.map(({ place }) => join(place.folder, "member.json")),
-    ]);
+    await succeed(
+      [
+        "mesh",
+        "deploy",
+        `--data=${operatorFolder}`,
+        `--rpc=${rpc}`,
+        `--chain-id=${LOCAL_CHAIN_ID}`,
+        "--own-node",
+        "--confirmations=1",
+        `--registrar=${grant}`,
+        "--member",
+        ...this.validators.map(({ place }) => join(place.folder, "member.json")),
+      ],
+      this.released,
+    );
     this.mesh = await readMeshFile(this.meshFile);
     this.ledger = await openMeshLedger(this.mesh);
+  }
+
+  /** Creates the root CA and the parameters, like `swarmkeep mesh init`. @returns the operator's account */
+  async #makeOperator(parameters: Partial<MeshParameters>): Promise<string> {
+    const folder = join(this.folder, "operator");
+    if (this.released !== undefined) {
+      await succeed(["mesh", "init", "--local", "--fast-keystore", "--data", folder], this.released);
+      const file = join(folder, "mesh-parameters.json");
+      await writeFile(file, JSON.stringify({ ...(JSON.parse(await readFile(file, "utf8")) as object), ...parameters }));
+      return (await readAccountKeystore(join(folder, "account.json"), PASSPHRASE)).address;
+    }
+    const operator = await createOperatorFolder(folder, PASSPHRASE, {
+      rootName: "Test root CA",
+      parameters: { ...LOCAL_PARAMETERS, ...parameters },
+      now: Math.floor(Date.now() / 1000),
+      cost: LIGHT_KDF,
+    });
+    await operator.close();
+    return operator.address;
   }
 
   /** Creates keys and settings of a validator, like `swarmkeep validator init`. Uses three of the ports. */
@@ -181,18 +205,32 @@ export class ScenarioMesh {
     const host = this.#network?.host(number + 1);
     const address = host?.address ?? "127.0.0.1";
     const listen = `${address}:${port}`;
-    const opened = await openDataFolder(folder, "validator");
     const addresses = { listen, endpoint: listen, sidePort, estListen: `${address}:${estPort}` };
     const settings = { ...addresses, scope: "grp:city", ...this.#settings?.(number) };
-    const account = await initialiseValidator(opened, PASSPHRASE, { settings, cost: LIGHT_KDF });
-    await writeMemberFile(opened, account, `operator ${number}`);
-    await opened.close();
+    const account = await this.#initialise(folder, settings, `operator ${number}`);
     const place = { number, account, folder, meshFile: this.meshFile, port, sidePort, estPort };
     return new ValidatorProcess({ ...place, ...(host && { host }) });
   }
 
+  /** A release gets only the addresses and the scope of the settings. @returns the validator's account */
+  async #initialise(folder: string, settings: ValidatorSettings, operator: string): Promise<string> {
+    if (this.released !== undefined) {
+      const { listen, estListen, sidePort, scope } = settings;
+      const given = { data: folder, operator, listen, scope, "est-listen": estListen, "side-port": sidePort };
+      const options = Object.entries(given).map(([name, value]) => `--${name}=${value}`);
+      await succeed(["validator", "init", "--fast-keystore", ...options], this.released);
+      return (await readAccountKeystore(join(folder, "account.json"), PASSPHRASE)).address;
+    }
+    const opened = await openDataFolder(folder, "validator");
+    const account = await initialiseValidator(opened, PASSPHRASE, { settings, cost: LIGHT_KDF });
+    await writeMemberFile(opened, account, operator);
+    await opened.close();
+    return account;
+  }
+
   /** Does the work of `swarmkeep mesh certify` in this process. */
   async #certifyFirstKeys(): Promise<void> {
+    if (this.released !== undefined) return void (await this.certify());
     const operator = await openOperatorFolder(join(this.folder, "operator"), PASSPHRASE);
     await withSender(this.ledger.endpoint, operator.wallet, (sender) =>
       certifyGroupKeys(this.ledger, operator.root, sender),
@@ -204,15 +242,20 @@ export class ScenarioMesh {
    * Certifies the current group keys with the root, and accepts the current committee. @returns the command's output
    */
   async certify(): Promise<string> {
-    const said = await succeed(["mesh", "certify", "--data", join(this.folder, "operator")]);
-    this.#clients?.close();
-    this.#clients = undefined;
-    await this.clients();
+    const said = await succeed(["mesh", "certify", "--data", join(this.folder, "operator")], this.released);
+    await this.reopenClients();
     return said;
   }
 
+  /** Lets `clients` return the committee that is in office now. */
+  async reopenClients(): Promise<void> {
+    this.#clients?.close();
+    this.#clients = undefined;
+    await this.clients();
+  }
+
   async startAll(): Promise<void> {
-    await Promise.all(this.validators.map((validator) => validator.start()));
+    await Promise.all(this.validators.map((validator) => validator.start({ environment: { ...this.released } })));
   }
 
   /** Waits until the group keys are on the ledger. */

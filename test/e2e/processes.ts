@@ -71,9 +71,9 @@ export interface Ended {
   readonly stderr: string;
 }
 
-/** test-root.mjs changes modules while Node loads them, and the bundle is not one. */
+/** TEST_PROGRAM names another program. test-root.mjs changes modules while Node loads them, and the bundle is not one. */
 function programFor(environment: Record<string, string>): string {
-  return "TEST_ROOT" in environment ? MAIN : program();
+  return environment["TEST_PROGRAM"] ?? ("TEST_ROOT" in environment ? MAIN : program());
 }
 
 export interface Command {

@@ -1,0 +1,202 @@
+/** Clients of a mesh that is upgraded: the agents of the release and of this version, and curl for EST. */
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { pem } from "../../src/base/encoding/pem.js";
+import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
+import { giveCode } from "../../src/ca/client/registrar/enrolment-code.js";
+import { readPublicKeys } from "../../src/ca/client/registrar/public-keys.js";
+import { decodeCertsOnly } from "../../src/ca/core/x509/cms.js";
+import { run } from "../tools.js";
+import { type Fleet, SCOPE, makeFleet, openFrom } from "./devices.js";
+import type { ScenarioMesh } from "./harness.js";
+import { command, succeed } from "./processes.js";
+import type { ValidatorProcess } from "./validator-process.js";
+import { PASSPHRASE } from "./waiting.js";
+import { codeOf } from "../errors.js";
+
+/** A fleet that is eligible for X.509. */
+const POLICY = { maximumLifetime: 3_600, quota: 8 };
+/** Requests of an EST client, which repeats one that a stalled machine has made fail. */
+const ATTEMPTS = 3;
+
+export const GROUP_KEYS = { bls: COSE_ALG.bls, ed25519: COSE_ALG.eddsa } as const;
+export type GroupKey = keyof typeof GROUP_KEYS;
+
+export interface AgentDevice {
+  readonly path: string;
+  /** Requests a compact certificate under this group key, and an X.509 certificate. */
+  request(kind: "enroll" | "renew", key: GroupKey): Promise<unknown>;
+  /** Returns the code with which a renewal is refused. */
+  refusal(): Promise<unknown>;
+  prove(challenge: Uint8Array): Promise<Uint8Array>;
+}
+
+/** Returns the next device of a fleet. */
+export type Devices = () => Promise<AgentDevice>;
+
+/** Registers a fleet with the release's commands. Its devices run the release's program. */
+export async function releasedDevices(mesh: ScenarioMesh, count: number): Promise<Devices> {
+  const registrar = join(mesh.folder, "released-registrar");
+  const fleet = (...words: string[]): Promise<string> =>
+    succeed(["fleet", ...words, "--data", registrar], mesh.released);
+  await fleet("init", "--mesh", mesh.meshFile, "--fast-keystore");
+  // The account that has a grant since the founding.
+  await writeAccountKeystore(join(registrar, "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
+  const passphrase = join(mesh.folder, "device-passphrase");
+  await writeFile(passphrase, PASSPHRASE, { mode: 0o600 });
+  const lot = [`--identity-keys=${count}`, `--scope=${SCOPE}`, "--lifetime=1h"];
+  await fleet("provision", "lamps", ...lot, "--device-passphrase-file", passphrase);
+  await fleet("register", "lamps", `--quota=${POLICY.quota}`);
+  let used = 0;
+  return async () => {
+    const position = String(used++);
+    const path = join(mesh.folder, `released-device-${position}`);
+    const device = (...words: string[]): Promise<string> =>
+      succeed(["device", ...words, "--data", path], mesh.released);
+    await device("init", join(registrar, "batches", "lamps", "devices", position));
+    return {
+      path,
+      request: (kind, key) => device(kind, "--alg", key),
+      async refusal() {
+        const { stderr } = await command(["device", "renew", "--data", path], mesh.released).ended;
+        return /\(([a-z-]+)\)$/m.exec(stderr)?.[1] ?? stderr;
+      },
+      prove: async (challenge) => Buffer.from(await device("prove", Buffer.from(challenge).toString("hex")), "hex"),
+    };
+  };
+}
+
+/** Registers a fleet of this version, whose agents run in this process. @param closers gets a function for each */
+export async function currentDevices(mesh: ScenarioMesh, count: number, closers: (() => unknown)[]): Promise<Devices> {
+  const fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.p256, count }], POLICY);
+  let used = 0;
+  return async () => {
+    const { path, agent } = await openFrom(fleet, used++);
+    closers.push(() => agent.close());
+    return {
+      path,
+      request: (kind, key) => agent[kind === "enroll" ? "enrol" : "renew"]({ algorithm: GROUP_KEYS[key] }),
+      refusal: () => codeOf(agent.renew()),
+      prove: (challenge) => agent.prove(challenge),
+    };
+  };
+}
+
+async function openssl(...words: string[]): Promise<string> {
+  const { code, stdout, stderr } = await run("openssl", words);
+  expect(code, stderr).to.equal(0);
+  return stdout;
+}
+
+interface Answer {
+  readonly status: number;
+  readonly body: string;
+}
+
+/** Devices that have only OpenSSL and curl. */
+export class EstDevices {
+  readonly #fleet: Fleet;
+  #used = 0;
+
+  private constructor(fleet: Fleet) {
+    this.#fleet = fleet;
+  }
+
+  static async register(mesh: ScenarioMesh, count: number): Promise<EstDevices> {
+    const publicKeys = [];
+    for (let position = 0; position < count; position++) {
+      const name = join(mesh.folder, `est-${position}`);
+      const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", `${name}.key`];
+      await openssl("req", "-new", ...key, "-subj", "/CN=pump", "-out", `${name}.csr`);
+      publicKeys.push(...(await readPublicKeys(await readFile(`${name}.csr`), "csr")));
+    }
+    await writeFile(join(mesh.folder, "root.pem"), pem("CERTIFICATE", mesh.mesh.rootCertificate));
+    return new EstDevices(await makeFleet(mesh, [{ join: "csr", publicKeys }], POLICY));
+  }
+
+  index(position: number): number {
+    return this.#fleet.batch.facts.base + position;
+  }
+
+  file(position: number, kind: "key" | "csr" | "pem"): string {
+    return join(this.#fleet.mesh.folder, `est-${position}.${kind}`);
+  }
+
+  /** Returns the mesh's own certificate, in PEM. */
+  async authority(member: ValidatorProcess): Promise<string> {
+    return certificateIn(await this.#curl(member, "cacerts"));
+  }
+
+  /** Enrols the next device with a one-time code. @returns its position */
+  async enrol(member: ValidatorProcess): Promise<number> {
+    const { mesh, batch } = this.#fleet;
+    const position = this.#used++;
+    const order = { index: this.index(position), lifetimeSeconds: 600 };
+    const answer = await persistently(async () => {
+      const { code } = await giveCode(mesh.ledger, await mesh.clients(), mesh.registrar, batch, order);
+      return this.#post(member, "simpleenroll", position, "-u", `${order.index}:${code}`);
+    });
+    await writeFile(this.file(position, "pem"), certificateIn(answer));
+    return position;
+  }
+
+  /** Stores the new certificate if there is one. */
+  async renew(member: ValidatorProcess, position: number): Promise<Answer> {
+    const [certificate, key] = [this.file(position, "pem"), this.file(position, "key")];
+    const answer = await persistently(async () => {
+      const repeated = ["-x509toreq", "-copy_extensions", "copyall", "-in", certificate, "-signkey", key];
+      await openssl("x509", ...repeated, "-out", this.file(position, "csr"));
+      return this.#post(member, "simplereenroll", position, "--cert", certificate, "--key", key);
+    });
+    if (answer.status === 200) await writeFile(certificate, certificateIn(answer));
+    return answer;
+  }
+
+  async #post(member: ValidatorProcess, operation: string, position: number, ...options: string[]): Promise<Answer> {
+    const request = (await readFile(this.file(position, "csr"), "utf8")).replace(/-----[A-Z ]+-----/g, "").trim();
+    return this.#curl(
+      member,
+      operation,
+      ...options,
+      "-H",
+      "content-type: application/pkcs10",
+      "--data-binary",
+      request,
+    );
+  }
+
+  async #curl({ place }: ValidatorProcess, operation: string, ...options: string[]): Promise<Answer> {
+    const root = join(this.#fleet.mesh.folder, "root.pem");
+    const url = `https://127.0.0.1:${place.estPort}/.well-known/est/${operation}`;
+    const { code, stdout, stderr } = await run("curl", [
+      "-sS",
+      "--cacert",
+      root,
+      "-w",
+      "%{http_code}",
+      ...options,
+      url,
+    ]);
+    expect(code, stderr).to.equal(0);
+    return { status: Number(stdout.slice(-3)), body: stdout.slice(0, -3) };
+  }
+}
+
+function certificateIn({ status, body }: Answer): string {
+  expect(status, body).to.equal(200);
+  return pem("CERTIFICATE", decodeCertsOnly(new Uint8Array(Buffer.from(body, "base64")))[0] as Uint8Array);
+}
+
+async function persistently(ask: () => Promise<Answer>): Promise<Answer> {
+  for (let attempt = 1; ; attempt++) {
+    const answer = await ask();
+    if (attempt === ATTEMPTS || (answer.status !== 429 && answer.status !== 503)) return answer;
+    console.log(`      repeated after ${answer.status}: ${answer.body}`);
+    await new Promise((resolve) => setTimeout(resolve, 5_000 * attempt));
+  }
+}

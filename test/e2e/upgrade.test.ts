@@ -1,0 +1,195 @@
+/**
+ * Scenario: the program of release 566d5392 founds a mesh, whose members are then upgraded one at a time. Three of the four
+ * sign, so with two of each version every signature needs both.
+ */
+import { X509Certificate } from "node:crypto";
+import { readFile } from "node:fs/promises";
+
+import { expect } from "chai";
+
+import { REVOCATION_REASON } from "../../src/base/statements/cose.js";
+import { readDeviceFiles } from "../../src/ca/client/device/store.js";
+import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
+import { decodeCertificate } from "../../src/ca/core/certificate.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
+import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
+import { decodeDeviceCertificate } from "../../src/ca/core/x509/x509-leaf.js";
+import { withSender } from "../../src/committee/client/ledger.js";
+import { withTool } from "../tools.js";
+import { OfflineVerifier, clientOf, untilRead } from "./devices.js";
+import { ON_DEMAND, rotate } from "./epochs.js";
+import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
+import { RELEASE, isReleaseInHistory, releasedProgram } from "./released-program.js";
+import {
+  type AgentDevice,
+  type Devices,
+  EstDevices,
+  GROUP_KEYS,
+  type GroupKey,
+  currentDevices,
+  releasedDevices,
+} from "./upgrade-clients.js";
+import type { ValidatorProcess } from "./validator-process.js";
+import { eventually } from "./waiting.js";
+
+const MEMBERS = 4;
+const ROUNDS = 6;
+
+function scenario(): void {
+  let mesh: ScenarioMesh;
+  let est: EstDevices;
+  let authority: X509Certificate;
+  const fleets: Devices[] = [];
+  /** For each fleet: the devices that have enrolled and renewed in the last round. */
+  const [enrolled, renewed]: [AgentDevice[], AgentDevice[]] = [[], []];
+  let rounds = 0;
+  let earlierByEst: number[] = [];
+  const serials = new Set<string>();
+  const closers: (() => unknown)[] = [];
+  tellLogsOnFailure(() => mesh);
+
+  before(async () => {
+    const release = await releasedProgram();
+    mesh = await ScenarioMesh.found({ validators: MEMBERS, parameters: ON_DEMAND, release });
+    // The later registrations wait until the members have this one too.
+    fleets.push(await releasedDevices(mesh, ROUNDS));
+    fleets.push(await currentDevices(mesh, ROUNDS, closers));
+    est = await EstDevices.register(mesh, 2 * ROUNDS);
+  });
+
+  after(async () => {
+    await Promise.all(closers.map((close) => close()));
+    await mesh?.close();
+  });
+
+  function expectNewLeaf(text: Uint8Array | undefined, index: number): void {
+    const leaf = new X509Certificate(text ?? "");
+    expect(leaf.verify(authority.publicKey), "its signature is the mesh's").to.equal(true);
+    expect(decodeDeviceCertificate(leaf.raw).index).to.equal(index);
+    expect([...serials]).to.not.include(leaf.serialNumber);
+    serials.add(leaf.serialNumber);
+  }
+
+  async function expectCertified(device: AgentDevice, kind: "enroll" | "renew", key: GroupKey): Promise<void> {
+    const before = await readDeviceFiles(device.path);
+    await device.request(kind, key);
+    const { certificate = new Uint8Array(), x509, provisioning } = await readDeviceFiles(device.path);
+    expect(certificate).to.not.deep.equal(before.certificate);
+    expect(decodeCertificate(certificate)).to.include({ algorithm: GROUP_KEYS[key], index: provisioning.index });
+    expectNewLeaf(x509, provisioning.index);
+  }
+
+  async function expectAccepted(device: AgentDevice): Promise<void> {
+    const verifier = new OfflineVerifier((await mesh.clients()).trust);
+    expect(await verifier.judge((challenge) => device.prove(challenge))).to.include({ accepted: true });
+  }
+
+  /** A device enrols, and that of the previous round renews. The group keys take turns, and a renewal changes the key. */
+  async function expectAgentServed(next: Devices, fleet: number): Promise<void> {
+    const [enrolling, renewing] = rounds % 2 === 0 ? (["bls", "ed25519"] as const) : (["ed25519", "bls"] as const);
+    const device = await next();
+    await expectCertified(device, "enroll", enrolling);
+    const previous = enrolled[fleet];
+    renewed[fleet] = previous ?? device;
+    await expectCertified(previous ?? device, "renew", previous === undefined ? renewing : enrolling);
+    enrolled[fleet] = device;
+  }
+
+  /** The first member is upgraded first, and the last one last. A device renews where it has not enrolled. */
+  const ends = (): [ValidatorProcess, ValidatorProcess] => [mesh.validator(1), mesh.validator(MEMBERS)];
+
+  async function expectEstServed(): Promise<void> {
+    const [first, last] = ends();
+    earlierByEst = [];
+    for (const [enrolling, renewing] of [
+      [first, last],
+      [last, first],
+    ] as const) {
+      const position = await est.enrol(enrolling);
+      expectNewLeaf(await readFile(est.file(position, "pem")), est.index(position));
+      // Within the same second, the release renews with the same serial and times, which is the same certificate.
+      const second = Math.floor(Date.now() / 1000);
+      await eventually("the next second has begun", async () => Date.now() >= 1000 * (second + 1) || undefined);
+      const { status, body } = await est.renew(renewing, position);
+      expect(status, body).to.equal(200);
+      expectNewLeaf(await readFile(est.file(position, "pem")), est.index(position));
+      earlierByEst.push(position);
+    }
+  }
+
+  /** Every member signs heads, and all kinds of client get certificates. */
+  async function expectServed(): Promise<void> {
+    await Promise.all(mesh.validators.map((member) => member.inOffice()));
+    await Promise.all(mesh.validators.map((member) => mesh.untilNewHead(member)));
+    for (const member of ends()) {
+      const text = await eventually(`validator ${member.place.number} serves EST`, () => est.authority(member));
+      authority ??= new X509Certificate(text);
+    }
+    for (const [fleet, next] of fleets.entries()) await expectAgentServed(next, fleet);
+    rounds++;
+    await expectEstServed();
+  }
+
+  async function upgrade(number: number): Promise<void> {
+    await mesh.validator(number).signal("SIGTERM");
+    await mesh.validator(number).start();
+    const commands = mesh.validators.map(({ pid }) => readFile(`/proc/${pid}/cmdline`, "utf8"));
+    const old = (await Promise.all(commands)).filter((line) => line.includes(String(mesh.released?.["TEST_PROGRAM"])));
+    expect(old).to.have.length(MEMBERS - number);
+    await expectServed();
+  }
+
+  async function listedBy(member: ValidatorProcess): Promise<string[]> {
+    const client = clientOf(await mesh.memberOf(member));
+    const { body } = await client.request({ method: "GET", path: CA_PATH.crl }).finally(() => client.close());
+    return decodeCrl(body).entries.map(({ serial }) => Buffer.from(serial).toString("hex"));
+  }
+
+  it("serves both agents and EST with four members of the release", expectServed);
+  it("does so with one new member", () => upgrade(1));
+  it("does so with two new members", () => upgrade(2));
+
+  it("revokes devices of each kind with two members of each version", async () => {
+    const agents = [...renewed];
+    const [position = 0] = earlierByEst;
+    const texts = await Promise.all(agents.map(async ({ path }) => (await readDeviceFiles(path)).x509 ?? ""));
+    texts.push(await readFile(est.file(position, "pem")));
+    const leaves = texts.map((text) => decodeDeviceCertificate(new X509Certificate(text).raw));
+    for (const { index } of leaves) {
+      const order = { indexes: [index], reason: REVOCATION_REASON.keyCompromise };
+      const { receipt } = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, async (sender) =>
+        revokeDevices(mesh.ledger, await mesh.clients(), sender, mesh.registrar, order),
+      );
+      await untilRead(mesh, receipt.blockNumber);
+    }
+    for (const device of agents) expect(await device.refusal()).to.equal("revoked");
+    for (const member of ends()) expect((await est.renew(member, position)).body).to.contain("revoked");
+    for (const device of enrolled) await expectAccepted(device);
+    for (const member of mesh.validators) {
+      await eventually(`the list of validator ${member.place.number} has all three`, async () =>
+        expect(await listedBy(member)).to.include.members(
+          leaves.map(({ serial }) => Buffer.from(serial).toString("hex")),
+        ),
+      );
+    }
+  });
+
+  it("hands keys and records over to the next committee with two members of each version", async () => {
+    await rotate(mesh);
+    const { groupKeys } = mesh.ledger.contracts;
+    const epoch = await groupKeys.epoch();
+    await eventually("the probation is over", async () => !(await groupKeys.inProbation()) || undefined, 240);
+    expect(await groupKeys.epoch(), "the epoch after the probation").to.equal(epoch);
+    await mesh.reopenClients();
+    await expectServed();
+  });
+
+  it("serves all with three new members", () => upgrade(3));
+  it("serves all with four new members", () => upgrade(4));
+}
+
+describe("a mesh of release 566d5392 that is upgraded one member at a time", function () {
+  this.timeout(900_000);
+  if (isReleaseInHistory()) withTool("curl", "upgrades", () => withTool("openssl", "upgrades", scenario));
+  else it.skip(`this checkout's history lacks commit ${RELEASE.slice(0, 8)}: run git fetch --unshallow`);
+});
