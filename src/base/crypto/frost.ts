@@ -179,6 +179,24 @@ export class FrostNonces {
    * this member's own commitment unchanged
    */
   sign(key: SharedEdKey, share: Uint8Array, session: SigningSession): Uint8Array {
+    return this.#sign(key, share, session).own;
+  }
+
+  /**
+   * Second round of the member that has the shares of all others: returns the signature, with half of the multiplications
+   * of `sign` and `aggregateShares`. @throws as both do
+   */
+  signLast(
+    key: SharedEdKey,
+    share: Uint8Array,
+    session: SigningSession,
+    others: ReadonlyMap<number, Uint8Array>,
+  ): Uint8Array {
+    const { own, prepared } = this.#sign(key, share, session);
+    return aggregate(key, session, new Map([...others, [this.commitment.seat, own]]), prepared);
+  }
+
+  #sign(key: SharedEdKey, share: Uint8Array, session: SigningSession): { own: Uint8Array; prepared: Prepared } {
     if (this.#used)
       throw new CryptoError("used", "these nonces were already used: draw new ones and start a new session");
     try {
@@ -194,15 +212,15 @@ export class FrostNonces {
       const secret = decodeScalar(ed, share);
       const [d, e] = [decodeScalar(ed, this.#hiding), decodeScalar(ed, this.#binding)];
       let nonce = 0n;
-      const { factors } = prepare(key, session, {
+      const prepared = prepare(key, session, {
         seat,
         nonce(factor) {
           nonce = (d + e * factor) % ed.order;
           return nonce;
         },
       });
-      const { share: factor } = factors.get(seat) as { readonly share: bigint };
-      return littleEndian((nonce + factor * secret) % ed.order);
+      const { share: factor } = prepared.factors.get(seat) as { readonly share: bigint };
+      return { own: littleEndian((nonce + factor * secret) % ed.order), prepared };
     } finally {
       this.discard();
     }
@@ -257,7 +275,15 @@ export function aggregateShares(
   session: SigningSession,
   shares: ReadonlyMap<number, Uint8Array>,
 ): Uint8Array {
-  const prepared = prepare(key, session, undefined, true);
+  return aggregate(key, session, shares, prepare(key, session, undefined, true));
+}
+
+function aggregate(
+  key: SharedEdKey,
+  session: SigningSession,
+  shares: ReadonlyMap<number, Uint8Array>,
+  prepared: Prepared,
+): Uint8Array {
   const seats = session.commitments.map(({ seat }) => seat);
   const missing = seats.filter((seat) => !shares.has(seat));
   if (missing.length > 0) {

@@ -28,11 +28,21 @@ export const DER = {
 
 /** Encodes an element: tag, shortest length, content. */
 export function der(tag: number, ...content: readonly Uint8Array[]): Uint8Array {
-  const bytes = content.reduce((sum, part) => sum + part.length, 0);
-  const length: number[] = [];
-  for (let rest = bytes; rest > 0; rest = Math.floor(rest / 256)) length.unshift(rest % 256);
-  const head = bytes < 0x80 ? [tag, bytes] : [tag, 0x80 | length.length, ...length];
-  return concatBytes(Uint8Array.from(head), ...content);
+  let size = 0;
+  for (const part of content) size += part.length;
+  let digits = 0;
+  if (size >= 0x80) for (let rest = size; rest > 0; rest = Math.floor(rest / 256)) digits++;
+  // One array: a certificate has some 80 elements, and their allocation is most of its cost.
+  const element = new Uint8Array(2 + digits + size);
+  element[0] = tag;
+  element[1] = digits === 0 ? size : 0x80 | digits;
+  for (let i = 0; i < digits; i++) element[1 + digits - i] = Math.floor(size / 256 ** i) % 256;
+  let at = 2 + digits;
+  for (const part of content) {
+    element.set(part, at);
+    at += part.length;
+  }
+  return element;
 }
 
 export const derSequence = (...content: readonly Uint8Array[]): Uint8Array => der(DER.sequence, ...content);

@@ -1,14 +1,11 @@
 /** Native verification of Ed25519 and P-256 signatures (node:crypto), with the same results as noble's. */
-import { constants, createPublicKey, verify, type KeyObject } from "node:crypto";
+import { ECDH, constants, createHash, createPublicKey, verify, type KeyObject } from "node:crypto";
 
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../collections/bounded-map.js";
 import { isUsableEd25519Key } from "../encoding/ed25519-key.js";
 import type { DeviceSignatures } from "../encoding/signatures.js";
-
-/** DER prefix of a SubjectPublicKeyInfo with a compressed point (RFC 5480). */
-const P256_PREFIX = hexToBytes("3039301306072a8648ce3d020106082a8648ce3d030107032200");
 
 function orUndefined<T>(attempt: () => T): T | undefined {
   try {
@@ -24,8 +21,12 @@ const p256Keys = new BoundedMap<string, KeyObject>(64);
 /** Returns undefined if the bytes are not a valid key. */
 export function p256Key(key: Uint8Array): KeyObject | undefined {
   if (key.length !== 33) return undefined;
-  const imported = (): KeyObject =>
-    createPublicKey({ key: Buffer.concat([P256_PREFIX, key]), format: "der", type: "spki" });
+  const imported = (): KeyObject => {
+    // With OpenSSL 3, import and first use take four times as long from DER.
+    const point = ECDH.convertKey(key, "prime256v1") as Buffer;
+    const [x, y] = [point.toString("base64url", 1, 33), point.toString("base64url", 33)];
+    return createPublicKey({ key: { kty: "EC", crv: "P-256", x, y }, format: "jwk" });
+  };
   return orUndefined(() => p256Keys.remember(bytesToHex(key), imported));
 }
 
@@ -59,3 +60,22 @@ export const nativeSignatures: DeviceSignatures = {
     return orUndefined(() => verify(hash, message, { key, dsaEncoding: "ieee-p1363", ...pss }, signature)) ?? false;
   },
 };
+
+/** Valid signatures that are remembered: two for each request that a validator's queue holds. */
+const REMEMBERED = 256;
+
+/** Returns checks that verify a valid signature of a device key once, if it is given again soon. */
+export function rememberingValid(signatures: DeviceSignatures): DeviceSignatures {
+  const valid = new BoundedMap<string, true>(REMEMBERED);
+  const once =
+    (kind: "verifyEd25519" | "verifyP256"): DeviceSignatures["verifyP256"] =>
+    (key, message, signature) => {
+      const digest = createHash("sha256").update(key).update(signature).update(message).digest("base64");
+      const name = `${kind} ${key.length} ${signature.length} ${digest}`;
+      if (valid.has(name)) return true;
+      const isValid = signatures[kind](key, message, signature);
+      if (isValid) valid.set(name, true);
+      return isValid;
+    };
+  return { ...signatures, verifyEd25519: once("verifyEd25519"), verifyP256: once("verifyP256") };
+}

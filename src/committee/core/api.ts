@@ -17,6 +17,8 @@ export const PATH = {
   vote: "/v1/vote",
   votes: "/v1/votes",
   frostCommit: "/v1/frost/commit",
+  /** `frost-batch.ts`. */
+  frostBatch: "/v1/frost/batch",
   /** `repair.ts`. */
   repairCommit: "/v1/repair/commit",
   repairPart: "/v1/repair/part",

@@ -6,11 +6,12 @@ import {
   encodePartialAnswer,
   encodeShareAnswer,
 } from "../core/api.js";
+import { MAXIMUM_BATCH_BYTES, decodeFrostBatch, encodeBatchAnswer } from "../core/frost-batch.js";
 import { MAXIMUM_MEMBER_MESSAGE, decodeFrostCommitRequest } from "../core/member-messages.js";
 import { MAXIMUM_REPAIR_BYTES } from "../core/repair.js";
 import type { MemberHost } from "./module.js";
-import { type CalledRoute, expectMember } from "./network/caller.js";
-import { type FrostTopics, commitTo } from "./signing/frost-signing.js";
+import { type CalledRoute, expectMember, expectValidator } from "./network/caller.js";
+import { type FrostTopics, answerBatch, commitTo } from "./signing/frost-signing.js";
 import type { InstanceLease } from "./signing/instance-lease.js";
 import { coSignStatement } from "./signing/proposals.js";
 import { voteRoutes } from "./signing/vote-routes.js";
@@ -62,6 +63,18 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
         const { signer } = signingStatus.inOffice();
         const { session, commitments } = decodeFrostSignRequest(body);
         return { body: encodeShareAnswer(await signer.share(session, commitments)) };
+      },
+    },
+    {
+      method: "POST",
+      path: PATH.frostBatch,
+      bodyBytes: MAXIMUM_BATCH_BYTES,
+      admit: (_peer, caller) => void expectValidator(caller),
+      handle: async ({ body }, caller) => {
+        const { signer } = signingStatus.inOffice();
+        const batch = decodeFrostBatch(body);
+        const { tlsKey } = expectMember(caller, signingStatus, batch.seat);
+        return { body: encodeBatchAnswer(await answerBatch(signer, topics(), { ...batch, tlsKey })) };
       },
     },
     {

@@ -10,6 +10,7 @@ import { eraseFile, writeAtomically } from "../../../src/base/runtime/atomic-fil
 import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
 import { openJournal } from "../../../src/base/runtime/journal.js";
 import { openPackStore } from "../../../src/shards/store/pack-store.js";
+import { SqliteStore } from "../../../src/base/runtime/sqlite-store.js";
 import { UseBook } from "../../../src/ca/node/est/use-book.js";
 
 const STEPS = 40;
@@ -43,12 +44,13 @@ async function main(what: string | undefined, folder: string): Promise<void> {
       break;
     }
     case "uses": {
-      const book = await UseBook.open(folder);
+      const store = await SqliteStore.open(join(folder, "issued.sqlite"), "");
+      const book = await UseBook.open(store, join(folder, "uses"));
       for (let step = 1; step <= STEPS; step++) {
         await book.use(new Uint8Array(32).fill(step), new Uint8Array(32), 1_000, 0);
         acknowledge(step);
       }
-      await book.close();
+      await store.close();
       break;
     }
     case "store": {

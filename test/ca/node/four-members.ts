@@ -12,6 +12,7 @@ import {
   encodeCommitmentAnswer,
   encodeShareAnswer,
 } from "../../../src/committee/core/api.js";
+import { decodeFrostBatch, encodeBatchAnswer } from "../../../src/committee/core/frost-batch.js";
 import { FROST_KIND, decodeFrostCommitRequest } from "../../../src/committee/core/member-messages.js";
 import {
   type CalledRoute,
@@ -21,7 +22,9 @@ import {
   type Peers,
   signByCommittee,
 } from "../../../src/committee/node/published.js";
-import { commitTo } from "../../../src/committee/node/signing/frost-signing.js";
+import { OneRound } from "../../../src/committee/node/signing/one-round.js";
+import { Rota } from "../../../src/committee/node/signing/rota.js";
+import { answerBatch, commitTo } from "../../../src/committee/node/signing/frost-signing.js";
 import { Signer } from "../../../src/committee/node/signing/signer.js";
 import { sharedKeys } from "../../custody/core/shared-key-fixture.js";
 import { type EstWorld, context } from "./est/est-world.js";
@@ -32,6 +35,8 @@ export interface TestMember extends FrostSigning {
   isAway: boolean;
   /** A path for which it gets no requests. */
   loses?: string | undefined;
+  /** A path that it does not know, as a member of a release. */
+  lacks?: string | undefined;
   onCall?: (path: string) => void;
 }
 
@@ -42,9 +47,13 @@ const failure = (kind: "network" | "usage", code: string): SwarmkeepError =>
 export function fourMembers(world: EstWorld): TestMember[] {
   const keys = sharedKeys(4, "est world");
   async function call(seat: number, method: string, target: string, body: Uint8Array): Promise<Uint8Array> {
-    const { signer, topics, routes, isAway, loses, onCall } = members[seat - 1] as TestMember;
+    const { signer, topics, routes, isAway, loses, lacks, onCall } = members[seat - 1] as TestMember;
     onCall?.(target);
     if (isAway || loses === target) throw failure("network", "connection-refused");
+    if (lacks === target) throw failure("usage", "not-found");
+    if (target === PATH.frostBatch) {
+      return encodeBatchAnswer(await answerBatch(signer, topics, { ...decodeFrostBatch(body), tlsKey: signer.tlsKey }));
+    }
     if (target === PATH.frostCommit) {
       const order = decodeFrostCommitRequest(body);
       return encodeCommitmentAnswer(await commitTo(signer, topics, { ...order, tlsKey: signer.tlsKey }));
@@ -84,6 +93,12 @@ export function fourMembers(world: EstWorld): TestMember[] {
     return { ...fixed, topics: {}, routes: [abilitiesRoute], isAway: false };
   });
   return members;
+}
+
+/** Lets a member sign in one round while it is busy, as in a daemon. @param now milliseconds */
+export function signInOneRound(member: TestMember, now: () => number): void {
+  const rota = new Rota(member.peers.seats, member.signer.seat, now);
+  Object.assign(member, { rota, oneRound: new OneRound({ ...member, rota, now }) });
 }
 
 /** Returns a certificate under the world's group key, without any check. */

@@ -28,6 +28,7 @@ import { decodeHostNameRule, encodeHostNameRule } from "../../../src/ca/core/est
 import * as serials from "../../../src/ca/core/names/serial-page.js";
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import * as counters from "../../../src/ca/core/issued-serials.js";
+import * as batch from "../../../src/committee/core/frost-batch.js";
 import * as member from "../../../src/committee/core/member-messages.js";
 import * as probe from "../../../src/committee/core/probe.js";
 import * as repair from "../../../src/committee/core/repair.js";
@@ -378,6 +379,21 @@ export const protocolTargets: readonly FuzzTarget[] = [
     [undefined, new Uint8Array(96)],
     member.encodeVoteAnswer,
     member.decodeVoteAnswer,
+  ),
+  target<batch.FrostBatch>(
+    "decodeFrostBatch",
+    [undefined, new Uint8Array(40)].map((request) => {
+      const signing = { session: new Uint8Array(16), commitments: [{ seat: 1, hiding: word, binding: word }] };
+      return { seat: 2, wanted: 8, orders: [{ kind: 6, number: 1, request, signing }] };
+    }),
+    batch.encodeFrostBatch,
+    batch.decodeFrostBatch,
+  ),
+  target<batch.BatchAnswer>(
+    "decodeBatchAnswer",
+    [{ outcomes: [word, "revoked"], next: [{ seat: 1, session: new Uint8Array(16), hiding: word, binding: word }] }],
+    batch.encodeBatchAnswer,
+    batch.decodeBatchAnswer,
   ),
   target<member.FrostResult>(
     "decodeFrostResult",

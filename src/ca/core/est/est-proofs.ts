@@ -72,10 +72,20 @@ export function proofsOf({ certificate, handshake, code }: EstProof, meshId: Uin
   return [...(isOwn ? [{ certificate, handshake }] : []), ...(code === undefined ? [] : [{ code }]), {}];
 }
 
+/** A decoding builds the certificate again, and one request needs it several times. */
+const presented = new WeakMap<Uint8Array, DeviceCertificate>();
+
+/** Decodes the certificate in a request, whose bytes must not change afterwards. @throws Refusal */
+export function presentedCertificate(encoded: Uint8Array): DeviceCertificate {
+  const certificate = presented.get(encoded) ?? decodeDeviceCertificate(encoded);
+  presented.set(encoded, certificate);
+  return certificate;
+}
+
 /** Returns whether a certificate names a device of this mesh as its subject. */
 function isOfMesh(certificate: Uint8Array, meshId: Uint8Array): boolean {
   try {
-    return decodeDeviceCertificate(certificate).authority.label === meshLabel(meshId);
+    return presentedCertificate(certificate).authority.label === meshLabel(meshId);
   } catch (error) {
     if (error instanceof Refusal) return false;
     throw error;
@@ -112,7 +122,7 @@ export function signedCertificate(
   now: number,
   signatures: DeviceSignatures,
 ): DeviceCertificate {
-  const certificate = decodeDeviceCertificate(encoded);
+  const certificate = presentedCertificate(encoded);
   const { authority, generation, x509 } = certificate;
   if (authority.label !== meshLabel(trust.meshId)) {
     throw new Refusal("wrong-mesh", `the certificate belongs to mesh ${authority.label}`, {

@@ -9,9 +9,11 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import { isDeviceKey } from "../../../base/encoding/certified-key.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
+import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { MAXIMUM_SERIALS_PER_DEVICE } from "../../../base/statements/x509.js";
 import { certificateSerial } from "../../core/certificate.js";
 import { judgedCertificate } from "../../core/issuer/twin.js";
@@ -20,7 +22,7 @@ import type { HostNameRule } from "../../core/est/host-name-rule.js";
 import type { SerialPage } from "../../core/names/serial-page.js";
 import { type HostNames, REFUSED } from "../../core/est/host-names.js";
 import { judgeProofs, judgeEst, repeatableFrom } from "../../core/est/est-issuance.js";
-import { type EstRules, signedCertificate } from "../../core/est/est-proofs.js";
+import { type EstRules, presentedCertificate, signedCertificate } from "../../core/est/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../../core/est/est-request.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type Ability, abilitiesFor, tooFewToSign } from "../issuing/abilities.js";
@@ -42,12 +44,14 @@ import type { Forwarded, Naming } from "./naming.js";
 import type { RuleBook } from "./rule-book.js";
 import type { RecentTerms } from "./recent-terms.js";
 import { type Attempt, settle } from "./settling.js";
-import { type Order, expectOpen, expectUnused, isUsedError, recordDelivery, recordUse } from "./single-use.js";
+import { type Order, TERMS, expectOpen, expectUnused, isUsedError, recordDelivery, recordUse } from "./single-use.js";
 import type { UseBook } from "./use-book.js";
 
 export interface EnrollingOptions extends IssuingOptions {
   readonly codes: CodeBook;
   readonly uses: UseBook;
+  /** Checks the signatures in requests, which this member judges on arrival and again in their turn. */
+  readonly proofs: DeviceSignatures;
   readonly terms: RecentTerms;
   readonly hostNames: RuleBook<HostNameRule>;
   readonly serials: RuleBook<SerialPage>;
@@ -79,8 +83,11 @@ export function estTopic(options: EnrollingOptions): FrostTopic {
       async claim() {
         // A used code must not cost a serial, nor a taken serial the code.
         expectUnused(uses, order, rule, nowSeconds());
-        await claimCertificate(issued, serial, message, { ...order.fields, way: "est" })();
-        await recordUse(uses, order, rule, nowSeconds());
+        const isFree = issued.nextSerial(serial.index, serial.period) <= serial.k;
+        const claimed = claimCertificate(issued, serial, message, { ...order.fields, way: "est" })();
+        // The claim of a free serial succeeds, so both records can share a transaction.
+        if (!isFree) await claimed;
+        await Promise.all([claimed, recordUse(uses, order, rule, nowSeconds())]);
         await naming.take(decoded);
       },
     };
@@ -103,7 +110,7 @@ function judgeForwarded(
 }
 
 function rulesOf(
-  { context, signingStatus, checks, nodes, codes, nowSeconds }: EnrollingOptions,
+  { context, signingStatus, proofs, nodes, codes, nowSeconds }: EnrollingOptions,
   hostNamesOf: EstRules<OpenCode>["hostNamesOf"] = () => REFUSED,
 ): EstRules<OpenCode> {
   const { committee, signer, projection, finalised } = signingStatus.inOffice();
@@ -119,7 +126,7 @@ function rulesOf(
     },
     ledger: issuanceLedger(projection, finalised),
     now,
-    signatures: checks.device,
+    signatures: proofs,
     findCode: (index, characters) => codes.find(index, characters, now, projection),
     hostNamesOf,
     nodes,
@@ -144,6 +151,8 @@ function atWork(): HttpError {
 
 /** Number of certificates that are kept for clients that repeat their request; others are signed again. */
 const RECENT = 1_024;
+/** Number of a device's certificates in a row that a member is assumed to have taken no part in. */
+const SERIALS_MISSED = 8;
 /** Limit for one certificate. A client that leaves does not end the work: it finds the certificate when it returns. */
 const SIGNING_MILLISECONDS = 60_000;
 
@@ -217,7 +226,8 @@ export class EstEnrolment {
     try {
       const isRepeat = uses.find(identity, nowSeconds()) !== undefined;
       const certificate = await queue.run({ index, isRepeat, signal }, () => this.#collect(csr, accepted));
-      const until = repeatableFrom(decodeDeviceCertificate(certificate));
+      const { notBefore, notAfter } = decodeX509Certificate(certificate, "certificate");
+      const until = repeatableFrom({ notBefore: notBefore + CLOCK_SKEW_SECONDS, expires: notAfter + 1 });
       this.#recent.set(recentName(accepted.order), { certificate, until });
       return certificate;
     } catch (error) {
@@ -229,15 +239,16 @@ export class EstEnrolment {
   }
 
   /**
-   * Returns the number for a new certificate. This member may not have signed the one that is renewed: within the same
-   * second, it would otherwise ask for that very certificate again, and the others would sign it.
+   * Returns the number for a new certificate. This member may not have signed the one that is renewed: it would then
+   * lose a round, and within the same second ask for that very certificate again, which the others would sign.
    */
   #nextSerial(index: number, period: number, { certificate }: EstProof, now: number): number {
     const { issued, context } = this.#options;
     const next = issued.nextSerial(index, period);
-    const renewed = certificate && decodeDeviceCertificate(certificate);
-    if (renewed === undefined || renewed.notBefore < now) return next;
-    for (let k = next; k < MAXIMUM_SERIALS_PER_DEVICE; k++) {
+    const renewed = certificate && presentedCertificate(certificate);
+    if (renewed === undefined) return next;
+    const end = renewed.notBefore < now ? next + SERIALS_MISSED : MAXIMUM_SERIALS_PER_DEVICE;
+    for (let k = next; k < end; k++) {
       if (equalBytes(certificateSerial({ meshId: context.meshId, index, period, k }), renewed.serial)) return k + 1;
     }
     return next;
@@ -259,7 +270,8 @@ export class EstEnrolment {
     const collect = ({ terms, rule, mayAbstain }: Attempt): Promise<Uint8Array> => {
       const encode = (k: number): Uint8Array => encodeEstRequest({ ...terms, k, csr, ...proof, ...forwarded });
       const wanted = { kind: FROST_KIND.est, number: rule, k: terms.k, encode, needs, ...(mayAbstain && { despite }) };
-      return collectCertificate(signing, wanted, signal);
+      const isNew = own === undefined && !mayAbstain;
+      return collectCertificate(signing, isNew ? { ...wanted, inOneRound: { number: TERMS.any } } : wanted, signal);
     };
     const fresh = recent?.period === period ? recent : next;
     return settle({ own, fresh, f: signing.committee.quorum.f, collect }).catch((error: unknown) => {

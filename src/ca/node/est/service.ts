@@ -5,6 +5,7 @@ import type { Projection } from "../../../base/ledger/projection.js";
 import type { DataFolder } from "../../../base/runtime/data-folder.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { Metrics } from "../../../base/runtime/metrics.js";
+import { rememberingValid } from "../../../base/runtime/device-signatures.js";
 import { EST_ERRORS } from "../../../base/net/est-body.js";
 import {
   type Route,
@@ -41,7 +42,7 @@ const BODY_BYTES = 8_192;
 
 export interface EstServiceOptions extends Omit<
   EnrollingOptions,
-  "codes" | "uses" | "terms" | "hostNames" | "serials" | "naming"
+  "codes" | "uses" | "proofs" | "terms" | "hostNames" | "serials" | "naming"
 > {
   readonly folder: DataFolder;
   readonly files: X509Files;
@@ -98,9 +99,10 @@ export class EstService {
     const projection = (): Projection => options.signingStatus.projection;
     const hostNames = await RuleBook.ofHostNames(await folder.folder("host-names"), context, projection);
     const serials = await RuleBook.ofSerials(await folder.folder("host-names"), context, projection);
-    const uses = await UseBook.open(await folder.folder("uses"));
+    const uses = await UseBook.open(options.issued.store, folder.file("uses"));
     const naming = new Naming({ ...options, hostNames, serials, peers: () => options.office().signing.peers });
-    return new EstService({ ...options, codes, uses, hostNames, serials, naming, terms: new RecentTerms() });
+    const proofs = rememberingValid(options.checks.device);
+    return new EstService({ ...options, codes, uses, proofs, hostNames, serials, naming, terms: new RecentTerms() });
   }
 
   /** Serves the P-256 issuer on its port, and by label on both. */
@@ -176,6 +178,5 @@ export class EstService {
 
   async close(): Promise<void> {
     for (const server of this.#servers.values()) await server.close();
-    await this.#options.uses.close();
   }
 }

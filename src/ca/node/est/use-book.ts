@@ -3,6 +3,7 @@
  * certificate. A use is on disk before anything is signed for it, so that neither a crash nor concurrent requests can
  * use it twice. A million devices have a million records, so they are not held in memory.
  */
+import { existsSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -15,9 +16,13 @@ import { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type Terms, isSameTerms } from "./recent-terms.js";
 
-const SCHEMA = `CREATE TABLE IF NOT EXISTS uses (what BLOB PRIMARY KEY, request BLOB NOT NULL, at INTEGER NOT NULL,
-    until INTEGER NOT NULL, period INTEGER, k INTEGER, notBefore INTEGER) WITHOUT ROWID;
-  CREATE INDEX IF NOT EXISTS uses_by_end ON uses (until)`;
+const SCHEMA = [
+  `CREATE TABLE IF NOT EXISTS uses (what BLOB PRIMARY KEY, request BLOB NOT NULL, at INTEGER NOT NULL,
+    until INTEGER NOT NULL, period INTEGER, k INTEGER, notBefore INTEGER) WITHOUT ROWID`,
+  "CREATE INDEX IF NOT EXISTS uses_by_end ON uses (until)",
+];
+/** Records that a migration copies in one write. */
+const SLICE = 1_024;
 /** After this many uses, up to four times as many expired records are deleted. */
 const SWEEP_EVERY = 16;
 /** In the journal of the releases: u48 time of use | u48 until | used value, 32 bytes | SHA-256 of the request */
@@ -33,7 +38,7 @@ export interface Use {
   readonly terms: Terms | undefined;
 }
 
-type Row = Omit<Use, "terms"> & (Terms | Readonly<Record<keyof Terms, null>>);
+type Row = Omit<Use, "terms"> & { readonly what: Uint8Array } & (Terms | Readonly<Record<keyof Terms, null>>);
 
 export class UseBook {
   readonly #store: SqliteStore;
@@ -45,22 +50,36 @@ export class UseBook {
     this.#store = store;
   }
 
-  /** Opens the records in a folder that exists. @throws SwarmkeepError `journal-damaged`, `database-failed` */
-  static async open(folder: string): Promise<UseBook> {
-    const book = new UseBook(await SqliteStore.open(join(folder, "uses.sqlite"), SCHEMA));
+  /**
+   * @param store that of the certificates, so that a serial and a use share a synchronisation
+   * @param earlier the folder in which earlier versions kept the records. It is copied and removed; after a crash, again
+   * @throws SwarmkeepError `journal-damaged`, `database-failed`
+   */
+  static async open(store: SqliteStore, earlier: string): Promise<UseBook> {
+    await store.write(() => SCHEMA.map((sql) => store.statement(sql).run()));
+    const book = new UseBook(store);
+    const names = existsSync(earlier) ? await readdir(earlier) : [];
+    if (names.some((name) => name.endsWith(".journal"))) await book.#copyJournal(earlier);
+    if (names.includes("uses.sqlite")) await book.#copyDatabase(join(earlier, "uses.sqlite"));
+    await rm(earlier, { recursive: true, force: true });
+    return book;
+  }
+
+  async #copyDatabase(path: string): Promise<void> {
+    const source = await SqliteStore.open(path, SCHEMA.join(";"));
     try {
-      await book.#migrate(folder);
-      return book;
-    } catch (error) {
-      await book.close();
-      throw error;
+      const after = source.statement("SELECT * FROM uses WHERE what > ? ORDER BY what LIMIT ?");
+      for (let last: Uint8Array | undefined = Uint8Array.of(0); last !== undefined;) {
+        const rows = after.all(last, SLICE) as Row[];
+        await this.#store.write(() => rows.map((row) => this.#insert(row.what, useOf(row))));
+        last = rows.at(-1)?.what;
+      }
+    } finally {
+      await source.close();
     }
   }
 
-  /** Moves the journal of a release into the database. After a crash it is repeated with the remaining segments. */
-  async #migrate(folder: string): Promise<void> {
-    const segments = (await readdir(folder)).filter((name) => name.endsWith(".journal")).sort();
-    if (segments.length === 0) return;
+  async #copyJournal(folder: string): Promise<void> {
     const journal = await openJournal(folder);
     const slice: Buffer[] = [];
     const copy = (): Promise<void> =>
@@ -73,13 +92,12 @@ export class UseBook {
     try {
       for await (const { payload } of journal.replay()) {
         if (payload.length !== RECORD_LENGTH) throw damaged(payload.length);
-        if (slice.push(Buffer.from(payload)) === 1_024) await copy();
+        if (slice.push(Buffer.from(payload)) === SLICE) await copy();
       }
       await copy();
     } finally {
       await journal.close();
     }
-    for (const name of segments) await rm(join(folder, name), { force: true });
   }
 
   /** Returns the use of a value; undefined if it is unused, or may be used again. */
@@ -90,9 +108,7 @@ export class UseBook {
 
   #read(what: Uint8Array): Use | undefined {
     const row = this.#store.statement("SELECT * FROM uses WHERE what = ?").get(what) as Row | undefined;
-    if (row === undefined) return undefined;
-    const terms = row.period === null ? undefined : { period: row.period, k: row.k, notBefore: row.notBefore };
-    return { at: row.at, until: row.until, request: row.request, terms };
+    return row && useOf(row);
   }
 
   /** Returns whether a value was used for another request. @param request its SHA-256 */
@@ -139,10 +155,11 @@ export class UseBook {
       .statement("INSERT OR REPLACE INTO uses VALUES (?, ?, ?, ?, ?, ?, ?)")
       .run(what, request, at, until, terms?.period ?? null, terms?.k ?? null, terms?.notBefore ?? null);
   }
+}
 
-  close(): Promise<void> {
-    return this.#store.close();
-  }
+function useOf(row: Row): Use {
+  const terms = row.period === null ? undefined : { period: row.period, k: row.k, notBefore: row.notBefore };
+  return { at: row.at, until: row.until, request: row.request, terms };
 }
 
 function damaged(length: number): SwarmkeepError {

@@ -20,6 +20,8 @@ export interface CertificateOrder {
   readonly needs?: readonly Ability[];
   /** As the topic defines it; 0 if not given. */
   readonly number?: number;
+  /** Tries the first serial in one round. If members are then bound to it in vain, further serials have this `number`. */
+  readonly inOneRound?: { readonly number: number };
   /** Returns the message for a request that the others may sign although this member has refused it. */
   readonly despite?: ((error: unknown, request: Uint8Array) => Uint8Array | undefined) | undefined;
 }
@@ -30,15 +32,21 @@ export interface CertificateOrder {
  */
 export async function collectCertificate(
   signing: FrostSigning,
-  { kind, k: first, encode, needs = [], number = 0, despite }: CertificateOrder,
+  { kind, k: first, encode, needs = [], number: firstNumber = 0, inOneRound, despite }: CertificateOrder,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
   await expectAble(signing, needs, signal);
+  let number = firstNumber;
+  const quick = inOneRound && { onShares: () => void (number = inOneRound.number) };
   for (let k = first, attempt = 1; ; attempt++) {
     try {
       const request = encode(k);
       const order = { kind, number, request, inTurns: true, despite: (error: unknown) => despite?.(error, request) };
-      const { message, signature } = await signByCommittee(signing, order, signal);
+      const { message, signature } = await signByCommittee(
+        signing,
+        { ...order, inOneRound: attempt === 1 ? quick : undefined },
+        signal,
+      );
       return signedBySwarm(message, signature);
     } catch (error) {
       const refusals = refusalsIn(error);

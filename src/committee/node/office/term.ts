@@ -17,6 +17,7 @@ import { type MemberChannel, registeredPeers } from "../network/peers.js";
 import type { InstanceLease } from "../signing/instance-lease.js";
 import type { RepairHelper } from "./repair-helper.js";
 import type { OwnRepair } from "./repair.js";
+import { OneRound } from "../signing/one-round.js";
 import { Rota } from "../signing/rota.js";
 import type { Signer } from "../signing/signer.js";
 import type { SigningStatus } from "../signing-status.js";
@@ -119,7 +120,8 @@ export class CommitteeTerm {
     const voting = new Voting({ ...members, record, bls, clock, log });
     const topics: FrostTopics = {};
     for (const part of hooks()) Object.assign(topics, part.serve?.({ committee, signer, peers, voting, start }));
-    const signing = { committee, signer, peers, topics, rota: new Rota(others, signer.seat), clock, log };
+    const combining = { committee, signer, peers, rota: new Rota(others, signer.seat), log };
+    const signing = { ...combining, topics, oneRound: new OneRound(combining), clock };
     this.#office = { peers, voting, participation, signing };
   }
 }

@@ -6,12 +6,16 @@
  * or refuses, and returns the record that has to be on disk before this member signs. The requesting member uses its
  * own topic as well, so that a signature requires t members that have each built and checked the message.
  */
+import { CryptoError } from "../../../base/crypto/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { type CommitmentAnswer, PATH } from "../../core/api.js";
+import type { BatchAnswer, FrostBatch } from "../../core/frost-batch.js";
+import { GatherError } from "../../core/gather.js";
 import { type FrostCommitRequest, type FrostKind, encodeFrostCommitRequest } from "../../core/member-messages.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { type Combining, combineShares, postForCommitment } from "./frost-session.js";
+import { type Combined, type Combining, combineShares, postForCommitment } from "./frost-session.js";
+import type { OneRound } from "./one-round.js";
 import type { Signer } from "./signer.js";
 
 /** A request for a topic, with its sender. */
@@ -63,7 +67,27 @@ export async function commitTo(signer: Signer, topics: FrostTopics, order: Frost
   return { ...commitment, session };
 }
 
+/** Answers a batch of another member. Its orders are judged side by side, so that their records share a synchronisation. */
+export async function answerBatch(
+  signer: Signer,
+  topics: FrostTopics,
+  { seat, wanted, orders, tlsKey }: FrostBatch & Pick<FrostOrder, "tlsKey">,
+): Promise<BatchAnswer> {
+  const outcomes = await Promise.all(
+    orders.map(({ signing, ...order }) =>
+      signer
+        .shareReserved(signing, () => topicOf(topics, order.kind)({ ...order, seat, tlsKey }))
+        .catch((error: unknown) => {
+          if (error instanceof SwarmkeepError || error instanceof CryptoError) return error.code;
+          throw error;
+        }),
+    ),
+  );
+  return { outcomes, next: Array.from({ length: wanted }, () => signer.reserve(seat)) };
+}
+
 export interface FrostSigning extends Combining {
+  readonly oneRound?: OneRound | undefined;
   readonly topics: FrostTopics;
   readonly clock: Clock;
 }
@@ -78,6 +102,12 @@ export interface SignedByCommittee {
 export interface SigningOrder extends Pick<FrostOrder, "kind" | "number" | "request"> {
   /** Asks no more members than needed, by the rota. For messages that are many, and can wait for a member that fails. */
   readonly inTurns?: boolean;
+  /**
+   * Tries one round first, in which members store their records without knowing whether enough others accept. For topics
+   * that answer without waiting for a client or its hosts, since a batch waits for all of its orders.
+   * @param onShares called if it has failed after some members sent their shares
+   */
+  readonly inOneRound?: { readonly onShares: () => void } | undefined;
   /** Returns the message if t others may sign it although this member's topic has refused it with this error. */
   readonly despite?: (error: unknown) => Uint8Array | undefined;
 }
@@ -91,11 +121,11 @@ const BEHIND_MILLISECONDS = 200;
  */
 export async function signByCommittee(
   signing: FrostSigning,
-  { inTurns = false, despite, ...given }: SigningOrder,
+  { inTurns = false, inOneRound, despite, ...given }: SigningOrder,
   signal: AbortSignal,
 ): Promise<SignedByCommittee> {
-  const { signer, peers, topics, clock } = signing;
-  const { kind, number } = given;
+  const { committee, signer, topics, oneRound } = signing;
+  const { kind } = given;
   let own: FrostTopicAnswer;
   let abstains = false;
   try {
@@ -107,18 +137,42 @@ export async function signByCommittee(
   }
   const { message, claim, claimsLate = false } = own;
   if (!claimsLate) await claim?.();
-  const body = encodeFrostCommitRequest({ ...given, seat: signer.seat });
-  const delayAfter = (error: unknown): number | undefined =>
-    error instanceof SwarmkeepError && error.code === "statement-unknown" ? BEHIND_MILLISECONDS : undefined;
-  // Requests that are no longer needed are still awaited, since aborting one would close the connection.
-  const ask = (seat: number, abort: AbortSignal): Promise<CommitmentAnswer> =>
-    retry(() => postForCommitment(peers, seat, PATH.frostCommit, body, signal), { signal: abort, clock, delayAfter });
-  const what = `kind ${kind}, number ${number}`;
-  const signature = await combineShares(signing, { message, what, ask, inTurns, abstains }, signal);
+  const first = inOneRound === undefined || abstains ? undefined : await oneRound?.sign(message, given);
+  const shares = first?.signature === undefined ? (first?.shares ?? 0) : 0;
+  if (shares > 0) inOneRound?.onShares();
+  const signature =
+    first?.signature ??
+    (await inTwoRounds(signing, given, { message, inTurns, abstains }, signal).catch(async (error: unknown) => {
+      // With this member, more than f are bound to the message, so that any t can sign it when they are back.
+      if (claimsLate && shares > 0 && shares >= committee.quorum.f && isOutage(error)) await claim?.();
+      throw error;
+    }));
   if (claimsLate) {
     // This member's share leaves the process only as a part of the signature.
     await claim?.();
     signer.expectInOffice();
   }
   return { message, signature };
+}
+
+function inTwoRounds(
+  signing: FrostSigning,
+  order: Pick<SigningOrder, "kind" | "number" | "request">,
+  combined: Pick<Combined, "message" | "inTurns" | "abstains">,
+  signal: AbortSignal,
+): Promise<Uint8Array> {
+  const { signer, peers, clock } = signing;
+  const body = encodeFrostCommitRequest({ ...order, seat: signer.seat });
+  const delayAfter = (error: unknown): number | undefined =>
+    error instanceof SwarmkeepError && error.code === "statement-unknown" ? BEHIND_MILLISECONDS : undefined;
+  // Requests that are no longer needed are still awaited, since aborting one would close the connection.
+  const ask = (seat: number, abort: AbortSignal): Promise<CommitmentAnswer> =>
+    retry(() => postForCommitment(peers, seat, PATH.frostCommit, body, signal), { signal: abort, clock, delayAfter });
+  return combineShares(signing, { ...combined, what: `kind ${order.kind}, number ${order.number}`, ask }, signal);
+}
+
+/** Returns whether too few members have responded, and none has refused. */
+function isOutage(error: unknown): boolean {
+  const isRefusal = (one: unknown): boolean => one instanceof SwarmkeepError && one.kind === "refused";
+  return error instanceof GatherError && !error.failures.some((failure) => isRefusal(failure.error));
 }

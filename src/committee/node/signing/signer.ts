@@ -14,7 +14,8 @@ import { type TlsIdentity, signWithTlsKey, signWithTlsKeyInPool } from "../../..
 import type { CommitmentAnswer, FrostSignRequest, PartialAnswer, ShareAnswer } from "../../core/api.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { evidenceDigest, frostDigest } from "../../core/evidence.js";
-import { SessionBook } from "../../core/sessions.js";
+import { MAXIMUM_BATCH } from "../../core/frost-batch.js";
+import { type Session, SessionBook } from "../../core/sessions.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { notInOffice } from "../office/not-in-office.js";
 import { NonceSeries } from "./nonce-series.js";
@@ -67,10 +68,21 @@ const CLOCK_STEP = 10_000;
  */
 const clockOffset = (): number => Date.now() - performance.now();
 
+type Claimed = Pick<Session<unknown>, "message" | "claim">;
+
+interface OtherShares {
+  /** Of all signers. */
+  readonly commitments: readonly NonceCommitment[];
+  /** By seat. */
+  readonly shares: ReadonlyMap<number, Uint8Array>;
+}
+
 export class Signer {
   readonly seat: number;
   readonly #options: SignerOptions;
   readonly #sessions: SessionBook<FrostNonces>;
+  /** Nonces of commitments for other members' batches. */
+  readonly #reserved: SessionBook<FrostNonces>;
   readonly #ahead: Readonly<Record<keyof typeof AHEAD, NonceSeries>>;
   #offset = clockOffset();
   #isWiped = false;
@@ -79,11 +91,9 @@ export class Signer {
     const { seat, nowMilliseconds } = options;
     this.seat = seat;
     this.#options = options;
-    this.#sessions = new SessionBook({
-      randomId: () => randomBytes(16),
-      nowMilliseconds,
-      wipe: (nonces) => nonces.discard(),
-    });
+    const book = { randomId: () => randomBytes(16), nowMilliseconds, wipe: (nonces: FrostNonces) => nonces.discard() };
+    this.#sessions = new SessionBook(book);
+    this.#reserved = new SessionBook({ ...book, capacityOfEach: 2 * MAXIMUM_BATCH });
     this.#ahead = {
       device: new NonceSeries({ ...AHEAD.device, nowMilliseconds }),
       stranger: new NonceSeries({ ...AHEAD.stranger, nowMilliseconds }),
@@ -158,19 +168,67 @@ export class Signer {
   async share(session: Uint8Array, commitments: readonly NonceCommitment[]): Promise<ShareAnswer> {
     this.#options.expectSpeaking();
     const found = this.#sessions.take(session);
-    if (found === undefined) {
-      throw new SwarmkeepError("this signing session is unknown, used or too old", {
-        kind: "refused",
-        code: "session-unknown",
-        advice: "Start again with the first round: a session signs once, and is lost on a restart.",
-      });
-    }
+    if (found === undefined) throw sessionUnknown();
     try {
       await found.claim?.();
       this.expectInOffice();
       return this.#share(found.message, found.nonces, commitments);
     } finally {
       found.nonces.discard();
+    }
+  }
+
+  /** Round one without a message, for the batches of the member with this seat. */
+  reserve(seat: number): CommitmentAnswer {
+    this.#options.expectSpeaking();
+    const nonces = this.#draw(randomBytes);
+    return { ...nonces.commitment, session: this.#reserved.open({ message: new Uint8Array(), nonces }, String(seat)) };
+  }
+
+  /**
+   * Round two with a commitment of `reserve`. An order with an unknown session or invalid commitments leaves no record.
+   * @param judge builds the message, and returns the record that is stored before the share
+   * @throws as `share`; errors of `judge`
+   */
+  async shareReserved(
+    { session, commitments }: FrostSignRequest,
+    judge: () => Promise<Claimed> | Claimed,
+  ): Promise<Uint8Array> {
+    const found = this.#reserved.take(session);
+    if (found === undefined) throw sessionUnknown();
+    try {
+      const { message, claim } = await judge();
+      expectSignable(message);
+      this.expectInOffice();
+      const share = found.nonces.sign(this.#options.edKey, this.#options.shares.ed25519, { message, commitments });
+      await claim?.();
+      this.expectInOffice();
+      return share;
+    } finally {
+      found.nonces.discard();
+    }
+  }
+
+  /**
+   * Both rounds of the member that combines: returns the verified signature, or undefined if `collect` does.
+   * @param collect gets the others' shares for this member's commitment
+   * @throws CryptoError with the seats of invalid shares or commitments; those of `expectInOffice`
+   */
+  async signLast(
+    message: Uint8Array,
+    collect: (own: NonceCommitment) => Promise<OtherShares | undefined>,
+  ): Promise<Uint8Array | undefined> {
+    const { edKey, shares } = this.#options;
+    this.expectInOffice();
+    expectSignable(message);
+    const nonces = this.#draw(randomBytes);
+    try {
+      const others = await collect(nonces.commitment);
+      if (others === undefined) return undefined;
+      this.expectInOffice();
+      return nonces.signLast(edKey, shares.ed25519, { message, commitments: others.commitments }, others.shares);
+    } finally {
+      nonces.discard();
     }
   }
 
@@ -217,6 +275,14 @@ export class Signer {
   #evidenceDigest(named: Uint8Array, partial: Uint8Array): Uint8Array {
     return evidenceDigest(this.#options.registrySeparator, named, partial);
   }
+}
+
+function sessionUnknown(): SwarmkeepError {
+  return new SwarmkeepError("this signing session is unknown, used or too old", {
+    kind: "refused",
+    code: "session-unknown",
+    advice: "Start again with the first round: a session signs once, and is lost on a restart.",
+  });
 }
 
 /**

@@ -24,6 +24,7 @@ import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import { type EstRequest, encodeEstRequest } from "../../../../src/ca/core/est/est-request.js";
 import { openJournal } from "../../../../src/base/runtime/journal.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
+import { SqliteStore } from "../../../../src/base/runtime/sqlite-store.js";
 import { createMetrics } from "../../../../src/base/runtime/metrics.js";
 import { X509_OID } from "../../../../src/base/statements/x509.js";
 import { RuleBook } from "../../../../src/ca/node/est/rule-book.js";
@@ -616,17 +617,16 @@ describe("rules on host names at a validator", () => {
 
 describe("codes and requests of single use", () => {
   const [what, mine, other] = [seed("code"), seed("request"), seed("another request")];
-  const books: UseBook[] = [];
+  const stores: SqliteStore[] = [];
   after(async () => {
-    for (const book of books) await book.close();
+    for (const store of stores) await store.close();
     await removeScratchFolders();
   });
 
   async function opened(folder: string) {
-    await mkdir(folder, { recursive: true });
-    const book = await UseBook.open(folder);
-    books.push(book);
-    return { book };
+    const store = await SqliteStore.open(`${folder}.sqlite`, "");
+    stores.push(store);
+    return { book: await UseBook.open(store, folder), store };
   }
 
   it("are used for one request, which may repeat it, and for no other until they can be used again", async () => {
@@ -647,13 +647,26 @@ describe("codes and requests of single use", () => {
 
   it("are still used after a restart, and unused if the disk did not store it", async () => {
     const folder = join(await scratchFolder(), "uses");
-    const { book } = await opened(folder);
+    const { book, store } = await opened(folder);
     await book.use(what, mine, NOW + 600, NOW);
-    await book.close();
+    await store.close();
     expect(await codeOf(book.use(seed("lost"), mine, NOW + 600, NOW))).to.equal("database-closed");
     const { book: again } = await opened(folder);
     expect(await again.use(what, other, NOW + 600, NOW + 10)).to.equal(false);
     expect(again.isUsed(seed("lost"), other, NOW + 10)).to.equal(false);
+  });
+
+  it("are taken over from a database of their own", async () => {
+    const folder = join(await scratchFolder(), "uses");
+    await mkdir(folder);
+    const terms = { period: 1, k: 2, notBefore: NOW };
+    const used = [new Uint8Array(32), ...Array.from({ length: 1_100 }, (_, i) => seed(`${i}`))];
+    const earlier = await opened(join(folder, "uses"));
+    await Promise.all(used.map((one) => earlier.book.use(one, mine, NOW + 600, NOW, terms)));
+    await earlier.store.close();
+    const { book } = await opened(folder);
+    for (const one of used)
+      expect(book.find(one, NOW)).to.deep.equal({ at: NOW, until: NOW + 600, request: mine, terms });
   });
 
   it("are taken over from the journal of a release, and deleted when they have expired", async () => {
@@ -663,8 +676,8 @@ describe("codes and requests of single use", () => {
     times.writeUIntBE(NOW + 600, 6, 6);
     await journal.append(Buffer.concat([times, what, mine]));
     await journal.close();
-    await (await opened(folder)).book.close();
-    expect(await readdir(folder)).to.deep.equal(["uses.sqlite"]);
+    await (await opened(folder)).store.close();
+    expect(await readdir(join(folder, ".."))).to.deep.equal(["uses.sqlite"]);
     const { book } = await opened(folder);
     expect(book.find(what, NOW)).to.deep.equal({ at: NOW, until: NOW + 600, request: mine, terms: undefined });
     await Promise.all(Array.from({ length: 16 }, (_, i) => book.use(seed(`${i}`), mine, NOW + 900, NOW + 600)));

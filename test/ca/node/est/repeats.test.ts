@@ -13,7 +13,7 @@ import { certificateSerial } from "../../../../src/ca/core/certificate.js";
 import { decodeDeviceCertificate } from "../../../../src/ca/core/x509/x509-leaf.js";
 import { EstService } from "../../../../src/ca/node/est/service.js";
 import { settle } from "../../../../src/ca/node/est/settling.js";
-import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
+import { FORM, IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
 import { signedRoute } from "../../../../src/ca/node/issuing/late-repeats.js";
 import { IssuanceQueue } from "../../../../src/ca/node/issuing/queue.js";
 import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
@@ -23,12 +23,12 @@ import type { InOfficeParts } from "../../../../src/committee/node/published.js"
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 import { NOW, ed25519Holder, meshId } from "../../core/fixtures.js";
-import { type TestMember, fourMembers } from "../four-members.js";
+import { type TestMember, fourMembers, signInOneRound } from "../four-members.js";
 import { BASE, type EstWorld, codesMessage, estWorld, plainRequest } from "./est-world.js";
 
 const PERIOD_SECONDS = 3_600;
 const START = NOW - (NOW % PERIOD_SECONDS) + PERIOD_SECONDS;
-const holders = Array.from({ length: 48 }, (_, i) => ed25519Holder(`repeats ${i}`));
+const holders = Array.from({ length: 72 }, (_, i) => ed25519Holder(`repeats ${i}`));
 const SEATS = [1, 2, 3, 4];
 
 describe("a repeated request of an EST client", () => {
@@ -273,5 +273,63 @@ describe("a repeated request of an EST client", () => {
     lose(PATH.frostSign, 2);
     expect(device.numberOf(await device.ask(1))).to.equal(0);
     expect(device.signers()).to.deep.equal([1, 3, 4]);
+  });
+
+  describe("at a busy validator, which signs in one round", () => {
+    let paths: string[];
+
+    beforeEach(async () => {
+      signInOneRound(member(1), () => 0);
+      for (let i = 0; i < 2; i++) await (await newDevice()).ask(1);
+      await nextTurn();
+      await nextTurn();
+      paths = [];
+      for (const one of members) one.onCall = (path) => void paths.push(path);
+    });
+    afterEach(() => void Object.assign(member(1), { rota: undefined, oneRound: undefined }));
+
+    it("gets the same certificate from the member that did not sign", async () => {
+      const device = await newDevice("code");
+      const first = await device.ask(1);
+      expect(paths).to.deep.equal([PATH.frostBatch, PATH.frostBatch]);
+      const signers = device.signers();
+      expect(signers).to.have.length(3);
+      setTime(START + 100);
+      const other = SEATS.find((seat) => !signers.includes(seat)) as number;
+      expect(signedPart(await device.ask(other))).to.deep.equal(signedPart(first));
+    });
+
+    for (const stays of [2, 3, 4]) {
+      it(`keeps its code and number if all but member ${stays} fail, and only one of them returns`, async () => {
+        const device = await newDevice("code");
+        const [returns, gone] = SEATS.filter((seat) => seat !== 1 && seat !== stays) as [number, number];
+        member(returns).isAway = member(gone).isAway = true;
+        expect(await codeOf(device.ask(1))).to.equal("too-few-validators");
+        member(returns).isAway = false;
+        setTime(START + 600);
+        expect(device.numberOf(await device.ask(returns))).to.equal(0);
+      });
+    }
+
+    it("renews in one round a certificate in which this member took no part", async () => {
+      const device = await newDevice();
+      member(1).isAway = true;
+      const certificate = await device.ask(2);
+      [member(1).isAway, paths] = [false, []];
+      setTime(START + 100);
+      const request = await plainRequest(device.holder);
+      const renewed = await at(1).service.enrol(request, { certificate }, new AbortController().signal);
+      expect([device.numberOf(renewed), paths]).to.deep.equal([1, [PATH.frostBatch, PATH.frostBatch]]);
+    });
+
+    it("frees a member that has signed a serial which the others had given away", async () => {
+      const device = await newDevice("code");
+      const taken = { index: device.index, period: START / PERIOD_SECONDS, k: 0 };
+      // Member 3 signs the first serial, and is needed for the second.
+      for (const seat of [2, 4]) await at(seat).issued.claim(taken, Uint8Array.of(0x30), FORM.x509);
+      member(2).onCall = () => void (member(2).loses = PATH.frostSign);
+      expect(device.numberOf(await device.ask(1))).to.equal(1);
+      expect(paths[0]).to.equal(PATH.frostBatch);
+    });
   });
 });
