@@ -6,7 +6,7 @@
 import { createPrivateKey, generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
-import { type ConnectionOptions, type TlsOptions, connect, createServer } from "node:tls";
+import { type ConnectionOptions, type Server, type TLSSocket, connect, createServer } from "node:tls";
 
 import { authorityToSign, meshAuthority } from "../../src/ca/core/x509/x509-authority.js";
 import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
@@ -62,18 +62,18 @@ interface Listening {
   close(): void;
 }
 
-async function listen(options: TlsOptions): Promise<Listening> {
+async function listen(server: Server): Promise<Listening> {
   // A byte for the client: in TLS 1.3 its handshake is complete before the server has verified its certificate.
-  const server = createServer(options, (socket) => socket.end("."));
+  server.on("secureConnection", (socket) => socket.end("."));
   server.on("tlsClientError", () => undefined);
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   return { port: (server.address() as AddressInfo).port, close: () => void server.close() };
 }
 
-async function handshakes({ port }: Listening, options: () => ConnectionOptions, count: number): Promise<void> {
+async function handshakes({ port }: Listening, dial: (address: ConnectionOptions) => TLSSocket, count: number): Promise<void> {
   for (let i = 0; i < count; i++) {
-    const socket = connect({ ...options(), host: "127.0.0.1", port });
+    const socket = dial({ host: "127.0.0.1", port });
     const [byte] = (await once(socket, "data")) as [Buffer];
     if (byte.length !== 1) throw new Error("the server did not accept the client");
     socket.destroy();
@@ -96,12 +96,12 @@ export const mutualTlsHandshakesOverPlain: OffchainFigure = {
     const ordinary = pem("CERTIFICATE", certificate);
     const key = createPrivateKey({ key: Buffer.from(pkcs8), format: "der", type: "pkcs8" });
     const plainKey = key.export({ format: "pem", type: "pkcs8" });
-    const mutual = await listen(own.serverOptions());
-    const plain = await listen({ minVersion: "TLSv1.3", key: plainKey, cert: ordinary });
+    const mutual = await listen(own.protect(createServer()));
+    const plain = await listen(createServer({ minVersion: "TLSv1.3", key: plainKey, cert: ordinary }));
     try {
       return await timeRatio({
-        measured: (count) => handshakes(plain, () => ({ ca: ordinary, checkServerIdentity: () => undefined }), count),
-        unit: (count) => handshakes(mutual, () => peer.clientOptions(), count),
+        measured: (count) => handshakes(plain, (address) => connect({ ...address, ca: ordinary, checkServerIdentity: () => undefined }), count),
+        unit: (count) => handshakes(mutual, (address) => peer.connect(address), count),
         count: HANDSHAKES,
         turns: 9,
       });

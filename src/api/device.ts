@@ -8,7 +8,7 @@
  * await agent.keepCertified(signal);
  *
  * const tls = await DeviceTls.open({ agent, keystore });
- * const server = createServer(tls.serverOptions(), handler); // node:tls or node:https
+ * const server = tls.protect(createServer(handler)); // node:tls or node:https
  * void tls.keepFresh(signal, server);
  * ```
  *

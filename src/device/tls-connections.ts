@@ -1,12 +1,10 @@
 /** Checks the peers of open TLS connections again: TLS verifies a certificate in the handshake only. */
 import type { TLSSocket } from "node:tls";
 
-import { bytesToHex } from "@noble/hashes/utils.js";
-
 import { Refusal } from "../base/encoding/refusal.js";
-import { decodeCrl } from "../ca/core/x509/x509-crl.js";
 import { type Clock, seconds } from "../base/runtime/clock.js";
 import type { Agent } from "./agent.js";
+import type { TlsList } from "./tls-list.js";
 
 /** `revoked` includes holds. `expired` refers to the certificate of the handshake, also if the peer has a newer one. */
 export type PeerLapse = "revoked" | "expired";
@@ -49,18 +47,16 @@ const PROOFS_AT_ONCE = 64;
 export class TlsConnections {
   readonly #options: ConnectionsOptions;
   readonly #open = new Map<TLSSocket, Connection>();
-  /** The newest list. Its serials, in hexadecimal, are decoded when a connection needs them. */
-  #list: { readonly number: number; readonly crl: Uint8Array; serials?: ReadonlySet<string> };
+  #list: { readonly number: number; readonly serials: TlsList };
 
-  /** @param crl a verified revocation list, DER */
-  constructor(options: ConnectionsOptions, crl: Uint8Array) {
+  constructor(options: ConnectionsOptions, serials: TlsList) {
     this.#options = options;
-    this.#list = { number: 1, crl };
+    this.#list = { number: 1, serials };
   }
 
-  /** @param crl a newer verified list, DER */
-  setList(crl: Uint8Array): void {
-    this.#list = { number: this.#list.number + 1, crl };
+  /** @param serials a newer list */
+  setList(serials: TlsList): void {
+    this.#list = { number: this.#list.number + 1, serials };
   }
 
   /** Checks a connection now, since its handshake may have used an older list, and keeps it until it closes. */
@@ -109,8 +105,7 @@ export class TlsConnections {
 
   #check(socket: TLSSocket, connection: Connection): void {
     const { serial, expires } = connection.peer;
-    this.#list.serials ??= new Set(decodeCrl(this.#list.crl).entries.map((entry) => bytesToHex(entry.serial)));
-    if (this.#list.serials.has(bytesToHex(serial))) this.#lapse(socket, connection, "revoked");
+    if (this.#list.serials.has(serial)) this.#lapse(socket, connection, "revoked");
     if (seconds(this.#options.clock) >= expires) this.#lapse(socket, connection, "expired");
   }
 

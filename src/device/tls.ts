@@ -11,6 +11,7 @@ import {
   type Server,
   TLSSocket,
   type TlsOptions,
+  connect,
   createSecureContext,
 } from "node:tls";
 
@@ -24,12 +25,14 @@ import {
 } from "../ca/core/x509/x509-leaf.js";
 import { parsePem, pem } from "../base/encoding/pem.js";
 import { peerCertificate } from "../base/net/peer-certificate.js";
-import { type Clock, systemClock } from "../base/runtime/clock.js";
+import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { scopeContains } from "../base/statements/scope.js";
 import type { Agent } from "./agent.js";
 import type { SealedKeystore } from "../ca/client/device/keystore.js";
 import { type DeviceTlsEvent, type PeerLapse, type ShownCertificate, TlsConnections } from "./tls-connections.js";
+import { gateClients } from "./tls-gate.js";
+import { type PeerRefusal, TlsList } from "./tls-list.js";
 import {
   type IssuerOptions,
   type TlsMaterial,
@@ -93,9 +96,12 @@ export class DeviceTls {
   readonly #options: DeviceTlsOptions;
   readonly #connections: TlsConnections;
   #material: TlsMaterial;
-  /** The Ed25519 list by which open connections are checked, DER. */
-  #list: Uint8Array;
-  #context: SecureContext;
+  /** The Ed25519 list, in which peers are looked up. */
+  #list: TlsList;
+  #lookupContext: SecureContext;
+  /** Created when it is used, since OpenSSL decodes the whole list for it. */
+  #context: SecureContext | undefined;
+  readonly #protected = new Set<Server>();
   /** Number of contexts so far. */
   #contexts = 1;
 
@@ -103,10 +109,10 @@ export class DeviceTls {
     const { agent, clock = systemClock, closeWhen = ["revoked"], onEvent = ignore, onError = ignore } = options;
     expectLapses(closeWhen);
     this.#options = options;
-    this.#connections = new TlsConnections({ agent, clock, closeWhen, onEvent, onError }, list);
-    this.#list = list;
+    this.#list = new TlsList(list, material.ca);
+    this.#connections = new TlsConnections({ agent, clock, closeWhen, onEvent, onError }, this.#list);
     this.#material = material;
-    this.#context = createSecureContext(contextOptions(material, options));
+    this.#lookupContext = createSecureContext(lookupOptions(material, options));
   }
 
   /** @throws as `tlsMaterial`; SwarmkeepError `close-reason-unknown` */
@@ -118,12 +124,39 @@ export class DeviceTls {
 
   /** The current context. Connections keep the one with which they were opened. */
   get context(): SecureContext {
-    return this.#context;
+    return (this.#context ??= createSecureContext(contextOptions(this.#material, this.#options)));
+  }
+
+  /**
+   * Makes a server of `node:tls`, `node:https` or `node:http2` accept only clients with a valid certificate of the mesh that is
+   * not revoked, by the list of the last `refresh`. Replaces its certificate, trust anchors and other options of its secure
+   * context. Refused clients cause `tlsClientError` only. Call it before `listen`.
+   * @returns its argument
+   */
+  protect<T extends Server>(server: T): T {
+    if (this.#protected.has(server)) return server;
+    gateClients(server, this.#refusalOf);
+    server.setSecureContext(lookupOptions(this.#material, this.#options));
+    this.#protected.add(server);
+    return server;
+  }
+
+  /**
+   * Connects like `tls.connect` with `clientOptions`, and watches the connection. A given `checkServerIdentity` is called
+   * after the mesh's checks. For `https.request`, give it as `createConnection`.
+   * @param scope required scope of the server's certificate
+   */
+  connect(options: ConnectionOptions, scope?: string): TLSSocket {
+    const checkServerIdentity: ConnectionOptions["checkServerIdentity"] = (host, shown) =>
+      this.#refusalOf(shown.raw) ?? scopeRefusal(shown.raw, scope) ?? options.checkServerIdentity?.(host, shown);
+    const verified = { secureContext: this.#lookupContext, session: undefined, rejectUnauthorized: true };
+    return this.watch(connect({ ...options, ...verified, checkServerIdentity }));
   }
 
   /**
    * Options for `tls.createServer` and `https.createServer`: TLS 1.3, and only clients with a certificate of the mesh
-   * that is not revoked. Every connection has a complete handshake (see `contextOptions`).
+   * that is not revoked. Every connection has a complete handshake (see `contextOptions`), in which OpenSSL verifies the
+   * whole list; `protect` is faster.
    */
   serverOptions(): TlsOptions {
     return { ...contextOptions(this.#material, this.#options), requestCert: true, rejectUnauthorized: true };
@@ -131,26 +164,19 @@ export class DeviceTls {
 
   /**
    * Options for `tls.connect` and `https.request`: shows the device's certificate, and accepts a server of the mesh
-   * that is not revoked. Give the connection to `watch`, so that it ends when the server is revoked.
+   * that is not revoked. Give the connection to `watch`, so that it ends when the server is revoked. `connect` is faster.
    * @param scope required scope of the server's certificate. Its host name is not checked, since devices move
    */
   clientOptions(scope?: string): ConnectionOptions {
     return {
-      secureContext: this.#context,
+      secureContext: this.context,
       // Agents of `https` share connections and sessions among requests with the same options, of which they compare
       // neither the context nor the scope. They compare this one, which has no other effect beside a context.
       sessionIdContext: `${this.#contexts} ${scope ?? ""}`,
       // Resumed connections are not verified, so that agents must not add their stored sessions.
       session: undefined,
       rejectUnauthorized: true,
-      checkServerIdentity: (_host, certificate) => {
-        try {
-          expectScope(decodedOnce(certificate.raw), scope);
-          return undefined;
-        } catch (error) {
-          return error instanceof Error ? error : new Error(String(error));
-        }
-      },
+      checkServerIdentity: (_host, { raw }) => scopeRefusal(raw, scope),
     };
   }
 
@@ -180,7 +206,9 @@ export class DeviceTls {
     let served = this.#material;
     const serve = (): void => {
       if (served === this.#material) return;
-      for (const server of servers) server.setSecureContext(contextOptions(this.#material, this.#options));
+      for (const server of servers.filter((one) => !this.#protected.has(one))) {
+        server.setSecureContext(contextOptions(this.#material, this.#options));
+      }
       served = this.#material;
     };
     while (!signal.aborted) {
@@ -200,17 +228,28 @@ export class DeviceTls {
     const material = completeTlsMaterial(await partialTlsMaterial(this.#options, signal), this.#material);
     const known = this.#material;
     if (material.crl !== known.crl || material.chain !== known.chain || material.ca !== known.ca) {
-      this.#context = createSecureContext(contextOptions(material, this.#options));
+      const options = lookupOptions(material, this.#options);
+      this.#lookupContext = createSecureContext(options);
+      for (const server of this.#protected) server.setSecureContext(options);
+      this.#context = undefined;
       this.#material = material;
       this.#contexts++;
     }
     onFetched();
     const list = await listOf(this.#options, material, signal);
-    if (Buffer.compare(list, this.#list) !== 0) this.#connections.setList(list);
-    this.#list = list;
+    if (Buffer.compare(list, this.#list.encoded) !== 0 || material.ca !== known.ca) {
+      this.#list = new TlsList(list, material.ca);
+      this.#connections.setList(this.#list);
+    }
     this.#connections.check();
     await this.#connections.checkExpired(signal);
   }
+
+  /** With `p256`, OpenSSL has checked the lists (see `lookupOptions`). */
+  readonly #refusalOf = (certificate: Uint8Array): PeerRefusal | undefined => {
+    const { issuer, clock = systemClock } = this.#options;
+    return issuer === "p256" ? undefined : this.#list.refusalOf(certificate, seconds(clock));
+  };
 
   readonly #add = (socket: TLSSocket): void => {
     // A program that accepts peers without a valid certificate judges them itself.
@@ -287,6 +326,15 @@ function decodedOnce(certificate: Uint8Array): DeviceCertificate {
   return decoded.remember(name, () => decodeDeviceCertificate(judgedCertificate(Uint8Array.from(certificate))));
 }
 
+function scopeRefusal(certificate: Uint8Array, scope: string | undefined): Error | undefined {
+  try {
+    expectScope(decodedOnce(certificate), scope);
+    return undefined;
+  } catch (error) {
+    return error instanceof Error ? error : new Error(String(error));
+  }
+}
+
 function expectScope(device: DeviceCertificate, scope: string | undefined): void {
   if (scope === undefined || scopeContains(scope, device.scope)) return;
   throw new SwarmkeepError(`device ${device.index} is certified for ${device.scope}, which is not within ${scope}`, {
@@ -314,4 +362,9 @@ function contextOptions(
     // Node reads only the first list of a text.
     crl: root === undefined ? crl : parsePem(crl).map(({ label, der }) => pem(label, der)),
   };
+}
+
+/** Without the list. The P-256 issuer keeps its lists: the root's applies to the issuers in a peer's chain. */
+function lookupOptions(material: TlsMaterial, options: DeviceTlsOptions): SecureContextOptions {
+  return { ...contextOptions(material, options), ...(options.issuer !== "p256" && { crl: undefined }) };
 }

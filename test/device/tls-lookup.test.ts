@@ -1,0 +1,194 @@
+/** Mutual TLS in which the library looks peers up in the list. OpenSSL, with the same list, is the reference. */
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import { connect as connectHttp2, createSecureServer } from "node:http2";
+import { createServer as createHttpsServer, request } from "node:https";
+import type { AddressInfo } from "node:net";
+import { type ConnectionOptions, type Server, type TLSSocket, connect, createServer } from "node:tls";
+
+import { expect } from "chai";
+
+import { parsePem } from "../../src/base/encoding/pem.js";
+import { CLOCK_SKEW_SECONDS } from "../../src/base/statements/cose.js";
+import { readCrlFrame } from "../../src/ca/core/x509/x509-crl.js";
+import { decodeDeviceCertificate, deviceCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
+import { TlsList } from "../../src/device/tls-list.js";
+import { DeviceTls, type DeviceTlsOptions, peerDevice, tlsMaterial } from "../../src/device/tls.js";
+import { removeScratchFolders } from "../base/runtime/scratch.js";
+import { signX509 } from "../ca/core/fixtures.js";
+import { type TestDevice, makeDevice } from "./device-fixture.js";
+import { TestMesh } from "./mesh-fixture.js";
+import { SteppedClock } from "./stepped-clock.js";
+import { RealClock } from "./tls-mesh.js";
+
+const [SERVER, CLIENT] = [257, 513];
+
+describe("mutual TLS with a lookup in the revocation list", () => {
+  let mesh: TestMesh;
+  let [serving, calling]: TestDevice[] = [];
+  const cleanUp: (() => unknown)[] = [];
+
+  async function certified(of: TestMesh, base: number): Promise<TestDevice> {
+    const device = await makeDevice(of, { base });
+    cleanUp.push(() => device.agent.close());
+    await device.agent.adoptBundle(of.bundle);
+    await device.agent.enrol();
+    return device;
+  }
+
+  beforeEach(async () => {
+    mesh = await TestMesh.create(4, new RealClock());
+    [serving, calling] = [await certified(mesh, 256), await certified(mesh, 512)];
+  });
+  afterEach(async () => {
+    for (const step of cleanUp.splice(0).reverse()) await step();
+  });
+  after(removeScratchFolders);
+
+  function open(device: TestDevice | undefined, options: Partial<DeviceTlsOptions> = {}): Promise<DeviceTls> {
+    const { agent, keystore } = device as TestDevice;
+    return DeviceTls.open({ agent, keystore, ...options });
+  }
+
+  async function revoke(index: number, tls: DeviceTls): Promise<void> {
+    mesh.revoked.add(index);
+    mesh.headNumber += 1;
+    await tls.refresh();
+  }
+
+  async function listen(server: Server): Promise<{ host: string; port: number }> {
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    cleanUp.push(() => server.close());
+    return { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+  }
+
+  const greet = (socket: TLSSocket): unknown => socket.on("error", () => undefined).resume().end(String(peerDevice(socket).index));
+
+  /** Sends data with the handshake. @returns the server's data, or the code with which this client has refused the server */
+  function outcome(socket: TLSSocket): Promise<string> {
+    let [text, isSecure] = ["", false];
+    socket.once("secureConnect", () => (isSecure = true)).on("data", (data: Buffer) => (text += data.toString()));
+    socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => (text += isSecure || code === "ECONNRESET" ? "" : code)).write("early");
+    return new Promise((resolve) => socket.once("close", () => resolve(text)));
+  }
+
+  /** Returns the code with which the server refuses a client, which must not get any data. */
+  async function refusal(server: Server, socket: TLSSocket): Promise<unknown> {
+    const refused = once(server, "tlsClientError") as Promise<[NodeJS.ErrnoException, TLSSocket]>;
+    expect(await outcome(socket)).to.equal("");
+    const [error, own] = await refused;
+    return own.authorizationError ?? error.code;
+  }
+
+  for (const minVersion of ["TLSv1.3", "TLSv1.2"] as const) {
+    it(`gives no listener a revoked client or its data, whatever the server's options, in ${minVersion}`, async () => {
+      const [tls, client] = [await open(serving, { minVersion, closeWhen: [] }), await open(calling, { minVersion })];
+      const server = tls.protect(createServer({ requestCert: false, rejectUnauthorized: false }, greet));
+      const address = { ...(await listen(server)), maxVersion: minVersion };
+      expect(await outcome(client.connect(address))).to.equal(String(CLIENT));
+      expect(server).to.have.property("crl", undefined);
+
+      const seen: string[] = [];
+      server.prependListener("secureConnection", (socket) => seen.push("socket") && socket.write("secret"));
+      // The only event with the socket before the verdict.
+      server.on("keylog", (_, socket: TLSSocket) => socket.on("data", () => seen.push("data")));
+      await revoke(CLIENT, tls);
+      expect(await refusal(server, client.connect(address))).to.equal("CERT_REVOKED");
+      expect(seen).to.deep.equal([]);
+    });
+  }
+
+  it("refuses clients without a certificate and of another mesh, also if the program loosens the server", async () => {
+    const server = (await open(serving)).protect(createServer(greet));
+    const address = await listen(server);
+    const stranger = await open(await certified(await TestMesh.create(7, new RealClock()), 512));
+    for (const rejectUnauthorized of [true, false]) {
+      Object.assign(server, { rejectUnauthorized });
+      for (const shown of [{}, stranger.clientOptions()]) {
+        expect(await refusal(server, connect({ ...shown, ...address, rejectUnauthorized: false }))).to.be.a("string");
+      }
+    }
+  });
+
+  it("refuses on both sides while the list is stale, and accepts again with the time", async () => {
+    const clock = new SteppedClock();
+    const [late, lateClient, client] = [await open(serving, { clock }), await open(calling, { clock }), await open(calling)];
+    const [lateServer, server] = [late.protect(createServer(greet)), (await open(serving)).protect(createServer(greet))];
+    const [lateAddress, address] = [await listen(lateServer), await listen(server)];
+    const { nextUpdate } = readCrlFrame(await (serving as TestDevice).agent.crl());
+    clock.now = () => 1000 * (nextUpdate + 3_600);
+    expect(await refusal(lateServer, client.connect(lateAddress))).to.equal("CRL_HAS_EXPIRED");
+    expect(await outcome(lateClient.connect(address))).to.equal("CRL_HAS_EXPIRED");
+    clock.now = () => Date.now();
+    expect(await outcome(lateClient.connect(lateAddress))).to.equal(String(CLIENT));
+  });
+
+  it("sends nothing to a revoked server or one of another scope, whatever the client's options", async () => {
+    let received = "";
+    const closed: Promise<unknown>[] = [];
+    const server = createServer((await open(serving)).serverOptions(), (socket) => {
+      socket.on("error", () => undefined).on("data", (data: Buffer) => (received += data.toString()));
+    });
+    server.on("connection", (socket) => closed.push(new Promise((resolve) => socket.once("close", resolve))));
+    const client = await open(calling);
+    const loose: ConnectionOptions = { ...(await listen(server)), rejectUnauthorized: false };
+    const pinned = (): Error => Object.assign(new Error("another key"), { code: "PINNED" });
+    expect(await outcome(client.connect({ ...loose, checkServerIdentity: pinned }))).to.equal("PINNED");
+    const blind = { ...loose, checkServerIdentity: () => undefined };
+    expect(await outcome(client.connect(blind, "geo:u9"))).to.equal("out-of-scope");
+    await revoke(SERVER, client);
+    expect(await outcome(client.connect(blind))).to.equal("CERT_REVOKED");
+    // A program of a release, whose own check replaces the library's.
+    const own = { ...client.clientOptions(), ...blind, rejectUnauthorized: true };
+    expect(await outcome(connect(own))).to.equal("CERT_REVOKED");
+    await Promise.all(closed);
+    expect(received).to.equal("");
+  });
+
+  it("serves HTTPS and HTTP/2 with a renewed certificate, until the client is revoked", async () => {
+    const [tls, client] = [await open(serving), await open(calling)];
+    const first = tls.protect(createHttpsServer((_, response) => response.end("answer")));
+    const second = tls.protect(createSecureServer({}, (_, response) => response.end("answer")));
+    const [address, http2Address] = [await listen(first), await listen(second)];
+    await serving?.agent.renew();
+    await tls.refresh();
+    const sent = request({ ...address, createConnection: () => client.connect(address) }).end();
+    const [response] = (await once(sent, "response")) as [IncomingMessage];
+    const { chain } = await tlsMaterial((serving as TestDevice).agent, (serving as TestDevice).keystore);
+    expect(peerDevice(response.socket as TLSSocket)).to.deep.equal(decodeDeviceCertificate(derOf(chain)));
+    await once(response.resume(), "end");
+    const createConnection = (): TLSSocket => client.connect({ ...http2Address, ALPNProtocols: ["h2"] });
+    const session = connectHttp2(`https://127.0.0.1:${http2Address.port}`, { createConnection });
+    expect(String(await once(session.request(), "data"))).to.equal("answer");
+    session.destroy();
+
+    await revoke(CLIENT, tls);
+    expect(await refusal(first, client.connect(address))).to.equal("CERT_REVOKED");
+    expect(await refusal(second, createConnection())).to.equal("CERT_REVOKED");
+  });
+
+  const derOf = (text: string): Uint8Array => parsePem(text)[0]?.der as Uint8Array;
+
+  it("accepts only within the list's times, under its signature, and for its issuer", async () => {
+    const materialOf = ({ agent, keystore }: TestDevice) => tlsMaterial(agent, keystore);
+    const { chain, ca, crl } = await materialOf(calling as TestDevice);
+    const foreign = await materialOf(await certified(await TestMesh.create(7, new RealClock()), 512));
+    const [leaf, list] = [derOf(chain), new TlsList(derOf(crl), ca)];
+    const { thisUpdate, nextUpdate } = readCrlFrame(list.encoded);
+    const from = thisUpdate - CLOCK_SKEW_SECONDS;
+    expect([from - 1, from, nextUpdate - 1, nextUpdate].map((now) => list.refusalOf(leaf, now)?.code)).to.deep.equal([
+      "CRL_NOT_YET_VALID",
+      undefined,
+      undefined,
+      "CRL_HAS_EXPIRED",
+    ]);
+    expect(list.refusalOf(derOf(foreign.chain), from)?.code).to.equal("UNABLE_TO_GET_CRL");
+    expect(list.refusalOf(leaf.subarray(1), from)?.code).to.equal("UNABLE_TO_GET_CRL");
+    expect(new TlsList(list.encoded, foreign.ca).refusalOf(leaf, from)?.code).to.equal("CRL_SIGNATURE_FAILURE");
+
+    const fields = decodeDeviceCertificate(leaf);
+    const short = signX509(deviceCertificateToSign({ ...fields, notBefore: from - 60, expires: from + 10 }, [], fields.authority));
+    expect(list.refusalOf(short, from)).to.equal(undefined);
+    expect(list.refusalOf(short, from + 11)?.code).to.equal("CERT_HAS_EXPIRED");
+  });
+});
