@@ -5,6 +5,7 @@
  */
 import { setMaxListeners } from "node:events";
 
+import { loadHttpAlone } from "../base/runtime/lean-http.js";
 import { endWithOwner } from "../base/runtime/owner.js";
 
 const REQUIRED_MAJOR = 20;
@@ -29,6 +30,7 @@ async function main(): Promise<void> {
     process.exitCode = ENVIRONMENT;
     return;
   }
+  await loadHttpAlone();
   const { run } = await import("./program.js");
   process.exitCode = await run(process.argv);
 }

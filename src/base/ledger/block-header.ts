@@ -4,8 +4,10 @@
  * forks; Besu's `BftBlockHashing`, `QbftExtraDataCodec` and `IbftExtraDataCodec` for chains whose validators seal each
  * block.
  */
-import { decodeRlp, encodeRlp, keccak256, toBeHex, type RlpStructuredData } from "ethers";
+import { decodeRlp, encodeRlp, toBeHex, type RlpStructuredData } from "ethers";
 
+import { treeKeccak } from "../crypto/keccak.js";
+import { fromHex0x, toHex0x } from "../encoding/hex.js";
 import { LedgerError } from "./errors.js";
 
 type Kind = "quantity" | "bytes" | number;
@@ -69,7 +71,9 @@ export function hashHeader(block: Readonly<Record<string, unknown>>, expected: s
   let first: string | undefined;
   for (const own of [fields, ...withoutSeals(fields, block)]) {
     for (const further of arrangements(unknown)) {
-      const hash = keccak256(encodeRlp([...own, ...known, ...further]));
+      // Not the conversions and the hash of ethers, which are slower: every daemon hashes each block.
+      const encoded = encodeRlp([...own, ...known, ...further].map(fromHex0x));
+      const hash = toHex0x(treeKeccak(fromHex0x(encoded)));
       if (hash === expected) return hash;
       first ??= hash;
     }

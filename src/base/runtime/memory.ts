@@ -10,6 +10,10 @@ import type { Clock } from "./clock.js";
  * certificates issues 17 % fewer.
  */
 const BUSY = 0.25;
+/** Share of a core below which a process serves next to no requests, so that a pause delays none. */
+const QUIET = 0.05;
+
+export type Load = "quiet" | "working" | "busy";
 
 /**
  * V8 enlarges its young generation to 16 MB or more while modules are loaded, and keeps that. Without growth it has
@@ -29,6 +33,7 @@ export class YoungGeneration {
   readonly #limit: (isLimited: boolean) => void;
   readonly #utilisation: () => EventLoopUtilization;
   #last: EventLoopUtilization;
+  #isLimited: boolean | undefined;
 
   constructor(
     limit: (isLimited: boolean) => void = limitYoungGeneration,
@@ -39,14 +44,15 @@ export class YoungGeneration {
     this.#last = utilisation();
   }
 
-  /** Called from time to time. @returns whether the process was busy since the last call */
-  advance(): boolean {
+  /** Called from time to time. @returns the load of the process since the last call */
+  advance(): Load {
     const now = this.#utilisation();
     const [active, idle] = [now.active - this.#last.active, now.idle - this.#last.idle];
     this.#last = now;
     const isBusy = active > BUSY * (active + idle);
-    this.#limit(!isBusy);
-    return isBusy;
+    if (this.#isLimited !== !isBusy) this.#limit((this.#isLimited = !isBusy));
+    if (isBusy) return "busy";
+    return active > QUIET * (active + idle) ? "working" : "quiet";
   }
 }
 
@@ -85,16 +91,18 @@ export class MemoryRelease {
   /**
    * Called from time to time.
    * @param state another value after each change that used much memory
-   * @param isBusy postpones a collection that is due: it would stall requests, and V8 then collects by itself
+   * @param load a collection that is due waits for `quiet`: it would stall requests, and V8 then collects by itself
    */
-  advance(state: unknown, isBusy = false): void {
+  advance(state: unknown, load: Load = "quiet"): void {
     const now = this.#clock.now();
     if (state !== this.#state) {
       this.#state = state;
       this.#due = now + SETTLED;
     }
     if (this.#due === undefined || now < this.#due) return;
-    this.#due = isBusy ? now + SETTLED : undefined;
-    if (!isBusy) this.#collect();
+    if (load === "busy") this.#due = now + SETTLED;
+    if (load !== "quiet") return;
+    this.#due = undefined;
+    this.#collect();
   }
 }

@@ -1,7 +1,8 @@
 import { expect } from "chai";
 
 import { systemClock } from "../../../src/base/runtime/clock.js";
-import { MemoryRelease, YoungGeneration, collectGarbage } from "../../../src/base/runtime/memory.js";
+import { type Load, MemoryRelease, YoungGeneration, collectGarbage } from "../../../src/base/runtime/memory.js";
+import { TYPESCRIPT, run } from "../../tools.js";
 
 describe("memory", () => {
   it("is collected on request", async () => {
@@ -12,17 +13,28 @@ describe("memory", () => {
     expect(dropped.deref()).to.equal(undefined);
   });
 
+  it("is not spent on undici by the program's import of node:http", async () => {
+    const lean = new URL("../../../src/base/runtime/lean-http.ts", import.meta.url).href;
+    const script = `await (await import("${lean}")).loadHttpAlone();
+      const { default: http, globalAgent, request } = await import("node:http");
+      const isLoaded = process.moduleLoadList.some((name) => name.includes("undici"));
+      console.log(isLoaded, typeof request, typeof globalAgent, http.WebSocket === WebSocket)`;
+    const { stdout } = await run(process.execPath, [...TYPESCRIPT, "--input-type=module", "-e", script]);
+    expect(stdout.trim()).to.equal("false function object true");
+  });
+
   it("is released once, half a minute after the start and after each change", () => {
     let [now, collections] = [0, 0];
     const release = new MemoryRelease({ ...systemClock, now: () => now }, () => collections++);
-    const at = (second: number, state: string, isBusy = false): number => {
+    const at = (second: number, state: string, load: Load = "quiet"): number => {
       now = 1_000 * second;
-      release.advance(state, isBusy);
+      release.advance(state, load);
       return collections;
     };
     expect([at(1, "first"), at(30, "first"), at(31, "first"), at(500, "first")]).to.deep.equal([0, 0, 1, 1]);
     expect([at(600, "second"), at(610, "third"), at(635, "third"), at(640, "third")]).to.deep.equal([1, 1, 1, 2]);
-    expect([at(700, "busy"), at(730, "busy", true), at(731, "busy"), at(760, "busy")]).to.deep.equal([2, 2, 2, 3]);
+    expect([at(700, "busy"), at(730, "busy", "busy"), at(731, "busy"), at(760, "busy")]).to.deep.equal([2, 2, 2, 3]);
+    expect([at(800, "last"), at(830, "last", "working"), at(831, "last")]).to.deep.equal([3, 3, 4]);
   });
 
   it("of the young generation grows only while the process is busy", () => {
@@ -32,13 +44,14 @@ describe("memory", () => {
       (isLimited) => limits.push(isLimited),
       () => ({ active, idle, utilization: 0 }),
     );
-    for (const [worked, waited] of [
-      [10, 990],
-      [400, 600],
-      [250, 750],
+    for (const [worked, waited, load] of [
+      [10, 990, "quiet"],
+      [60, 940, "working"],
+      [400, 600, "busy"],
+      [250, 750, "working"],
     ] as const) {
       [active, idle] = [active + worked, idle + waited];
-      young.advance();
+      expect(young.advance()).to.equal(load);
     }
     expect(limits).to.deep.equal([true, false, true]);
   });

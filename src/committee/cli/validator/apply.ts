@@ -1,8 +1,6 @@
 /** `swarmkeep validator apply`: registers a gateway as a candidate for the committee, based on its certificate. */
 import type { Command } from "commander";
 
-import { openDevice } from "../../../device/open.js";
-import { applyAsCandidate } from "../../../device/candidate.js";
 import { readPassphrase } from "../../../base/runtime/passphrase.js";
 import { shellWord } from "../../../base/statements/shell.js";
 import { action } from "../../../cli/shared/command.js";
@@ -23,6 +21,9 @@ export function registerApply(group: Command): void {
     .option("--device-passphrase-file <file>", "passphrase of that folder; by default that of the validator's folder")
     .action(
       action<ApplyOptions>(async (context, options) => {
+        // Loaded on demand: `validator run` would keep a device's modules in memory.
+        const { openDevice } = await import("../../../device/open.js");
+        const { applyAsCandidate } = await import("../../../device/candidate.js");
         await asValidator(context, options, async (ledger, sender) => {
           const { deviceFolder: device, devicePassphraseFile: file } = options;
           const passphrase =
