@@ -71,7 +71,11 @@ async function listen(server: Server): Promise<Listening> {
   return { port: (server.address() as AddressInfo).port, close: () => void server.close() };
 }
 
-async function handshakes({ port }: Listening, dial: (address: ConnectionOptions) => TLSSocket, count: number): Promise<void> {
+async function handshakes(
+  { port }: Listening,
+  dial: (address: ConnectionOptions) => TLSSocket,
+  count: number,
+): Promise<void> {
   for (let i = 0; i < count; i++) {
     const socket = dial({ host: "127.0.0.1", port });
     const [byte] = (await once(socket, "data")) as [Buffer];
@@ -100,7 +104,12 @@ export const mutualTlsHandshakesOverPlain: OffchainFigure = {
     const plain = await listen(createServer({ minVersion: "TLSv1.3", key: plainKey, cert: ordinary }));
     try {
       return await timeRatio({
-        measured: (count) => handshakes(plain, (address) => connect({ ...address, ca: ordinary, checkServerIdentity: () => undefined }), count),
+        measured: (count) =>
+          handshakes(
+            plain,
+            (address) => connect({ ...address, ca: ordinary, checkServerIdentity: () => undefined }),
+            count,
+          ),
         unit: (count) => handshakes(mutual, (address) => peer.connect(address), count),
         count: HANDSHAKES,
         turns: 9,

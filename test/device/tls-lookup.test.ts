@@ -62,13 +62,19 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     return { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
   }
 
-  const greet = (socket: TLSSocket): unknown => socket.on("error", () => undefined).resume().end(String(peerDevice(socket).index));
+  const greet = (socket: TLSSocket): unknown =>
+    socket
+      .on("error", () => undefined)
+      .resume()
+      .end(String(peerDevice(socket).index));
 
   /** Sends data with the handshake. @returns the server's data, or the code with which this client has refused the server */
   function outcome(socket: TLSSocket): Promise<string> {
     let [text, isSecure] = ["", false];
     socket.once("secureConnect", () => (isSecure = true)).on("data", (data: Buffer) => (text += data.toString()));
-    socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => (text += isSecure || code === "ECONNRESET" ? "" : code)).write("early");
+    socket
+      .on("error", ({ code = "" }: NodeJS.ErrnoException) => (text += isSecure || code === "ECONNRESET" ? "" : code))
+      .write("early");
     return new Promise((resolve) => socket.once("close", () => resolve(text)));
   }
 
@@ -112,8 +118,15 @@ describe("mutual TLS with a lookup in the revocation list", () => {
 
   it("refuses on both sides while the list is stale, and accepts again with the time", async () => {
     const clock = new SteppedClock();
-    const [late, lateClient, client] = [await open(serving, { clock }), await open(calling, { clock }), await open(calling)];
-    const [lateServer, server] = [late.protect(createServer(greet)), (await open(serving)).protect(createServer(greet))];
+    const [late, lateClient, client] = [
+      await open(serving, { clock }),
+      await open(calling, { clock }),
+      await open(calling),
+    ];
+    const [lateServer, server] = [
+      late.protect(createServer(greet)),
+      (await open(serving)).protect(createServer(greet)),
+    ];
     const [lateAddress, address] = [await listen(lateServer), await listen(server)];
     const { nextUpdate } = readCrlFrame(await (serving as TestDevice).agent.crl());
     clock.now = () => 1000 * (nextUpdate + 3_600);
@@ -187,7 +200,9 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     expect(new TlsList(list.encoded, foreign.ca).refusalOf(leaf, from)?.code).to.equal("CRL_SIGNATURE_FAILURE");
 
     const fields = decodeDeviceCertificate(leaf);
-    const short = signX509(deviceCertificateToSign({ ...fields, notBefore: from - 60, expires: from + 10 }, [], fields.authority));
+    const short = signX509(
+      deviceCertificateToSign({ ...fields, notBefore: from - 60, expires: from + 10 }, [], fields.authority),
+    );
     expect(list.refusalOf(short, from)).to.equal(undefined);
     expect(list.refusalOf(short, from + 11)?.code).to.equal("CERT_HAS_EXPIRED");
   });

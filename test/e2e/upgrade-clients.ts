@@ -132,17 +132,27 @@ export class EstDevices {
     return certificateIn(await this.#curl(member, "cacerts"));
   }
 
-  /** Enrols the next device with a one-time code. @returns its position */
-  async enrol(member: ValidatorProcess): Promise<number> {
-    const { mesh, batch } = this.#fleet;
-    const position = this.#used++;
-    const order = { index: this.index(position), lifetimeSeconds: 600 };
-    const answer = await persistently(async () => {
-      const { code } = await giveCode(mesh.ledger, await mesh.clients(), mesh.registrar, batch, order);
-      return this.#post(member, "simpleenroll", position, "-u", `${order.index}:${code}`);
+  /** Enrols the next devices at once, with one-time codes. @returns their positions */
+  async enrol(member: ValidatorProcess, count: number): Promise<number[]> {
+    const positions = Array.from({ length: count }, () => this.#used++);
+    const codes: string[] = [];
+    for (const position of positions) codes[position] = await this.#code(position);
+    const enrolments = positions.map(async (position) => {
+      const answer = await persistently(async (attempt) => {
+        // The release uses a code up with the first request.
+        const code = attempt === 1 ? codes[position] : await this.#code(position);
+        return this.#post(member, "simpleenroll", position, "-u", `${this.index(position)}:${code}`);
+      });
+      await writeFile(this.file(position, "pem"), certificateIn(answer));
     });
-    await writeFile(this.file(position, "pem"), certificateIn(answer));
-    return position;
+    await Promise.all(enrolments);
+    return positions;
+  }
+
+  async #code(position: number): Promise<string> {
+    const { mesh, batch } = this.#fleet;
+    const order = { index: this.index(position), lifetimeSeconds: 600 };
+    return (await giveCode(mesh.ledger, await mesh.clients(), mesh.registrar, batch, order)).code;
   }
 
   /** Stores the new certificate if there is one. */
@@ -192,9 +202,9 @@ function certificateIn({ status, body }: Answer): string {
   return pem("CERTIFICATE", decodeCertsOnly(new Uint8Array(Buffer.from(body, "base64")))[0] as Uint8Array);
 }
 
-async function persistently(ask: () => Promise<Answer>): Promise<Answer> {
+async function persistently(ask: (attempt: number) => Promise<Answer>): Promise<Answer> {
   for (let attempt = 1; ; attempt++) {
-    const answer = await ask();
+    const answer = await ask(attempt);
     if (attempt === ATTEMPTS || (answer.status !== 429 && answer.status !== 503)) return answer;
     console.log(`      repeated after ${answer.status}: ${answer.body}`);
     await new Promise((resolve) => setTimeout(resolve, 5_000 * attempt));

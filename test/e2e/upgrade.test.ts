@@ -34,6 +34,8 @@ import { eventually } from "./waiting.js";
 
 const MEMBERS = 4;
 const ROUNDS = 6;
+/** EST devices that come to one member at once. */
+const CROWD = 3;
 
 function scenario(): void {
   let mesh: ScenarioMesh;
@@ -54,7 +56,7 @@ function scenario(): void {
     // The later registrations wait until the members have this one too.
     fleets.push(await releasedDevices(mesh, ROUNDS));
     fleets.push(await currentDevices(mesh, ROUNDS, closers));
-    est = await EstDevices.register(mesh, 2 * ROUNDS);
+    est = await EstDevices.register(mesh, (1 + CROWD) * ROUNDS);
   });
 
   after(async () => {
@@ -95,26 +97,30 @@ function scenario(): void {
     enrolled[fleet] = device;
   }
 
-  /** The first member is upgraded first, and the last one last. A device renews where it has not enrolled. */
+  /** The first member is upgraded first, and the last one last. */
   const ends = (): [ValidatorProcess, ValidatorProcess] => [mesh.validator(1), mesh.validator(MEMBERS)];
 
+  async function expectEstLeaf(position: number): Promise<void> {
+    expectNewLeaf(await readFile(est.file(position, "pem")), est.index(position));
+  }
+
+  async function expectEstRenewed(member: ValidatorProcess, position: number): Promise<void> {
+    const { status, body } = await est.renew(member, position);
+    expect(status, body).to.equal(200);
+    await expectEstLeaf(position);
+  }
+
+  /** The first member gets a crowd, for which this version signs in one round with the members that can. */
   async function expectEstServed(): Promise<void> {
     const [first, last] = ends();
-    earlierByEst = [];
-    for (const [enrolling, renewing] of [
-      [first, last],
-      [last, first],
-    ] as const) {
-      const position = await est.enrol(enrolling);
-      expectNewLeaf(await readFile(est.file(position, "pem")), est.index(position));
-      // Within the same second, the release renews with the same serial and times, which is the same certificate.
-      const second = Math.floor(Date.now() / 1000);
-      await eventually("the next second has begun", async () => Date.now() >= 1000 * (second + 1) || undefined);
-      const { status, body } = await est.renew(renewing, position);
-      expect(status, body).to.equal(200);
-      expectNewLeaf(await readFile(est.file(position, "pem")), est.index(position));
-      earlierByEst.push(position);
-    }
+    const [lone = 0] = await est.enrol(last, 1);
+    const [moved = 0, ...staying] = (earlierByEst = await est.enrol(first, CROWD));
+    for (const position of [lone, ...earlierByEst]) await expectEstLeaf(position);
+    // Within the same second, the release renews with the same serial and times, which is the same certificate.
+    const second = Math.floor(Date.now() / 1000);
+    await eventually("the next second has begun", async () => Date.now() >= 1000 * (second + 1) || undefined);
+    await Promise.all([lone, ...staying].map((position) => expectEstRenewed(first, position)));
+    await expectEstRenewed(last, moved);
   }
 
   /** Every member signs heads, and all kinds of client get certificates. */
@@ -189,7 +195,7 @@ function scenario(): void {
 }
 
 describe("a mesh of release 566d5392 that is upgraded one member at a time", function () {
-  this.timeout(900_000);
+  this.timeout(1_200_000);
   if (isReleaseInHistory()) withTool("curl", "upgrades", () => withTool("openssl", "upgrades", scenario));
   else it.skip(`this checkout's history lacks commit ${RELEASE.slice(0, 8)}: run git fetch --unshallow`);
 });
