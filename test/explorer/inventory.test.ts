@@ -256,6 +256,11 @@ describe("a registrar's data in the explorer", function () {
       await page.goto(`${server.url}/inventory`);
       await shows(page, "needs the key of this explorer");
       await picture(page, "inventory-no-key");
+      const refused = page.waitForResponse((response) => response.url().includes("/inventory/devices/1"));
+      await page.goto(`${server.url}/devices/1`);
+      await refused;
+      await settled(page);
+      expect(await page.locator("main").innerText(), "a public page").not.to.contain("needs the key");
       for (const [name, path, text] of [
         ["inventory", `/inventory?order=#key=${registrar.key}`, MARKUP],
         ["inventory-refused", "/inventory?state=refused", "Request a scope within grp:city."],

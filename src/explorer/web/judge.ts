@@ -175,7 +175,7 @@ async function judgeCertificate(certificate: Certificate, mesh: Mesh, time: numb
   trial.try("Time", "within the validity period", () => checkValidity(certificate, time));
   const proof = await proofFor(certificate.index);
   tryRevocation(trial, proof, certificate.index, mesh, time);
-  trial.open("Possession", "not proven by a file; the holder has to answer a challenge");
+  trial.open("Possession", "not proven by a file; the device has to answer a challenge");
   const facts = certificateFacts(certificate);
   return trial.verdict(
     "certificate",

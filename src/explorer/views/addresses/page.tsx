@@ -31,7 +31,7 @@ export function Page({ parameters }: PageProps): JSX.Element {
                     : roles.map(({ role, name, path }, i) => (
                         <span key={role}>
                           {i === 0 ? "" : ", "}
-                          <a href={path}>{role === "contract" ? `contract: ${name}` : capital(name)}</a>
+                          <a href={path}>{role === "contract" ? `contract: ${name}` : capital(role)}</a>
                         </span>
                       )),
                 ],

@@ -100,8 +100,9 @@ function Refusal({ refusal, lastIssued }: { refusal: RefusalEntry; lastIssued: n
 export function useReport(index: string): Answer<InventoryDetail> | undefined {
   const isPresent = presentViews.value?.has("inventory") === true;
   const report = useData<InventoryDetail>(isPresent ? `/inventory/devices/${index}` : undefined, "blocks");
-  const isUnknown = ["not-found", "bad-parameter"].includes(report.error?.code ?? "");
-  return isPresent && !isUnknown ? report : undefined;
+  // The rest of a device's page is public: a reader without the key has done nothing wrong.
+  const isLeftOut = ["not-found", "bad-parameter", "explorer-key-missing"].includes(report.error?.code ?? "");
+  return isPresent && !isLeftOut ? report : undefined;
 }
 
 /** @param hasAttestation whether the page shows the device's attestation from its records */
