@@ -70,7 +70,7 @@ With \`auto\`, a head is posted when the list has changed, and otherwise only if
 of ${interval("ethereum")} on Ethereum, of ${interval("gnosis")} on Gnosis and of ${interval("optimism")} on OP Stack chains. A checkpoint is posted once a day. The table counts one more head for each change,
 which is the most that it can cost. On a development chain, \`auto\` posts every head. One validator that posts every head pays for all that the others leave out.
 
-A swarm signature is verified as one signature, so the daily gas is the same with 7 and with 16 validators.
+The committee makes one signature, so the daily gas is the same with 7 and with 16 validators.
 
 ${table(
   ["posted", "gas a day", ...prices()],

@@ -12,11 +12,13 @@ import {
   deleteContext,
   findContext,
   readContext,
+  storedRole,
   writeContext,
 } from "./shared/contexts.js";
 
 /** Roles that have a data folder, as `dataFolder` gets them; a custodian has that of a holder. */
 const ROLES = [
+  "founder",
   "operator",
   "validator",
   "registrar",
@@ -43,7 +45,10 @@ export function register(group: Command): void {
     .argument("<name>", "name of the context")
     .option("--mesh <file>", "the mesh file (mesh.json)")
     .addOption(
-      new Option("--role <role>", "use the folder of --data only for the commands of this role").choices(ROLES),
+      new Option(
+        "--role <role>",
+        "use the folder of --data only for the commands of this role; operator means founder",
+      ).choices(ROLES),
     )
     .action(action(set));
   group.command("list").description("list the contexts; * marks that of SWARMKEEP_CONTEXT").action(action(list));
@@ -78,7 +83,9 @@ async function set(context: CommandContext, { mesh, role }: SetOptions, name = "
     ...before,
     name,
     ...(data &&
-      (role === undefined ? { folder: resolve(data) } : { folders: { ...before?.folders, [role]: resolve(data) } })),
+      (role === undefined
+        ? { folder: resolve(data) }
+        : { folders: { ...before?.folders, [storedRole(role)]: resolve(data) } })),
     ...(mesh && { mesh: resolve(mesh) }),
     ...(passphraseFile && { passphraseFile: resolve(passphraseFile) }),
   };

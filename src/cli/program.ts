@@ -23,7 +23,7 @@ interface GroupEntry {
 /** Headings of the help. */
 const ROLES = {
   trying: "On one machine:",
-  operator: "For the operators of a mesh:",
+  operator: "For the founder and the operators of a mesh:",
   registrar: "For the registrar of a fleet:",
   device: "On devices and gateways:",
   custody: "For keys in custody:",

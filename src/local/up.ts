@@ -1,4 +1,6 @@
 /** `swarmkeep up`: runs your own mesh on this machine with one command, and continues it at the next start. */
+import { fileURLToPath } from "node:url";
+
 import { type Command, Option } from "commander";
 
 import { LOCAL_CHAIN_ID } from "../base/ledger/local-node.js";
@@ -6,6 +8,7 @@ import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../base/statements/quorum.js";
 import { parseCount, checkedScope, parseDuration } from "../base/runtime/option-values.js";
+import { PACKAGE_FOLDER } from "../base/runtime/package-folder.js";
 import { shellWord } from "../base/statements/shell.js";
 import { type CommandContext, action } from "../cli/shared/command.js";
 import { LOCAL_CONTEXT, OWN_MESH, checkedContextName } from "../cli/shared/contexts.js";
@@ -39,6 +42,8 @@ const HIGHEST_PORT = 65_000;
 
 /** Seconds between two rotations. */
 const EPOCH = { minimum: 60, maximum: 365 * 86_400 } as const;
+
+const TUTORIAL = fileURLToPath(new URL("docs/tutorial.md", PACKAGE_FOLDER));
 
 const CHAIN_PROGRAMS = ["anvil", "geth"] as const;
 type ChainProgram = (typeof CHAIN_PROGRAMS)[number];
@@ -239,9 +244,10 @@ function reportReady(
       "",
       `  ${keySteps(custody, contextName).join(" &&\n    ")}`,
       "",
-      "A device step by step, with a proof of its identity:",
-      "",
-      ...next.map((line) => `  ${line}`),
+      // A person needs one screen, and has the short command. Scripts and logs keep the steps with all paths.
+      ...(process.stdout.isTTY && contextName !== undefined
+        ? [`The tutorial:     ${TUTORIAL}`]
+        : ["A device step by step, with a proof of its identity:", "", ...next.map((line) => `  ${line}`)]),
     ].join("\n"),
   );
 }

@@ -79,6 +79,14 @@ describe("named contexts", () => {
     expect(stderr).to.contain(`${file("beacons")} does not exist`);
   });
 
+  it("takes the founder's role under both of its names", async () => {
+    await swarmkeep(`context set mine --data ${file("root")} --role founder`);
+    expect((await pathsOf("mesh status --context mine", "operator")).folder).to.equal(file("root"));
+    for (const role of ["founder", "operator"]) {
+      expect((await swarmkeep(`doctor --context mine --role ${role}`)).stderr).to.contain(file("root"));
+    }
+  });
+
   it("gives the passphrase unless a flag or a variable does", async () => {
     await swarmkeep(`context set mine --data ${file("keys")} --role keys --passphrase-file ${file("passphrase")}`);
     const init = "keys init --fast-keystore --context mine";

@@ -11,7 +11,7 @@ describe("the help", () => {
     const { code, stdout } = await swarmkeepInProcess(["--help"]);
     expect(code).to.equal(0);
     expect(stdout)
-      .to.match(/^For the operators of a mesh:\n {2}mesh /m)
+      .to.match(/^For the founder and the operators of a mesh:\n {2}mesh /m)
       .and.not.to.match(/^Commands:/m);
     for (const group of (await wholeProgram()).commands) {
       expect(stdout.match(new RegExp(`^ {2}${group.name()} `, "gm")), group.name()).to.have.length(1);

@@ -23,11 +23,13 @@ import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { generateDeviceKey } from "../../src/ca/client/device/identity.js";
 import { meshId } from "../ca/core/fixtures.js";
+import { answered } from "../cli/at-terminal.js";
 import { EXIT } from "../cli/command-line.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { program } from "../e2e/program.js";
 import { eventually } from "../e2e/waiting.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { withTool } from "../tools.js";
 import { type TlsMesh, startTlsMesh } from "./tls-mesh.js";
 
 const PASSPHRASE = "correct horse";
@@ -315,6 +317,20 @@ describe("commands of a device", function () {
     expect(await succeed(["drl", "proof"])).to.match(/revoked +true/);
     await fail(["device", "prove", CHALLENGE], 4, "revoked");
     await fail(["device", "enroll"], 4, "revoked");
+  });
+
+  withTool("script", "a real terminal", () => {
+    it("revoke at a terminal only after a yes, and then show the device as revoked", async () => {
+      await init(identityKey());
+      await succeed(["device", "enroll"]);
+      const revoke = [...globals(), "device", "revoke", "--reason", "keyCompromise"];
+      const declined = await answered("n", revoke, { HOME: folder });
+      expect(declined.shown).to.match(/about to revoke device \d+ permanently[^]*\(not-confirmed\)/);
+      expect(await succeed(["device", "show", "--offline"])).to.match(/^state +certified$/m);
+      const agreed = await answered("y", revoke, { HOME: folder });
+      expect(agreed.code, agreed.shown).to.equal(0);
+      expect(await succeed(["device", "show", "--offline"])).to.match(/^state +revoked$/m);
+    });
   });
 
   it("read the list without a device, given a root and a validator", async () => {

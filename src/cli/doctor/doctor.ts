@@ -14,6 +14,7 @@ import { type RoleOption, chosenFolder, withRoleOption } from "../folders/chosen
 import { isTransient, isWholeMesh } from "../folders/roles.js";
 import { walk } from "../folders/walk.js";
 import { type CommandContext, action, loaded } from "../shared/command.js";
+import { shownRole } from "../shared/contexts.js";
 import { type Finding, attempt, failure, ok, warning } from "./finding.js";
 import { type Examined, checkDisk, checkFiles, checkPassphrase, checkPermissions } from "./folder-checks.js";
 import { NOT_RUNNING, checkRole } from "./role-checks.js";
@@ -47,7 +48,11 @@ async function doctor(context: CommandContext, options: DoctorOptions): Promise<
   const summary = `${problems} ${problems === 1 ? "problem" : "problems"}, ${warnings} ${warnings === 1 ? "warning" : "warnings"}`;
   // The folders inside a whole mesh would fill the screen with what is well.
   const shown = findings.filter((one) => one.folder === undefined || one.level !== "ok");
-  const lines = [`${folder}${role === undefined ? "" : `, role ${role}`}`, ...shown.flatMap(linesOf), summary];
+  const lines = [
+    `${folder}${role === undefined ? "" : `, role ${shownRole(role)}`}`,
+    ...shown.flatMap(linesOf),
+    summary,
+  ];
   context.print({ folder, role, ok: problems === 0, problems, warnings, findings }, lines.join("\n"));
   if (problems === 0 && (warnings === 0 || options.strict !== true)) return;
   throw new SwarmkeepError(`the checks of ${folder} have found ${summary}`, {

@@ -3,22 +3,33 @@ import { type Command, Option } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { CommandContext } from "../shared/command.js";
-import { OWN_MESH } from "../shared/contexts.js";
+import { OWN_MESH, storedRole } from "../shared/contexts.js";
 
-const ROLES = ["operator", "validator", "registrar", "holder", "keys", "device", "coap-gateway", "explorer", OWN_MESH];
+const ROLES = [
+  "founder",
+  "operator",
+  "validator",
+  "registrar",
+  "holder",
+  "keys",
+  "device",
+  "coap-gateway",
+  "explorer",
+  OWN_MESH,
+];
 
 export interface RoleOption {
   readonly role?: string;
 }
 
 export function withRoleOption(command: Command): Command {
-  const text = `instead of --data: the usual folder of this role, or that of the context; ${OWN_MESH} is that of \`up\``;
+  const text = `instead of --data: the usual folder of this role, or that of the context; operator means founder, and ${OWN_MESH} is that of \`up\``;
   return command.addOption(new Option("--role <role>", text).choices(ROLES));
 }
 
 /** Returns the folder of `--role`, else the one that `--data`, the context or the environment names. @throws SwarmkeepError `option-missing` */
 export function chosenFolder(context: CommandContext, { role }: RoleOption): string {
-  if (role !== undefined) return context.dataFolder(role);
+  if (role !== undefined) return context.dataFolder(storedRole(role));
   const { data, named } = context.globals;
   const [only, ...others] = Object.values(named?.folders ?? {});
   const ofContext = named?.folders?.[OWN_MESH] ?? named?.folder ?? (others.length === 0 ? only : undefined);

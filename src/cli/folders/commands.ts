@@ -9,6 +9,7 @@ import { roleOfFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { PASSPHRASE_VARIABLE, givenPassphrase, readPassphrase } from "../../base/runtime/passphrase.js";
 import { action, parseHex } from "../shared/command.js";
+import { shownRole } from "../shared/contexts.js";
 import { typedPassphrase } from "../shared/typed-passphrase.js";
 import type { Manifest } from "./archive.js";
 import { backUp } from "./backup.js";
@@ -135,7 +136,7 @@ async function* piecesOf(path: string): AsyncGenerator<Uint8Array> {
 }
 
 function contentOf({ role, entries, bytes }: Manifest): string {
-  return `role ${role}, ${entries} files and folders, ${bytes} bytes`;
+  return `role ${shownRole(role)}, ${entries} files and folders, ${bytes} bytes`;
 }
 
 function omissionsOf({ leftOut }: Manifest): string[] {

@@ -125,7 +125,9 @@ export function Search(): JSX.Element {
                   open(entry);
                 }}
               >
-                {entry.title.startsWith(entry.kind) ? null : <span class="quiet">{entry.kind === "Tenant" ? "Registrar" : entry.kind} </span>}
+                {entry.title.startsWith(entry.kind) ? null : (
+                  <span class="quiet">{entry.kind === "Tenant" ? "Registrar" : entry.kind} </span>
+                )}
                 {entry.title.startsWith("0x") ? short(entry.title) : entry.title}
               </div>
             ))

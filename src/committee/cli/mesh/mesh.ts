@@ -1,4 +1,6 @@
 /** `swarmkeep mesh ...`: creating and managing a mesh. */
+import { join } from "node:path";
+
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
@@ -7,6 +9,8 @@ import { CHAIN_PARAMETERS, DEFAULT_CHAIN } from "../../client/mesh/chains.js";
 import { addCompanion } from "../../client/mesh/companions.js";
 import type { Custody } from "../../client/custody-link.js";
 import { withLedger } from "../../client/ledger.js";
+import { readFounders } from "../../client/mesh/founders.js";
+import type { GenesisMember } from "../../client/mesh/genesis.js";
 import { describeStatus, expectSigning, meshStatus } from "../../client/mesh/mesh-status.js";
 import { createOperatorFolder, parametersPath } from "../../client/mesh/operator-folder.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -54,7 +58,9 @@ export function register(group: Command): void {
   registerNext(group);
   group
     .command("status")
-    .description("show the state of a mesh, and which of its validators answer")
+    .description(
+      "show the state of a mesh, and which of its validators answer; with the founder's folder also their operators' names",
+    )
     .option("--mesh <file>", "mesh.json; by default that of the data folder")
     .option("--check", "exit with a failure if too few validators are ready to sign")
     .action(action(status));
@@ -132,10 +138,21 @@ async function status(
   options: { readonly mesh?: string; readonly check?: boolean },
 ): Promise<void> {
   await withLedger(await meshFileOf(context, options.mesh), async (ledger) => {
-    const [found, { report, lines }] = await Promise.all([meshStatus(ledger), issuerStatus(ledger)]);
+    const known = await foundingMembers(context.dataFolder(ROLE));
+    const [found, { report, lines }] = await Promise.all([meshStatus(ledger, known), issuerStatus(ledger)]);
     context.print({ ...found, issuer: lines.length === 0 ? undefined : report }, describeStatus(found, lines));
     if (options.check === true) expectSigning(found);
   });
+}
+
+/** Returns none if the folder is not the founder's or cannot be read: a status does not depend on names. */
+async function foundingMembers(folder: string): Promise<readonly GenesisMember[]> {
+  try {
+    return (await readFounders({ file: (...names) => join(folder, ...names) })).members;
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return [];
+    throw error;
+  }
 }
 
 async function directory(context: CommandContext): Promise<void> {

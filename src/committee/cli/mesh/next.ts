@@ -13,6 +13,7 @@ import { parseJsonObject } from "../../../base/statements/json.js";
 import { decodeText, visibleText } from "../../../base/statements/text.js";
 import { INITIAL_GRANT_FILE } from "../../../ca/client/registrar/registrar-folder.js";
 import { type CommandContext, action } from "../../../cli/shared/command.js";
+import { shownRole } from "../../../cli/shared/contexts.js";
 import { MEMBER_FILE, SETTINGS_FILE, readSettings } from "../../../daemon/settings.js";
 import { type MeshLedger, withLedger } from "../../client/ledger.js";
 import { readFounders } from "../../client/mesh/founders.js";
@@ -46,7 +47,7 @@ async function next(context: CommandContext, options: { readonly mesh?: string }
     const folder = await folderOf(context.dataFolder(role), role);
     if (folder === undefined) continue;
     const who = await participantOf(context, folder, role);
-    // The commands of operators and registrars use only the mesh file in their folder.
+    // The commands of founders and registrars use only the mesh file in their folder.
     const meshPath = (role === "validator" ? given : undefined) ?? present(folder.file("mesh.json"));
     const { steps, next: text } = foundingSteps(who, meshPath === undefined ? undefined : await viewOf(who, meshPath));
     const listed = steps.map(({ what, isDone }) => ({ what, isDone }));
@@ -54,7 +55,7 @@ async function next(context: CommandContext, options: { readonly mesh?: string }
   }
   const blocks = participants.map(({ role, folder, steps, next: text }) =>
     [
-      `${role.padEnd(12)} ${visibleText(folder)}`,
+      `${shownRole(role).padEnd(12)} ${visibleText(folder)}`,
       ...steps.map(({ what, isDone }) => `  [${isDone ? "x" : " "}] ${what}`),
       `next         ${text}`,
     ].join("\n"),

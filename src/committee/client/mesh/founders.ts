@@ -42,7 +42,7 @@ async function fieldsOf(path: string): Promise<JsonFields | undefined> {
  * Reads the participants of the genesis that the root of this folder has signed; none before the deployment.
  * @throws SwarmkeepError `operator-folder-damaged`, `bad-member`
  */
-export async function readFounders(folder: DataFolder): Promise<Founders> {
+export async function readFounders(folder: Pick<DataFolder, "file">): Promise<Founders> {
   const path = folder.file(GENESIS_FILE);
   const fields = await fieldsOf(path);
   const list = (name: string): string[] =>

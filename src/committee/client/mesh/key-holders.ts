@@ -49,7 +49,7 @@ export async function keyHolders(
 /** Returns one line for each seat. */
 export function describeHolders(holders: readonly KeyHolder[]): string {
   const place = ({ position, isOfFirst }: KeyHolder): string =>
-    `${isOfFirst ? "one of the first" : "a reserve or a later candidate"}: number ${position}`;
+    `candidate ${position}: ${isOfFirst ? "planned for a seat" : "a reserve, or joined later"}`;
   const width = Math.max(0, ...holders.map(({ endpoint }) => endpoint.length));
   const nameWidth = Math.max(0, ...holders.map((holder) => operatorName(holder).length));
   return holders

@@ -8,14 +8,20 @@ import { paysRewards } from "../../../base/ledger/reward-projection.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { formatEther } from "../../../base/statements/ether.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
+import { quotedText } from "../../../base/statements/text.js";
 import { type MeshLedger, VALIDATOR_STATES, blockTime } from "../ledger.js";
+import type { GenesisMember } from "./genesis.js";
 import { type MeshParameters, PUBLIC_PARAMETERS } from "./parameters.js";
 import { balanceOf, fundsOf, gasPriceOf, memberGas } from "./running-costs.js";
 import { type Presence, type Signing, askValidators, presenceOf, signingOf } from "./signing-check.js";
 
 export const PHASES = ["none", "accept", "deal", "complain", "acknowledge", "active", "abandoned"] as const;
 
-export async function meshStatus(ledger: MeshLedger) {
+/** Ceremonies that contracts skip when they take over (`NUMBERS_SKIPPED` of contracts/CeremonyInvitations.sol). */
+const SKIPPED_BY_MOVE = 10_000;
+
+/** @param known members whose operators are named: the ledger has only the hash of a name */
+export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMember[] = []) {
   const { contracts, mesh, endpoint, addresses, places } = ledger;
   const { anchor, groupKeys, ceremony, registry, revocations, fleets, rotation, measurement, reputation } = contracts;
   const [time, start, parameters, office, running, candidates, head, checkpoint, counts, pool] = await Promise.all([
@@ -35,8 +41,17 @@ export async function meshStatus(ledger: MeshLedger) {
   const seats = quorumOf(Number(parameters.committeeSize));
   const entries = await Promise.all(
     candidates.map(async (account) => {
-      const { state, stake, endpoint: address, scope, tlsPin } = await registry.validator(account);
-      return { account, state: VALIDATOR_STATES[Number(state)] ?? "unknown", stake, endpoint: address, scope, tlsPin };
+      const { state, stake, endpoint: address, scope, tlsPin, operator } = await registry.validator(account);
+      const name = known.find((member) => member.operator === operator)?.name;
+      return {
+        account,
+        name,
+        state: VALIDATOR_STATES[Number(state)] ?? "unknown",
+        stake,
+        endpoint: address,
+        scope,
+        tlsPin,
+      };
     }),
   );
   const term = {
@@ -89,7 +104,7 @@ export async function meshStatus(ledger: MeshLedger) {
             deadline: Number(running.status.deadline),
           },
     members: await Promise.all(
-      entries.map(async ({ account, state, stake, endpoint: address, scope }, rank) => {
+      entries.map(async ({ account, name, state, stake, endpoint: address, scope }, rank) => {
         const reply = replies.get(account);
         const presence: Partial<Presence> = reply === undefined ? {} : presenceOf(account, reply, term);
         const [quality, score, weight, balance] = await Promise.all([
@@ -101,6 +116,7 @@ export async function meshStatus(ledger: MeshLedger) {
         const { daysLeft, warning } = fundsOf(balance, gasPrice, gas);
         return {
           account,
+          operatorName: name,
           /** From 1; undefined for a candidate that is not in office. */
           seat: seatOf(office.committee, account),
           /** Its registration on the ledger, which says nothing of its process. */
@@ -166,12 +182,20 @@ export function expectSigning({ signing, members }: MeshStatus): void {
 }
 
 function describeMember(member: MeshStatus["members"][number]): string {
-  const { account, seat, state, answers, problem, quality, reputation, endpoint } = member;
+  const { account, seat, state, answers, problem, quality, reputation, endpoint, operatorName } = member;
   const place = seat === undefined ? "no seat" : `seat ${seat}`;
   const condition = problem === undefined ? state : answers === true ? "FAULTY" : "DOWN";
   const rating = `quality ${String(quality).padEnd(2)} reputation ${String(reputation).padEnd(2)}`;
   const why = problem === undefined ? "" : ` (${problem})`;
-  return `validator    ${account} ${place.padEnd(7)} ${condition.padEnd(8)} ${rating} ${endpoint}${why}`;
+  const operator = operatorName === undefined ? "" : ` operator ${quotedText(operatorName)}`;
+  return `validator    ${account} ${place.padEnd(7)} ${condition.padEnd(8)} ${rating} ${endpoint}${operator}${why}`;
+}
+
+export function describeCeremony({ ceremony, moves }: Pick<MeshStatus, "ceremony" | "moves">): string {
+  if (ceremony === undefined) return "none yet";
+  const hasSkipped = moves > 0 && ceremony.number >= SKIPPED_BY_MOVE;
+  const why = hasSkipped ? ` (a move skips ${SKIPPED_BY_MOVE} numbers)` : "";
+  return `number ${ceremony.number}${why}, attempt ${ceremony.attempt}, ${ceremony.phase}`;
 }
 
 function describeFunds(members: MeshStatus["members"]): string[] {
@@ -185,7 +209,7 @@ function describeFunds(members: MeshStatus["members"]): string[] {
 
 /** Formats the status as text, with a line or two on each subject. @param issuer lines that the ledger does not have */
 export function describeStatus(status: MeshStatus, issuer: readonly string[] = []): string {
-  const { office, ceremony, members, head, signing } = status;
+  const { office, members, head, signing } = status;
   const { n, t, f } = quorumOf(office?.seats ?? status.quorum.seats);
   const keys =
     office === undefined
@@ -204,9 +228,7 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
     ...issuer,
     `quorum       ${t} of ${n} validators sign, ${f} may be faulty`,
     `signing      ${signing.canSign ? "yes" : "NO"}: ${describeSigning(signing)}`,
-    `ceremony     ${
-      ceremony === undefined ? "none yet" : `number ${ceremony.number}, attempt ${ceremony.attempt}, ${ceremony.phase}`
-    }`,
+    `ceremony     ${describeCeremony(status)}`,
     `head         ${head === undefined ? "none posted" : `number ${head.number}, ${head.expires < status.time ? `EXPIRED ${status.time - head.expires} s ago` : `expires in ${head.expires - status.time} s`}`}`,
     `fleets       ${status.fleets}, grants ${status.grants}, device indexes used ${status.devices}`,
     `rewards      ${

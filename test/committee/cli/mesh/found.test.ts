@@ -6,16 +6,26 @@ import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 import { id } from "ethers";
 
+import { blstBls } from "../../../../src/base/runtime/blst.js";
+import { openDataFolder } from "../../../../src/base/runtime/data-folder.js";
+import { silentLogger } from "../../../../src/base/runtime/log.js";
+import { readMeshFile } from "../../../../src/base/runtime/mesh-file.js";
+import { type MeshLedger, VALIDATOR_STATES, withLedger, withSender } from "../../../../src/committee/client/ledger.js";
 import { expectFounders } from "../../../../src/committee/client/mesh/first-keys.js";
 import { describeGenesis } from "../../../../src/committee/client/mesh/founders.js";
 import { parseMember } from "../../../../src/committee/client/mesh/genesis.js";
 import { describeHolders } from "../../../../src/committee/client/mesh/key-holders.js";
 import { openOperatorFolder } from "../../../../src/committee/client/mesh/operator-folder.js";
 import { LOCAL_PARAMETERS } from "../../../../src/committee/client/mesh/parameters.js";
+import { meshContext } from "../../../../src/committee/node/mesh-context.js";
+import { register } from "../../../../src/committee/node/office/membership.js";
+import { openKeys, readAccount, readSettings } from "../../../../src/daemon/settings.js";
 import { type TestChain, startChain } from "../../../base/ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { answered } from "../../../cli/at-terminal.js";
 import { type Outcome, PASSPHRASE, expectSentence } from "../../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../../cli/in-process.js";
+import { withTool } from "../../../tools.js";
 
 const ETHER = 10n ** 18n;
 const NAMES = ["ACME Ltd", "Stadtwerke Köln", "東京電力", 'Evil"\n\u001b[2Kvalidator \u202e'];
@@ -79,6 +89,7 @@ describe("mesh found and mesh next", () => {
   it("tells each participant the next step before the deployment", () => {
     expect(early.get("nobody")).to.include("swarmkeep mesh init").and.include("swarmkeep validator init");
     expect(early.get("operator")).to.match(/\[x\] root CA.*\n.*\[ \] contracts[^]*next +fund 0x.*mesh found/);
+    expect(early.get("operator")).to.match(/^founder /);
     expect(early.get("v0")).to.include(`send ${memberFile(0)} to the founder`);
     expect(early.get("registrar")).to.match(/next +send .*initial-grant.json/);
   });
@@ -164,6 +175,45 @@ describe("mesh found and mesh next", () => {
     expect(await next("offline"))
       .to.include("[x] contracts and genesis")
       .and.not.include("openssl");
+  });
+
+  it("names the operators in the status, from the founder's folder only", async () => {
+    const { stdout } = await run("operator", "mesh", "status");
+    expect(stdout).to.match(new RegExp(`^validator +${accounts.get("v0")} .* operator "ACME Ltd"`, "m"));
+    expect(stdout).not.to.include("\u001b");
+    const other = await run("v0", "mesh", "status", "--mesh", meshFile());
+    expect(other.stdout).to.include(accounts.get("v0")).and.not.include("ACME");
+  });
+
+  withTool("script", "a real terminal", () => {
+    /** Registers the validator of a folder, as its first start would. */
+    async function stake(ledger: MeshLedger, path: string): Promise<void> {
+      const folder = await openDataFolder(path, "validator");
+      const keys = await openKeys(folder, PASSPHRASE).finally(() => folder.close());
+      const { mesh, addresses, endpoint } = ledger;
+      const context = meshContext(mesh.meshId, mesh.chainId, addresses);
+      const own = { context, keys, settings: await readSettings(path), bls: blstBls, log: silentLogger };
+      await withSender(endpoint, (await readAccount(path, PASSPHRASE)).privateKey, (sender) =>
+        register({ ...own, sender }, addresses.registry, ETHER),
+      );
+    }
+
+    it("lets a validator exit at a terminal only after a yes", async () => {
+      const path = join(top, "v2");
+      const exit = ["validator", "exit", "--mesh", meshFile(), "--data", path];
+      const variables = { HOME: top, SWARMKEEP_PASSPHRASE: PASSPHRASE };
+      await setBalance("v2", 2n * ETHER);
+      await withLedger(await readMeshFile(meshFile()), async (ledger) => {
+        const entry = () => ledger.contracts.registry.validator(accounts.get("v2") as string);
+        const state = async () => VALIDATOR_STATES[Number((await entry()).state)];
+        await stake(ledger, path);
+        const declined = await answered("n", exit, variables);
+        expect(declined.shown).to.match(/can never register again[^]*stake of 1 ETH[^]*\(not-confirmed\)/);
+        expect(await state()).to.equal("active");
+        const agreed = await answered("y", exit, variables);
+        expect([agreed.code, await state()], agreed.shown).to.deep.equal([0, "exiting"]);
+      });
+    });
   });
 });
 

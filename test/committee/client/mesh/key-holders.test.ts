@@ -48,9 +48,9 @@ describe("the owner of a root CA", () => {
     const { code, shown } = await answered("y");
     expect(code).to.equal("certified");
     const [, first, second, hosts, question] = shown.split("\n");
-    expect(first).to.match(/^seat 1 .*0x1{40}.*0xabab.*v1\.example:7443 .*one of the first: number 3$/);
+    expect(first).to.match(/^seat 1 .*0x1{40}.*0xabab.*v1\.example:7443 .*candidate 3: planned for a seat$/);
     expect(second).to.match(
-      /^seat 2 .*0x2{40}.*0xcdcd.*stranger\.example:7443 .*a reserve or a later candidate: number 9$/,
+      /^seat 2 .*0x2{40}.*0xcdcd.*stranger\.example:7443 .*candidate 9: a reserve, or joined later$/,
     );
     expect(hosts).to.match(/all names below them: v1\.example, bank\.example$/);
     expect(question).to.match(/\[y\/N\] $/);
