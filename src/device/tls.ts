@@ -24,7 +24,7 @@ import {
   isMemberCertificate,
 } from "../ca/core/x509/x509-leaf.js";
 import { parsePem, pem } from "../base/encoding/pem.js";
-import { peerCertificate } from "../base/net/peer-certificate.js";
+import { peerCertificate, rememberPeer } from "../base/net/peer-certificate.js";
 import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { scopeContains } from "../base/statements/scope.js";
@@ -147,10 +147,13 @@ export class DeviceTls {
    * @param scope required scope of the server's certificate
    */
   connect(options: ConnectionOptions, scope?: string): TLSSocket {
-    const checkServerIdentity: ConnectionOptions["checkServerIdentity"] = (host, shown) =>
-      this.#refusalOf(shown.raw) ?? scopeRefusal(shown.raw, scope) ?? options.checkServerIdentity?.(host, shown);
+    const checkServerIdentity: ConnectionOptions["checkServerIdentity"] = (host, shown) => {
+      rememberPeer(socket, shown.raw);
+      return this.#refusalOf(shown.raw) ?? scopeRefusal(shown.raw, scope) ?? options.checkServerIdentity?.(host, shown);
+    };
     const verified = { secureContext: this.#lookupContext, session: undefined, rejectUnauthorized: true };
-    return this.watch(connect({ ...options, ...verified, checkServerIdentity }));
+    const socket = connect({ ...options, ...verified, checkServerIdentity });
+    return this.watch(socket);
   }
 
   /**

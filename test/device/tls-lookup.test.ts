@@ -158,6 +158,18 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     expect(received).to.equal("");
   });
 
+  it("closes a client's connection when its server is revoked", async () => {
+    const server = (await open(serving)).protect(
+      createServer((socket) => socket.on("error", () => undefined).resume()),
+    );
+    const client = await open(calling);
+    const socket = client.connect(await listen(server));
+    await once(socket, "secureConnect");
+    expect([peerDevice(socket).index, socket.destroyed]).to.deep.equal([SERVER, false]);
+    await revoke(SERVER, client);
+    expect(socket.destroyed).to.equal(true);
+  });
+
   it("serves HTTPS and HTTP/2 with a renewed certificate, until the client is revoked", async () => {
     const [tls, client] = [await open(serving), await open(calling)];
     const first = tls.protect(createHttpsServer((_, response) => response.end("answer")));

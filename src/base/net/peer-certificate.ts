@@ -16,7 +16,11 @@ export function peerCertificate(socket: TLSSocket): Uint8Array | undefined {
   if (known !== undefined) return known;
   // Null after the connection has closed.
   const { raw } = (socket.getPeerCertificate() ?? {}) as { readonly raw?: Uint8Array };
-  if (raw === undefined) return undefined;
+  return raw === undefined ? undefined : rememberPeer(socket, raw);
+}
+
+/** Spares `peerCertificate` its call to Node, for a certificate that `checkServerIdentity` got from it. */
+export function rememberPeer(socket: TLSSocket, raw: Uint8Array): Uint8Array {
   const certificate = Uint8Array.from(raw);
   shown.set(socket, certificate);
   return certificate;
