@@ -29,7 +29,7 @@ describe("long work", () => {
   });
 
   it("rests in the background for twice the busy time, but goes on in a process that is always busy", async () => {
-    expect(await waitsOf("background", [6, 6, 3, 20, 5_000])).to.deep.equal([24, 46, 100]);
+    expect(await waitsOf("background", [6, 6, 3, 20, 5_000])).to.deep.equal([24, 46, 50]);
   });
 
   it("gives way to a callback that waits", async () => {
