@@ -31,10 +31,10 @@ const PARTS: readonly (readonly [title: string, operations: RegExp])[] = [
   ["Custody", /custod|KeyDirectory|^anchorLogs/i],
   ["Attestation", /^(attest|verdicts|anonymous|presentationOnChain)|credential/i],
   ["Explorer", /^explorer/],
-  ["Programs", /^(firstStart|agent|validator|idle|flooded)/],
+  ["Programs", /^(firstStart|agent|validator|idle|flooded|loopPause)/],
   [
     "Certificates",
-    /certificate|^(burst|overload|drl|crl|enrol|renew|issued|x509|est|acme|mutualTls|provision|revo|postHead|registerFleet)/i,
+    /certificate|^(bundle|handoverPause|proofSeconds|burst|overload|drl|crl|enrol|renew|issued|x509|est|acme|mutualTls|provision|revo|postHead|registerFleet)/i,
   ],
   ["Committee", /./],
 ];
