@@ -22,7 +22,22 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
     /^rebuildOverRoundTrip$/,
     "on loopback the verification and opening of shards count fully, and so does a second holder on the same thread; the floor is 1",
   ],
-  [/^explorerIndexOverGetLogs$/, "the index needs the blocks' transactions too, and writing it alone exceeds the goal"],
+  [
+    /^explorerIndexOverGetLogs$/,
+    "the index needs each block and receipt too, and mostly waits for the node; the floor is `explorerWriteOverGetLogs`, 7.6, with the node's answers in memory",
+  ],
+  [
+    /^validatorMegabytesAt1M$/,
+    "reached by the member that also hashed and served its digests, the others had up to 296; the floor is 166, with the records open and nothing revoked",
+  ],
+  [
+    /^handoverPauseSecondsAt1M$/,
+    "measured on two cores that other work oversubscribed tenfold, where a validator had a fifth of a core; the floor there was 1 s, before the rotation",
+  ],
+  [
+    /^loopPauseMillisecondsAt1M$/,
+    "a CRL of 2.8 MB is built in parts, but hashed and copied several times in one turn when it is signed; the floor is the 60 ms of a snapshot's longest part",
+  ],
   [
     /^validatorResidentMegabytes$/,
     "Node 22 and the parts of it that a validator uses take 63 MB; one minified bundle would save 7, and running without V8's compilers costs 15 % more processor time",

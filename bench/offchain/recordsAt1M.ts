@@ -270,7 +270,6 @@ export const recordsAt1M: readonly OffchainFigure[] = ROWS.map(([operation, unit
   unit,
   goal,
   measure,
-  isUnmeasured: true,
   best: undefined,
   source: undefined,
 }));
