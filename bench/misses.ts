@@ -16,7 +16,7 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
   [/^renewOverVault$/, "a device makes t handshakes, and each member makes a BLS signature and a share of FROST"],
   [
     /^mutualTlsHandshakesOverPlain$/,
-    "OpenSSL verifies the revocation list in each handshake: Node alone reaches 0.74 with 1,000 entries and 0.91 without a list; resumed sessions would accept expired certificates",
+    "the floor is 0.91, for Node without any list, and the lookup has to get each peer's certificate from Node; `serverOptions` and `clientOptions`, with which OpenSSL verifies the list, reached 0.59",
   ],
   [
     /^rebuildOverRoundTrip$/,
@@ -40,15 +40,15 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
   ],
   [
     /^validatorResidentMegabytes$/,
-    "Node 22 and the parts of it that a validator uses take 63 MB; one minified bundle would save 7, and running without V8's compilers costs 15 % more processor time",
+    "the floor is 63 MB, for Node 22 and the parts of it that a validator uses; one minified bundle would save 7, and running without V8's compilers costs 15 % more processor time",
   ],
   [
     /^idleValidatorCpuPercent$/,
-    "a member sends and answers some 40 requests and synchronises nine files for each head; the floor is `idleBareCpuPercent`",
+    "a member sends and answers some 40 requests and synchronises nine files for each head, and no step takes a sixth of the time; the floor is `idleBareCpuPercent`; both were measured on overloaded cores, which doubled the floor",
   ],
   [
     /^idleValidatorCpuPercentPublic$/,
-    "most of it is for instance leases; one every 30 s would save two fifths, but detect a copied data folder later",
+    "most of it is for instance leases; one every 30 s would save two fifths, but detect a copied data folder later; the floor is `idleBareCpuPercentPublic`; both were measured on overloaded cores, which doubled the floor",
   ],
   [
     /^custodySecp256k1SignOverFloor7of21$/,
