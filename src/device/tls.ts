@@ -367,7 +367,11 @@ function contextOptions(
   };
 }
 
-/** Without the list. The P-256 issuer keeps its lists: the root's applies to the issuers in a peer's chain. */
+/**
+ * Without the list, and without renegotiation (TLS 1.2), in which a client could show a certificate that is not looked up.
+ * The P-256 issuer keeps its lists: the root's applies to the issuers in a peer's chain.
+ */
 function lookupOptions(material: TlsMaterial, options: DeviceTlsOptions): SecureContextOptions {
-  return { ...contextOptions(material, options), ...(options.issuer !== "p256" && { crl: undefined }) };
+  const secureOptions = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION;
+  return { ...contextOptions(material, options), secureOptions, ...(options.issuer !== "p256" && { crl: undefined }) };
 }

@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { connect as connectHttp2, createSecureServer } from "node:http2";
 import { createServer as createHttpsServer, request } from "node:https";
 import type { AddressInfo } from "node:net";
-import { type ConnectionOptions, type Server, type TLSSocket, connect, createServer } from "node:tls";
+import { type ConnectionOptions, type SecureVersion, type Server, type TLSSocket, connect, createServer } from "node:tls";
 
 import { expect } from "chai";
 
@@ -50,6 +50,14 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     return DeviceTls.open({ agent, keystore, ...options });
   }
 
+  /** Options of a client of one version. Node ignores `maxVersion` beside a context, as that of `DeviceTls`. */
+  async function limitedTo(version: SecureVersion): Promise<ConnectionOptions> {
+    const { agent, keystore } = calling as TestDevice;
+    const { key, chain: cert, ca } = await tlsMaterial(agent, keystore);
+    const own = { key: key.export({ format: "pem", type: "pkcs8" }), cert, ca, checkServerIdentity: () => undefined };
+    return { ...own, minVersion: version, maxVersion: version };
+  }
+
   async function revoke(index: number, tls: DeviceTls): Promise<void> {
     mesh.revoked.add(index);
     mesh.headNumber += 1;
@@ -88,10 +96,10 @@ describe("mutual TLS with a lookup in the revocation list", () => {
 
   for (const minVersion of ["TLSv1.3", "TLSv1.2"] as const) {
     it(`gives no listener a revoked client or its data, whatever the server's options, in ${minVersion}`, async () => {
-      const [tls, client] = [await open(serving, { minVersion, closeWhen: [] }), await open(calling, { minVersion })];
+      const tls = await open(serving, { minVersion, closeWhen: [] });
       const server = tls.protect(createServer({ requestCert: false, rejectUnauthorized: false }, greet));
-      const address = { ...(await listen(server)), maxVersion: minVersion };
-      expect(await outcome(client.connect(address))).to.equal(String(CLIENT));
+      const address = { ...(await listen(server)), ...(await limitedTo(minVersion)) };
+      expect(await outcome(connect(address))).to.equal(String(CLIENT));
       expect(server).to.have.property("crl", undefined);
 
       const seen: string[] = [];
@@ -99,10 +107,23 @@ describe("mutual TLS with a lookup in the revocation list", () => {
       // The only event with the socket before the verdict.
       server.on("keylog", (_, socket: TLSSocket) => socket.on("data", () => seen.push("data")));
       await revoke(CLIENT, tls);
-      expect(await refusal(server, client.connect(address))).to.equal("CERT_REVOKED");
+      expect(await refusal(server, connect(address))).to.equal("CERT_REVOKED");
       expect(seen).to.deep.equal([]);
     });
   }
+
+  it("refuses a second handshake of TLS 1.2, in which a client could show a revoked certificate", async () => {
+    const minVersion = "TLSv1.2";
+    const tls = await open(serving, { minVersion });
+    const server = tls.protect(createServer((socket) => socket.on("error", () => undefined).resume()));
+    const socket = connect({ ...(await limitedTo(minVersion)), ...(await listen(server)) });
+    cleanUp.push(() => socket.destroy());
+    await once(socket.resume(), "secureConnect");
+    const result = await new Promise<NodeJS.ErrnoException | null>((resolve) =>
+      socket.on("error", resolve).renegotiate({}, resolve),
+    );
+    expect(result?.code).to.equal("ERR_SSL_NO_RENEGOTIATION");
+  });
 
   it("refuses clients without a certificate and of another mesh, also if the program loosens the server", async () => {
     const server = (await open(serving)).protect(createServer(greet));
@@ -136,14 +157,16 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     expect(await outcome(lateClient.connect(lateAddress))).to.equal(String(CLIENT));
   });
 
-  it("sends nothing to a revoked server or one of another scope, whatever the client's options", async () => {
+  for (const minVersion of ["TLSv1.3", "TLSv1.2"] as const) {
+  it(`sends nothing to a revoked server or one of another scope, whatever the client's options, in ${minVersion}`, async () => {
     let received = "";
     const closed: Promise<unknown>[] = [];
-    const server = createServer((await open(serving)).serverOptions(), (socket) => {
+    const options = { ...(await open(serving, { minVersion })).serverOptions(), maxVersion: minVersion };
+    const server = createServer(options, (socket) => {
       socket.on("error", () => undefined).on("data", (data: Buffer) => (received += data.toString()));
     });
     server.on("connection", (socket) => closed.push(new Promise((resolve) => socket.once("close", resolve))));
-    const client = await open(calling);
+    const client = await open(calling, { minVersion });
     const loose: ConnectionOptions = { ...(await listen(server)), rejectUnauthorized: false };
     const pinned = (): Error => Object.assign(new Error("another key"), { code: "PINNED" });
     expect(await outcome(client.connect({ ...loose, checkServerIdentity: pinned }))).to.equal("PINNED");
@@ -157,6 +180,7 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     await Promise.all(closed);
     expect(received).to.equal("");
   });
+  }
 
   it("closes a client's connection when its server is revoked", async () => {
     const server = (await open(serving)).protect(
