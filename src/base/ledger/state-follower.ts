@@ -60,6 +60,7 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
   #start: { readonly origin: StateOrigin; readonly from: number } | undefined;
   /** The last block at which the projection was up to date; undefined until its start was checked. */
   #trusted: number | undefined;
+  #awaitsGenesis = false;
   /** The snapshot that has to be completed and stored next. */
   #due: { readonly complete: SnapshotCompletion; readonly isStored: boolean } | undefined;
   #storing: Promise<void> | undefined;
@@ -224,7 +225,11 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
       const check = { ...this.#options, attestationLog: mesh.attestationLog, maximumWords };
       let differs: string | undefined;
       try {
-        if (await isBeforeGenesis(check, block)) return false;
+        if (await isBeforeGenesis(check, block)) {
+          if (!this.#awaitsGenesis) log?.info({ finalised: block.number }, "waiting until the genesis is final");
+          this.#awaitsGenesis = true;
+          return false;
+        }
         differs = await stateDifference(check, block);
       } catch (error) {
         if (!isWorthRepeating(error)) throw error;

@@ -25,7 +25,7 @@ import {
   writeSnapshotFile,
 } from "../../../src/base/ledger/snapshot.js";
 import { type LedgerLog, LedgerSource } from "../../../src/base/ledger/source.js";
-import { type StateOptions, readState } from "../../../src/base/ledger/state-follower.js";
+import { StateFollower, type StateOptions, readState } from "../../../src/base/ledger/state-follower.js";
 import { RECOVERY_SLOTS } from "../../../src/base/ledger/storage-layout.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
@@ -304,6 +304,38 @@ describe("the start of a reader of the ledger", function () {
     expect(origin).to.equal("swarm");
     expect([1, 259].map((index) => projection.bitmap.isRevoked(index))).to.deep.equal([true, true]);
     expect(projection.office?.epoch).to.equal(2n);
+  });
+
+  it("waits for a genesis that is not final yet, and says so once", async () => {
+    refuseBefore(proxy, 0);
+    const [genesis] = await mesh.anchor.queryFilter(mesh.anchor.filters.GenesisAccepted());
+    const accepted = genesis?.blockNumber ?? expect.fail("no genesis");
+    const finalityBlocks = (await mesh.on.ethers.provider.getBlockNumber()) - accepted + 2;
+    const endpoint = endpointOf(proxy.url);
+    const source = new LedgerSource({ endpoints: [endpoint], ownNode: true, finalityBlocks });
+    const [seen, told]: [boolean[], string[]] = [[], []];
+    try {
+      const follower = new StateFollower({
+        source,
+        places: await placesOf(await mesh.anchor.getAddress(), endpoint.provider),
+        projection: new Projection(),
+        bls: blstBls,
+        mesh: { ...mesh, meshId: getBytes(mesh.meshId), deployedBlock: 1 },
+        servers: () => Promise.resolve([]),
+        log: { info: (_: unknown, message: string) => told.push(message), warn: () => undefined } as never,
+        pollMs: 10,
+      });
+      for await (const { through, upToDate } of follower) {
+        if (through.number < accepted - 2) continue;
+        seen.push(upToDate);
+        if (through.number === accepted) break;
+        await mesh.on.provider.request({ method: "evm_mine" });
+      }
+    } finally {
+      source.close();
+    }
+    expect(seen).to.deep.equal([false, false, true]);
+    expect(told).to.deep.equal(["waiting until the genesis is final", "the state of the ledger was read"]);
   });
 
   it("does not wait for a node to return the last block of an earlier run, which it has dropped", async () => {
