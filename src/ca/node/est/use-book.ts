@@ -4,12 +4,13 @@
  * use it twice. A million devices have a million records, so they are not held in memory.
  */
 import { existsSync } from "node:fs";
-import { readdir, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { readdir, rename, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { syncFolder } from "../../../base/runtime/atomic-file.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import { openJournal } from "../../../base/runtime/journal.js";
 import { SqliteStore } from "../../../base/runtime/sqlite-store.js";
@@ -58,10 +59,16 @@ export class UseBook {
   static async open(store: SqliteStore, earlier: string): Promise<UseBook> {
     await store.write(() => SCHEMA.map((sql) => store.statement(sql).run()));
     const book = new UseBook(store);
-    const names = existsSync(earlier) ? await readdir(earlier) : [];
+    const copied = `${earlier}.copied`;
+    await rm(copied, { recursive: true, force: true });
+    if (!existsSync(earlier)) return book;
+    const names = await readdir(earlier);
     if (names.some((name) => name.endsWith(".journal"))) await book.#copyJournal(earlier);
     if (names.includes("uses.sqlite")) await book.#copyDatabase(join(earlier, "uses.sqlite"));
-    await rm(earlier, { recursive: true, force: true });
+    // In one step: a journal that lacks some segments cannot be read, and a later copy would replace newer records.
+    await rename(earlier, copied);
+    await syncFolder(dirname(earlier));
+    await rm(copied, { recursive: true, force: true });
     return book;
   }
 

@@ -669,6 +669,14 @@ describe("codes and requests of single use", () => {
       expect(book.find(one, NOW)).to.deep.equal({ at: NOW, until: NOW + 600, request: mine, terms });
   });
 
+  it("are not copied again from a folder whose removal was interrupted", async () => {
+    const folder = join(await scratchFolder(), "uses");
+    await mkdir(`${folder}.copied`);
+    await (await openJournal(`${folder}.copied`)).close();
+    await (await opened(folder)).store.close();
+    expect(await readdir(join(folder, ".."))).to.deep.equal(["uses.sqlite"]);
+  });
+
   it("are taken over from the journal of a release, and deleted when they have expired", async () => {
     const folder = join(await scratchFolder(), "uses");
     const [journal, times] = [await openJournal(folder), Buffer.alloc(12)];
