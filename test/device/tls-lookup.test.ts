@@ -4,7 +4,14 @@ import type { IncomingMessage } from "node:http";
 import { connect as connectHttp2, createSecureServer } from "node:http2";
 import { createServer as createHttpsServer, request } from "node:https";
 import type { AddressInfo } from "node:net";
-import { type ConnectionOptions, type SecureVersion, type Server, type TLSSocket, connect, createServer } from "node:tls";
+import {
+  type ConnectionOptions,
+  type SecureVersion,
+  type Server,
+  type TLSSocket,
+  connect,
+  createServer,
+} from "node:tls";
 
 import { expect } from "chai";
 
@@ -158,28 +165,28 @@ describe("mutual TLS with a lookup in the revocation list", () => {
   });
 
   for (const minVersion of ["TLSv1.3", "TLSv1.2"] as const) {
-  it(`sends nothing to a revoked server or one of another scope, whatever the client's options, in ${minVersion}`, async () => {
-    let received = "";
-    const closed: Promise<unknown>[] = [];
-    const options = { ...(await open(serving, { minVersion })).serverOptions(), maxVersion: minVersion };
-    const server = createServer(options, (socket) => {
-      socket.on("error", () => undefined).on("data", (data: Buffer) => (received += data.toString()));
+    it(`sends nothing to a revoked server or one of another scope, whatever the client's options, in ${minVersion}`, async () => {
+      let received = "";
+      const closed: Promise<unknown>[] = [];
+      const options = { ...(await open(serving, { minVersion })).serverOptions(), maxVersion: minVersion };
+      const server = createServer(options, (socket) => {
+        socket.on("error", () => undefined).on("data", (data: Buffer) => (received += data.toString()));
+      });
+      server.on("connection", (socket) => closed.push(new Promise((resolve) => socket.once("close", resolve))));
+      const client = await open(calling, { minVersion });
+      const loose: ConnectionOptions = { ...(await listen(server)), rejectUnauthorized: false };
+      const pinned = (): Error => Object.assign(new Error("another key"), { code: "PINNED" });
+      expect(await outcome(client.connect({ ...loose, checkServerIdentity: pinned }))).to.equal("PINNED");
+      const blind = { ...loose, checkServerIdentity: () => undefined };
+      expect(await outcome(client.connect(blind, "geo:u9"))).to.equal("out-of-scope");
+      await revoke(SERVER, client);
+      expect(await outcome(client.connect(blind))).to.equal("CERT_REVOKED");
+      // A program of a release, whose own check replaces the library's.
+      const own = { ...client.clientOptions(), ...blind, rejectUnauthorized: true };
+      expect(await outcome(connect(own))).to.equal("CERT_REVOKED");
+      await Promise.all(closed);
+      expect(received).to.equal("");
     });
-    server.on("connection", (socket) => closed.push(new Promise((resolve) => socket.once("close", resolve))));
-    const client = await open(calling, { minVersion });
-    const loose: ConnectionOptions = { ...(await listen(server)), rejectUnauthorized: false };
-    const pinned = (): Error => Object.assign(new Error("another key"), { code: "PINNED" });
-    expect(await outcome(client.connect({ ...loose, checkServerIdentity: pinned }))).to.equal("PINNED");
-    const blind = { ...loose, checkServerIdentity: () => undefined };
-    expect(await outcome(client.connect(blind, "geo:u9"))).to.equal("out-of-scope");
-    await revoke(SERVER, client);
-    expect(await outcome(client.connect(blind))).to.equal("CERT_REVOKED");
-    // A program of a release, whose own check replaces the library's.
-    const own = { ...client.clientOptions(), ...blind, rejectUnauthorized: true };
-    expect(await outcome(connect(own))).to.equal("CERT_REVOKED");
-    await Promise.all(closed);
-    expect(received).to.equal("");
-  });
   }
 
   it("closes a client's connection when its server is revoked", async () => {

@@ -271,7 +271,9 @@ export class EstEnrolment {
       const encode = (k: number): Uint8Array => encodeEstRequest({ ...terms, k, csr, ...proof, ...forwarded });
       const wanted = { kind: FROST_KIND.est, number: rule, k: terms.k, encode, needs, ...(mayAbstain && { despite }) };
       const isNew = own === undefined && !mayAbstain;
-      return collectCertificate(signing, isNew ? { ...wanted, inOneRound: { number: TERMS.any } } : wanted, signal);
+      // Members that are bound to other terms may have signed a certificate, and must not be freed for a second one.
+      const numberAfter = (refusals: readonly SwarmkeepError[]) => (refusals.some(isUsedError) ? rule : TERMS.any);
+      return collectCertificate(signing, isNew ? { ...wanted, inOneRound: { numberAfter } } : wanted, signal);
     };
     const fresh = recent?.period === period ? recent : next;
     return settle({ own, fresh, f: signing.committee.quorum.f, collect }).catch((error: unknown) => {

@@ -20,8 +20,8 @@ export interface CertificateOrder {
   readonly needs?: readonly Ability[];
   /** As the topic defines it; 0 if not given. */
   readonly number?: number;
-  /** Tries the first serial in one round. If members are then bound to it in vain, further serials have this `number`. */
-  readonly inOneRound?: { readonly number: number };
+  /** Tries the first serial in one round. If members are then bound to it in vain, it gives the `number` for further serials. */
+  readonly inOneRound?: { readonly numberAfter: (refusals: readonly SwarmkeepError[]) => number };
   /** Returns the message for a request that the others may sign although this member has refused it. */
   readonly despite?: ((error: unknown, request: Uint8Array) => Uint8Array | undefined) | undefined;
 }
@@ -36,8 +36,8 @@ export async function collectCertificate(
   signal: AbortSignal,
 ): Promise<Uint8Array> {
   await expectAble(signing, needs, signal);
-  let number = firstNumber;
-  const quick = inOneRound && { onShares: () => void (number = inOneRound.number) };
+  let [number, hasShares] = [firstNumber, false];
+  const quick = inOneRound && { onShares: () => void (hasShares = true) };
   for (let k = first, attempt = 1; ; attempt++) {
     try {
       const request = encode(k);
@@ -54,6 +54,7 @@ export async function collectCertificate(
       const taken = refusals.filter(({ code }) => code === "serial-taken");
       const next = Math.min(...taken.map(({ details }) => nextOf(details, k)));
       if (next === Infinity || attempt >= MAXIMUM_TRIES) throw reliableError(error, signing.committee.quorum.f);
+      if (attempt === 1 && hasShares) number = inOneRound?.numberAfter(refusals) ?? number;
       k = next;
     }
   }

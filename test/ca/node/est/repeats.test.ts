@@ -28,7 +28,7 @@ import { BASE, type EstWorld, codesMessage, estWorld, plainRequest } from "./est
 
 const PERIOD_SECONDS = 3_600;
 const START = NOW - (NOW % PERIOD_SECONDS) + PERIOD_SECONDS;
-const holders = Array.from({ length: 72 }, (_, i) => ed25519Holder(`repeats ${i}`));
+const holders = Array.from({ length: 74 }, (_, i) => ed25519Holder(`repeats ${i}`));
 const SEATS = [1, 2, 3, 4];
 
 describe("a repeated request of an EST client", () => {
@@ -320,6 +320,27 @@ describe("a repeated request of an EST client", () => {
       const request = await plainRequest(device.holder);
       const renewed = await at(1).service.enrol(request, { certificate }, new AbortController().signal);
       expect([device.numberOf(renewed), paths]).to.deep.equal([1, [PATH.frostBatch, PATH.frostBatch]]);
+    });
+
+    it("gets no second certificate if one member sends a share and then calls the serial taken", async () => {
+      const device = await newDevice();
+      member(1).isAway = true;
+      const first = await device.ask(3);
+      member(1).isAway = false;
+      // Makes it the turn of members 2 and 3.
+      await (await newDevice()).ask(1);
+      const { topics } = member(2);
+      let asked = 0;
+      member(2).topics = {
+        [FROST_KIND.est]: () => {
+          if (asked++ === 0) return { message: Uint8Array.of(0x30) };
+          throw refused("serial-taken", "taken", "None.", { next: 1 });
+        },
+      };
+      setTime(START + 5);
+      const again = await device.ask(1).finally(() => (member(2).topics = topics));
+      expect(asked).to.be.above(1);
+      expect(signedPart(again)).to.deep.equal(signedPart(first));
     });
 
     it("frees a member that has signed a serial which the others had given away", async () => {
