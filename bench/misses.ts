@@ -44,11 +44,11 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
   ],
   [
     /^idleValidatorCpuPercent$/,
-    "a member sends and answers some 40 requests and synchronises nine files for each head, and no step takes a sixth of the time; the floor is `idleBareCpuPercent`; both were measured on overloaded cores, which doubled the floor",
+    "a member sends and answers some 40 requests and synchronises nine files for each head, and no step takes a sixth of the time; the floor is `idleBareCpuPercent`",
   ],
   [
     /^idleValidatorCpuPercentPublic$/,
-    "most of it is for instance leases; one every 30 s would save two fifths, but detect a copied data folder later; the floor is `idleBareCpuPercentPublic`; both were measured on overloaded cores, which doubled the floor",
+    "most of it is for instance leases; one every 30 s would save two fifths, but detect a copied data folder later; the floor is `idleBareCpuPercentPublic`, itself above the goal",
   ],
   [
     /^custodySecp256k1SignOverFloor7of21$/,
