@@ -1,8 +1,9 @@
 /** Keys and signatures in X.509 and PKCS#10: P-256 (RFC 5480, RFC 3279) and Ed25519 (RFC 8410). */
 import { p256 } from "@noble/curves/nist.js";
 import { bytesToNumberBE, numberToBytesBE } from "@noble/curves/utils.js";
-import { concatBytes } from "@noble/hashes/utils.js";
+import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 
+import { BoundedMap } from "../collections/bounded-map.js";
 import { KEY_TYPE } from "../statements/cose.js";
 import { CERTIFIED_KEYS, type CertifiedKey, KEY_ADVICE, isDeviceKey, readTlsOnlyKey } from "./certified-key.js";
 import type { DeviceKey } from "./cose-key.js";
@@ -67,20 +68,19 @@ function dotted(oid: Uint8Array): string {
   return [top, first - 40n * top, ...others].join(".");
 }
 
-/** Encoded keys: a certificate contains the key and its hash, and decompressing a point takes 0.3 ms. */
-const encodedKeys = new WeakMap<DeviceKey, Uint8Array>();
+/**
+ * Encoded P-256 keys, by the hex of their compressed point. Decompressing one takes 0.3 ms, and the key of a renewal
+ * has just been read from the client's certificate.
+ */
+const encodedKeys = new BoundedMap<string, Uint8Array>(256);
+
+const p256Info = (point: Uint8Array): Uint8Array => derSequence(P256_KEY_ALGORITHM, derBitString(point));
 
 /** SubjectPublicKeyInfo; callers must not change it. @throws if a P-256 key is not a valid point */
 export function subjectPublicKeyInfo(key: CertifiedKey): Uint8Array {
   if (!isDeviceKey(key)) return key.bytes;
-  const known = encodedKeys.get(key);
-  if (known !== undefined) return known;
-  const encoded =
-    key.type === KEY_TYPE.ed25519
-      ? derSequence(ED25519_ALGORITHM, derBitString(key.bytes))
-      : derSequence(P256_KEY_ALGORITHM, derBitString(p256.Point.fromBytes(key.bytes).toBytes(false)));
-  encodedKeys.set(key, encoded);
-  return encoded;
+  if (key.type === KEY_TYPE.ed25519) return derSequence(ED25519_ALGORITHM, derBitString(key.bytes));
+  return encodedKeys.remember(bytesToHex(key.bytes), () => p256Info(p256.Point.fromBytes(key.bytes).toBytes(false)));
 }
 
 /** @throws Refusal `malformed`, or `wrong-kind` for a key that is neither Ed25519 nor P-256 */
@@ -115,7 +115,7 @@ function readDeviceKey(parent: DerReader, expected: string, advice: string): Dev
   }
   try {
     const key = { type: KEY_TYPE.p256, bytes: p256.Point.fromBytes(bits).toBytes(true) };
-    if (bits.length === UNCOMPRESSED_LENGTH) encodedKeys.set(key, derSequence(P256_KEY_ALGORITHM, derBitString(bits)));
+    if (bits.length === UNCOMPRESSED_LENGTH) encodedKeys.set(bytesToHex(key.bytes), p256Info(bits));
     return key;
   } catch {
     throw info.problem("has a P-256 key that is not a point of the curve");
