@@ -112,7 +112,7 @@ function standingOf(proof: Uint8Array, index: number): Finding {
     return problem(
       "registration",
       `device ${index} is revoked or held`,
-      "Ask its registrar to release it, or to register another.",
+      "Ask its registrar to release a hold. A revocation is final: the device has to be registered anew.",
     );
   }
 }

@@ -122,7 +122,7 @@ export class RootDocument<T extends Signed> {
       status: 404,
       kind: "usage",
       code: "no-root-document",
-      advice: `The mesh's operator creates it with \`${this.#kind.command}\`.`,
+      advice: `The founder creates it with \`${this.#kind.command}\`.`,
     });
   }
 

@@ -110,7 +110,7 @@ export class Following {
     const { anchor, revocations } = context.separators;
     const trust: HeadTrust = { revocations, externalAad: anchor, keys: committee.keys };
     if (!verifyByGroup(COSE_ALG.bls, committee.keys, drlHeadToSign(COSE_ALG.bls, head, trust), bls, checks)) {
-      throw new SwarmkeepError(`seat ${seat} returned a head that the swarm did not sign`, {
+      throw new SwarmkeepError(`seat ${seat} returned a head that the committee did not sign`, {
         kind: "refused",
         code: "bad-head-signature",
         advice: "No action is needed: another member is asked.",

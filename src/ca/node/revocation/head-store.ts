@@ -102,7 +102,7 @@ export class HeadStore {
       throw new SwarmkeepError(`${path} contains no signed revocation head`, {
         kind: "environment",
         code: "head-file-damaged",
-        advice: "Remove it: the swarm signs the next head within minutes.",
+        advice: "Remove it: the committee signs the next head within minutes.",
         details: { path },
         cause,
       });

@@ -69,7 +69,7 @@ export class X509Files {
         throw new SwarmkeepError(`${path} has invalid content`, {
           kind: "environment",
           code: "x509-file-damaged",
-          advice: "Remove it: the swarm signs the next one with the next revocation head.",
+          advice: "Remove it: the committee signs the next one with the next revocation head.",
           details: { path },
           cause,
         });

@@ -15,7 +15,7 @@ export function uncertified(number: number | undefined): SwarmkeepError {
   return refused(
     "issuer-uncertified",
     `this validator's issuer chain has no valid certificate for this key of P-256 issuer ${number ?? "of the mesh"}`,
-    "Ask the mesh's operator to finish `swarmkeep mesh issuer add` or `renew`.",
+    "Ask the founder to finish `swarmkeep mesh issuer add` or `renew`.",
     { number },
   );
 }

@@ -136,7 +136,7 @@ export class KeyKeeper {
   #warningOf(office: IssuerTerm, { number, state, since }: IssuerKeyStatus, now: number): string | undefined {
     const isReplaced = this.#keys.some((key) => key.number > number && key.state !== "lost");
     if (state === "lost" && !isReplaced) {
-      return `the key of P-256 issuer ${number} has ended with its shares: the operator has to run \`swarmkeep mesh issuer renew\``;
+      return `the key of P-256 issuer ${number} has ended with its shares: the founder has to run \`swarmkeep mesh issuer renew\``;
     }
     if (office.seat === undefined || now < since + LATE_SECONDS) return undefined;
     if (state === "generating") {

@@ -135,6 +135,6 @@ function expectPermittedNames({ holder, leaf }: MeshLeaf, { number, certificate 
   throw nameRefused(
     name,
     `it is outside the name constraints of P-256 issuer ${number}`,
-    "The mesh's operator can repeat `swarmkeep mesh names permit`, which certifies that issuer again.",
+    "The founder can repeat `swarmkeep mesh names permit`, which certifies that issuer again.",
   );
 }

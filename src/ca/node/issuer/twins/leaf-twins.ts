@@ -58,7 +58,7 @@ export class LeafTwins {
       status: 503,
       kind: "network",
       code: "no-issuer",
-      advice: "Use the Ed25519 issuer, or ask the mesh's operator to add or renew this one: `swarmkeep mesh issuer`.",
+      advice: "Use the Ed25519 issuer, or ask the founder to add or renew this one: `swarmkeep mesh issuer`.",
       retryAfter: RETRY_SECONDS,
     });
   }
