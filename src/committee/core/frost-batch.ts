@@ -37,7 +37,8 @@ export interface BatchAnswer {
 }
 
 const readOrder = tuple({
-  kind: oneOf(...Object.values(FROST_KIND)),
+  // Other kinds are rare, or make their signers contact hosts.
+  kind: oneOf<FrostKind>(FROST_KIND.est),
   number: uint(),
   request: nullable(bytes(1, MAXIMUM_MEMBER_MESSAGE)),
   signing: readFrostSign,
