@@ -18,8 +18,8 @@ import { type Vault, withVault } from "./vault.js";
 const CLIENTS = 10;
 /** Counted rounds. Another one comes first. */
 const ROUNDS = 3;
-/** Certificates by EST in a round. */
-const ROUND = 150;
+/** Certificates by EST in a round, by the number of validators. Fewer leave more of V8's compiling in the figure. */
+const ROUND = { 4: 150, 7: 100, 16: 50 } as const;
 /** Rounds before the first: until V8 has compiled their path, certificates take up to twice as long. */
 const WARM_UP = 8;
 const VALIDATORS = [4, 7, 16] as const;
@@ -109,7 +109,7 @@ export const overVault: readonly OffchainFigure[] = VALIDATORS.flatMap((validato
     atLeast: true,
     best: undefined,
     source: "Vault 2.0.1, three nodes with raft: each can read the key",
-    isUnmeasured: validators !== VALIDATORS[0],
-    measure: (round = ROUND) => withVault((vault) => withMesh({}, (local) => compare(local, vault, round), validators)),
+    measure: (round = ROUND[validators]) =>
+      withVault((vault) => withMesh({}, (local) => compare(local, vault, round), validators)),
   })),
 );

@@ -1,5 +1,8 @@
 /** Devices that all ask four validators for a certificate at once, as after a power cut, and follow Retry-After. */
+import { execFileSync } from "node:child_process";
 import { randomInt } from "node:crypto";
+import { availableParallelism } from "node:os";
+import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { HttpError } from "../../src/base/net/error-body.js";
 import { type Clock, systemClock } from "../../src/base/runtime/clock.js";
@@ -22,6 +25,8 @@ const VALIDATORS = 4;
 const LONGEST_MILLISECONDS = 3_600_000;
 /** Clients that keep the validators busy without filling a queue. */
 const CLIENTS_AT_PEAK = 32;
+/** EST clients that connect in one turn of the event loop. Thousands would block it beyond the time limit of a handshake. */
+const BEGUN_AT_ONCE = 32;
 /** Share of a crowd after which fewer are left than the validators could serve. */
 const CROWDED = 0.9;
 
@@ -53,18 +58,47 @@ function takingTurns(places: WorkQueue): { clock: Clock; take(): Promise<void>; 
   return { clock: { now: systemClock.now, sleep }, take, leave: () => leave() };
 }
 
+/** Failed attempts of EST clients, by status; 0 for a connection. */
+const failures = new Map<number, number>();
+
+/** Prints the failures. @throws RangeError if the validators have put nobody off, so that there was no overload */
+function expectOverload(): void {
+  console.error(`failed attempts by status: ${JSON.stringify(Object.fromEntries(failures))}`);
+  const wasOverloaded = failures.has(503);
+  failures.clear();
+  if (!wasOverloaded) throw new RangeError("the clients have not overloaded the validators: measure with more");
+}
+
 /** Repeats a request as a well-behaved EST client does: after Retry-After, or some seconds after a failed connection. */
 function followingRetryAfter(enrol: Enrol, signal: AbortSignal): Promise<unknown> {
   const delayAfter = (error: unknown): number | undefined => {
+    const status = error instanceof HttpError ? error.status : 0;
+    failures.set(status, 1 + (failures.get(status) ?? 0));
     if (!(error instanceof HttpError)) return randomInt(2_000, 10_000);
     return error.retryAfter === undefined ? undefined : 1000 * error.retryAfter + randomInt(1_000);
   };
   return retry(enrol, { signal, delayAfter });
 }
 
+/**
+ * Gives the clients a core of their own, as devices have, until the returned function is called. On shared cores they take
+ * the validators' time, and cannot send much more than those serve. Linux only.
+ */
+function separateCores({ running }: LocalMesh): () => void {
+  const last = availableParallelism() - 1;
+  const pin = (cores: string, pid: number | undefined): void =>
+    void execFileSync("taskset", ["--all-tasks", "--cpu-list", "--pid", cores, String(pid)]);
+  for (const { pid } of running.validators) pin(`0-${last - 1}`, pid);
+  pin(String(last), process.pid);
+  return () => pin(`0-${last}`, process.pid);
+}
+
 async function estClients(local: LocalMesh, devices: readonly ProvisionedDevice[]): Promise<Enrol[]> {
-  const port = estPort(local);
-  return (await estRequestsOf(local, devices)).map((ask) => () => ask(port));
+  const [port, turns] = [estPort(local), new WorkQueue(BEGUN_AT_ONCE)];
+  return (await estRequestsOf(local, devices)).map((ask) => async () => {
+    await turns.run(() => nextTurn());
+    return ask(port);
+  });
 }
 
 /** Returns the enrolment of a device by the agent. It runs again after a network error, as a service manager would do. */
@@ -89,11 +123,10 @@ async function agentOf(
 
 export const burstLostOf10000: OffchainFigure = {
   operation: "burstLostOf10000",
-  unit: "of 10,000 devices that come at once and follow Retry-After get no certificate: half by EST, half by the agent (of which 96 compute at a time), 4 validators",
+  unit: "of 10,000 devices that come at once and follow Retry-After get no certificate: half by EST, half by the agent (of which 96 compute at a time), 4 validators; the clients have a core of their own",
   goal: 0,
   best: undefined,
   source: undefined,
-  isUnmeasured: true,
 
   measure: (count = 10_000) =>
     withMesh(
@@ -107,11 +140,14 @@ export const burstLostOf10000: OffchainFigure = {
           agents.push(await agentOf(local, device, addressOf(1 + byEst.length + agents.length), places));
         }
         await patiently(first as Enrol);
+        const joinCores = separateCores(local);
         const [begun, signal] = [performance.now(), AbortSignal.timeout(LONGEST_MILLISECONDS)];
         const endings = await Promise.allSettled([
           ...byEst.map((enrol) => followingRetryAfter(enrol, signal)),
           ...agents.map((enrol) => enrol(signal)),
         ]);
+        joinCores();
+        expectOverload();
         const lost = endings.filter((ending) => ending.status === "rejected");
         console.error(`${count} devices in ${Math.round((performance.now() - begun) / 1000)} s`);
         for (const reason of new Set(lost.slice(0, 20).map((ending) => String(ending.reason)))) console.error(reason);
@@ -123,12 +159,11 @@ export const burstLostOf10000: OffchainFigure = {
 
 export const overloadOverPeak: OffchainFigure = {
   operation: "overloadOverPeak",
-  unit: `certificates a second while 2,000 EST devices wait, for each one with ${CLIENTS_AT_PEAK} clients at a time: 4 validators`,
+  unit: `certificates a second while 2,000 EST devices wait, for each one with ${CLIENTS_AT_PEAK} clients at a time: 4 validators; the clients have a core of their own`,
   goal: 0.9,
   atLeast: true,
   best: undefined,
   source: undefined,
-  isUnmeasured: true,
 
   measure: (count = 2_000) =>
     withMesh(
@@ -148,9 +183,12 @@ export const overloadOverPeak: OffchainFigure = {
         await patiently(clients.shift() as Enrol);
         // The first ones are warm-up. The peak is the better of the turns before and after the crowd.
         await perSecond(count / 2 - 1, CLIENTS_AT_PEAK);
+        const joinCores = separateCores(local);
         const before = await perSecond(count / 4, CLIENTS_AT_PEAK);
         const crowded = await perSecond(count, count);
         const after = await perSecond(count / 4, CLIENTS_AT_PEAK);
+        joinCores();
+        expectOverload();
         console.error(`a second: ${[before, crowded, after].map((rate) => rate.toFixed(1)).join(", ")}`);
         return crowded / Math.max(before, after);
       },

@@ -193,7 +193,11 @@ export async function submitRevocation(options: RevokingOptions, body: Uint8Arra
   const revocation = decodeSignedRevocation(body);
   const digest = revocationDigest(context.separators.revocations, revocation, revocation.reason, revocation.expiry);
   if (!checks.bls.verify(committee.keys.bls, digest, revocation.signature)) {
-    throw refused("bad-signature", "the revocation is not signed by the committee", "Collect the members' parts again.");
+    throw refused(
+      "bad-signature",
+      "the revocation is not signed by the committee",
+      "Collect the members' parts again.",
+    );
   }
   const { words, masks, reason, expiry, signature } = revocation;
   const { submitted, nowSeconds } = options;
