@@ -1,6 +1,7 @@
 /** Routes of a validator for certificates and revocations (docs/protocol.md, section 9). */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { encodeSignedDrlHead } from "../core/drl.js";
+import { addressKey } from "../../base/net/addresses.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { AHEAD, encodeIntroduction, messagesAhead } from "../core/ahead.js";
@@ -196,11 +197,12 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
       path: CA_PATH.logEntries,
       handle: async (exchange) => {
         limited(exchange);
-        const { query } = exchange;
+        const { query, peer } = exchange;
         const [offset, count] = ["offset", "count"].map((name) =>
           query.has(name) ? indexParameter(query.get(name)) : undefined,
         );
-        return { body: await health.digests(indexParameter(query.get("period")), { offset, count }) };
+        const period = indexParameter(query.get("period"));
+        return { body: await health.digests(period, { offset, count }, addressKey(peer.address)) };
       },
     },
     { method: "GET", path: CA_PATH.acmePlace, handle: () => ({ body: encodeCbor(acme.placeOf("ed25519")) }) },

@@ -118,18 +118,20 @@ export class HealthStatements {
    * since anyone may ask, and a range of devices would show when each device of any fleet gets a certificate.
    * @param count that of a statement, to leave out later signatures
    * @param offset number of digests before the page; undefined for all
+   * @param client `addressKey` of the client. Clients take turns, so that one cannot keep the others out
    * @throws SwarmkeepError `too-many-digests`; HttpError `overloaded`, also if the page was not reached yet
    */
   async digests(
     period: number,
     { count = Infinity, offset }: { readonly count?: number | undefined; readonly offset?: number | undefined } = {},
+    client = "",
   ): Promise<Uint8Array> {
     const all = Math.min(count, this.#issued.countOf(period));
     if (offset === undefined && all > MAXIMUM_DIGESTS) throw tooManyDigests(period);
     const first = offset ?? 0;
     const end = Math.min(all, first + MAXIMUM_DIGESTS);
     if (first >= end) return encodeCbor([]);
-    return this.#readers.run("digests", async () => {
+    return this.#readers.run(client, async () => {
       await this.#pace.step();
       const found: Uint8Array[] = [];
       let skipped = 0;

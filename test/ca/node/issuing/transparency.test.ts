@@ -119,4 +119,12 @@ describe("health statements", () => {
     const refusals = answers.flatMap((one) => (one.status === "rejected" ? (one.reason as { code: string }).code : []));
     expect(refusals).to.deep.equal(Array(12).fill("overloaded"));
   });
+
+  it("give another client its turn while one fills the queue", async () => {
+    const statements = await statementsOf(countingBook(3));
+    const served: string[] = [];
+    const ask = (client: string) => statements.digests(7, {}, client).then(() => served.push(client));
+    await Promise.allSettled([...Array<string>(20).fill("192.0.2.1"), "192.0.2.2"].map(ask));
+    expect(served.slice(0, 2)).to.deep.equal(["192.0.2.1", "192.0.2.2"]);
+  });
 });
