@@ -11,9 +11,16 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
   ],
   [
     /^est(Busiest)?OverVault$/,
-    "t validators each judge the request, store two records and sign in two rounds of HTTP; the computed floor for all servers is 1.7",
+    "the profile is flat: judging the request at t members 20 %, FROST 17, HTTP 20, TLS 11, records 8; the computed floor for all servers is 1.7",
   ],
-  [/^renewOverVault$/, "a device makes t handshakes, and each member makes a BLS signature and a share of FROST"],
+  [
+    /^renewOverVault$/,
+    "a device makes t handshakes, and each member makes a BLS signature and a share of FROST; through one member it would stay below `estOverVault`",
+  ],
+  [
+    /^overloadOverPeak$/,
+    "two fifths of the devices were put off, and each refusal costs a handshake and the check of a proof, without which fleets could not take turns",
+  ],
   [
     /^mutualTlsHandshakesOverPlain$/,
     "the floor is 0.91, for Node without any list, and the lookup has to get each peer's certificate from Node; `serverOptions` and `clientOptions`, with which OpenSSL verifies the list, reached 0.59",
