@@ -152,16 +152,18 @@ export async function issue(
     members === undefined ? { order: judge(ledger) } : judgeAlsoLate(judge, ledger),
   );
   expectToken(devices.take(String(order.serial.index)), `for device ${order.serial.index}`);
-  return queue.run({ index: order.serial.index, signal }, async () => {
+  const { index } = order.serial;
+  const inTurn = queue.run({ index, signal }, async () => {
     if (lateness !== undefined && members !== undefined) {
       const messages = [order.message, ...(order.x509 === undefined ? [] : [order.x509])];
-      const repeat = { serial: order.serial, messages, lateness, ledger };
-      await expectSignedInTime(issued, members, repeat).catch((error: unknown) => {
-        // Agents of the releases choose their times before they wait for Retry-After, and give up at a refusal.
-        throw queue.wasPutOff(order.serial.index) ? overloaded(1) : error;
-      });
+      await expectSignedInTime(issued, members, { serial: order.serial, messages, lateness, ledger });
     }
     return sign(options, signer, order, sessions);
+  });
+  return inTurn.catch((error: unknown) => {
+    // Agents of the releases choose their times before they wait for Retry-After, and give up at a refusal. Outside the
+    // queue, which would note it as one more refusal: the device would never learn that its period has ended.
+    throw error === lateness && queue.wasPutOff(index) ? overloaded(1) : error;
   });
 }
 
