@@ -127,7 +127,6 @@ export const burstLostOf10000: OffchainFigure = {
   goal: 0,
   best: undefined,
   source: undefined,
-  isUnmeasured: true,
 
   measure: (count = 10_000) =>
     withMesh(
