@@ -3,15 +3,10 @@
  * (docs/protocol.md, section 6). The device and the validators build the same payload from the same fields.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
-import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { CLAIM, CLOCK_SKEW_SECONDS, COSE_ALG, COSE_TYP, type GroupAlgorithm } from "../../base/statements/cose.js";
 import { isScope } from "../../base/statements/scope.js";
-import { TAG } from "../../base/statements/tags.js";
 
-import { toBytes } from "../../base/crypto/bytes.js";
-import { CryptoError } from "../../base/crypto/errors.js";
-import type { Hash } from "../../base/crypto/merkle.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../base/encoding/cose.js";
 import { type DeviceKey, coseKey, readCoseKey } from "../../base/encoding/cose-key.js";
@@ -20,6 +15,7 @@ import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import { type SignatureChecks, verifyByGroup } from "../../base/encoding/signatures.js";
 import { type GenerationTrust, keysOf } from "../../committee/core/succession.js";
 import { when } from "../../base/statements/time.js";
+import { periodSerials } from "./period-serials.js";
 
 /** Maximum length of a certificate in bytes. */
 export const MAXIMUM_CERTIFICATE_LENGTH = 300;
@@ -67,22 +63,6 @@ export interface SerialFields {
  */
 export function certificateSerial({ meshId, index, period, k }: SerialFields): Uint8Array {
   return periodSerials({ meshId, index, period }, sha256)(k);
-}
-
-const SERIAL_TAG = utf8ToBytes(TAG.serial);
-
-/** Returns `certificateSerial` for each k of a period. @param hash SHA-256 */
-export function periodSerials(
-  { meshId, index, period }: Omit<SerialFields, "k">,
-  hash: Hash,
-): (k: number) => Uint8Array {
-  const input = concatBytes(SERIAL_TAG, meshId, toBytes(index, 8), toBytes(period, 8), new Uint8Array(4));
-  const view = new DataView(input.buffer, input.byteOffset + input.length - 4);
-  return (k) => {
-    if (k >>> 0 !== k) throw new CryptoError("scalar", `${k} does not fit into 4 bytes`);
-    view.setUint32(0, k);
-    return hash(input).slice(0, 16);
-  };
 }
 
 /**

@@ -9,7 +9,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 
 import type { Hash } from "../../base/crypto/merkle.js";
-import { periodSerials } from "./certificate.js";
+import { periodSerials } from "./period-serials.js";
 import type { CrlEntry } from "./x509/x509-crl.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { MAXIMUM_SERIALS_PER_DEVICE } from "../../base/statements/x509.js";
