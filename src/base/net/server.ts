@@ -8,7 +8,7 @@
  * no longer determine. Tickets also look like pre-shared keys: without them, a handshake without a certificate always
  * means a pre-shared key.
  */
-import { randomUUID } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import type { Server, ServerOptions as TlsOptions } from "node:https";
 import type { AddressInfo } from "node:net";
 import { type SecureContext, type TLSSocket, createSecureContext } from "node:tls";
@@ -218,8 +218,9 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   const app = fastify<Server>({
     serverFactory: (handler) => server.on("request", handler),
     bodyLimit: limits.bodyBytes,
-    // 16 digits. Node keeps random bytes ready for this function alone, which saves 25 µs.
-    genReqId: () => randomUUID().slice(-17).replace("-", ""),
+    // Keep `randomBytes`: without its call into OpenSSL, Node closes the connection of a client whose certificate has an
+    // invalid signature before that gets its refusal (test/e2e/acme.test.ts).
+    genReqId: () => randomBytes(8).toString("hex"),
     routerOptions: { maxParamLength: 100, querystringParser: (text) => Object.fromEntries(new URLSearchParams(text)) },
     clientErrorHandler: (error, socket) => answerBadRequest(error, socket),
     // Fastify would load its own compilers, some 200 modules.
