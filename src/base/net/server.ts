@@ -13,6 +13,7 @@ import type { Server, ServerOptions as TlsOptions } from "node:https";
 import type { AddressInfo } from "node:net";
 import { type SecureContext, type TLSSocket, createSecureContext } from "node:tls";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 
 import { systemCode } from "../runtime/errors.js";
@@ -220,7 +221,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     bodyLimit: limits.bodyBytes,
     // Keep `randomBytes`: without its call into OpenSSL, Node closes the connection of a client whose certificate has an
     // invalid signature before that gets its refusal (test/e2e/acme.test.ts).
-    genReqId: () => randomBytes(8).toString("hex"),
+    genReqId: () => bytesToHex(randomBytes(8)),
     routerOptions: { maxParamLength: 100, querystringParser: (text) => Object.fromEntries(new URLSearchParams(text)) },
     clientErrorHandler: (error, socket) => answerBadRequest(error, socket),
     // Fastify would load its own compilers, some 200 modules.
