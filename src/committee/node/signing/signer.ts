@@ -1,7 +1,7 @@
 /**
  * This member's part of swarm signatures. The caller builds every signed message from the ledger; each part is sent
  * with evidence by the registered TLS key, which identifies the sender of an invalid one (docs/protocol.md, section
- * 2.1).
+ * 2.1). Shares in a batch between members have none (section 7.2).
  */
 import { randomBytes } from "node:crypto";
 
