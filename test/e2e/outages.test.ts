@@ -18,7 +18,7 @@ import { CA_PATH } from "../../src/ca/core/paths.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { SwarmkeepError } from "../../src/base/runtime/errors.js";
 import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
-import { Proxy } from "../base/ledger/support/proxy.js";
+import { type Lie, Proxy } from "../base/ledger/support/proxy.js";
 import {
   type Device,
   type Fleet,
@@ -53,6 +53,16 @@ describe("a swarm with outages", () => {
     open.push(opened);
     return opened;
   }
+
+  /**
+   * Omits revocations only where a filter names the mesh. A node that omits them from all logs of a block contradicts
+   * the block's bloom, and its validator exits if it samples that block (test/base/ledger/node-history.test.ts).
+   */
+  const withoutRevocations: Lie = ({ method, params }, result) => {
+    if (method !== "eth_getLogs" || !("address" in (params[0] as object))) return result;
+    const revocations = mesh.ledger.addresses.revocations.toLowerCase();
+    return (result as { address: string }[]).filter(({ address }) => address.toLowerCase() !== revocations);
+  };
 
   it("a device that loses its network between two parts requests the same certificate again", async () => {
     const first = await device(0);
@@ -175,12 +185,7 @@ describe("a swarm with outages", () => {
     const validator = mesh.validator(7);
     try {
       await validator.restart({ meshFile: await mesh.meshFileWith([mesh.node.url, proxy.url]) });
-      const revocations = mesh.ledger.addresses.revocations.toLowerCase();
-      // Only from the logs of the mesh, so that a comparison with blooms finds nothing.
-      proxy.lie = ({ method, params }, result) =>
-        method === "eth_getLogs" && "address" in (params[0] as object)
-          ? (result as { address: string }[]).filter(({ address }) => address.toLowerCase() !== revocations)
-          : result;
+      proxy.lie = withoutRevocations;
       const { index } = agent.provisioning;
       const { blockNumber } = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
         holdDevices(mesh.ledger, sender, "hold", [index]),
@@ -220,11 +225,7 @@ describe("a swarm with outages", () => {
     const validator = mesh.validator(6);
     try {
       await validator.restart({ meshFile: await mesh.meshFileWith([proxy.url]) });
-      const revocations = mesh.ledger.addresses.revocations.toLowerCase();
-      proxy.lie = ({ method }, result) =>
-        method === "eth_getLogs"
-          ? (result as { address: string }[]).filter(({ address }) => address.toLowerCase() !== revocations)
-          : result;
+      proxy.lie = withoutRevocations;
       const { index } = agent.provisioning;
       const { blockNumber } = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
         holdDevices(mesh.ledger, sender, "hold", [index]),
