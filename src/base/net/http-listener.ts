@@ -1,4 +1,5 @@
 /** Creates every HTTP server on bare Node with its limits, and opens and closes its port. */
+import { randomBytes } from "node:crypto";
 import { type RequestListener, type Server, createServer as createHttpServer } from "node:http";
 import { type Server as TlsServer, type ServerOptions, createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -39,7 +40,17 @@ export function plainServer(limits: HttpLimits, handle: RequestListener): Bounde
 /** @param refused called for each connection that exceeds the limit of its address */
 export function tlsServer(limits: HttpLimits, tls: ServerOptions, refused?: () => void): BoundedServer<TlsServer> {
   const options = { handshakeTimeout: limits.headerMilliseconds, ...optionsOf(limits), ...tls };
-  return bounded(createHttpsServer(options), limits, refused);
+  const server = createHttpsServer(options).prependListener("secureConnection", emptyErrorQueue);
+  return bounded(server, limits, refused);
+}
+
+/**
+ * The invalid signature of a client's certificate leaves an entry in OpenSSL's queue of errors, which Node then takes for a
+ * failed read: it closes the connection before the client can get its refusal. Node has no function that empties the
+ * queue, but this one does so as it returns.
+ */
+function emptyErrorQueue(): void {
+  randomBytes(1);
 }
 
 function optionsOf({ headerBytes, headerMilliseconds, requestMilliseconds }: HttpLimits): ServerOptions {

@@ -219,8 +219,6 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   const app = fastify<Server>({
     serverFactory: (handler) => server.on("request", handler),
     bodyLimit: limits.bodyBytes,
-    // Keep `randomBytes`: without its call into OpenSSL, Node closes the connection of a client whose certificate has an
-    // invalid signature before that gets its refusal (test/e2e/acme.test.ts).
     genReqId: () => bytesToHex(randomBytes(8)),
     routerOptions: { maxParamLength: 100, querystringParser: (text) => Object.fromEntries(new URLSearchParams(text)) },
     clientErrorHandler: (error, socket) => answerBadRequest(error, socket),

@@ -5,8 +5,15 @@ import { type TLSSocket, connect } from "node:tls";
 import { expect } from "chai";
 
 import { decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
+import { pem } from "../../../src/base/encoding/pem.js";
+import {
+  decodeX509Certificate,
+  distinguishedName,
+  encodeTbsCertificate,
+  encodeX509Certificate,
+} from "../../../src/base/encoding/x509/x509.js";
 import type { Route } from "../../../src/base/net/server.js";
-import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
+import { generateTlsKey, signWithTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { OPEN_TLS_PROFILE } from "../../../src/base/net/tls-profile.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { PSK, PSK_IDENTITY, clientOf, closeAll, onClose, raw, serve } from "./server-fixture.js";
@@ -57,6 +64,24 @@ describe("mutual TLS", () => {
     expect(await shown(pin)).to.equal(null);
     expect(await shown({ kind: "psk", identity: PSK_IDENTITY, key: PSK }, 60_000, credentials)).to.equal(null);
   });
+
+  for (const recordsHandshakes of [false, true]) {
+    it(`lets the handler judge a forged certificate, also if the request comes later (recorded: ${recordsHandshakes})`, async () => {
+      const { server } = await serve({ routes, recordsHandshakes });
+      const own = await tlsIdentity(await generateTlsKey());
+      // Names the server's certificate as its issuer, and is signed by the client.
+      const fields = decodeX509Certificate(own.certificate, "own");
+      const names = { subject: distinguishedName("forged"), issuerKeyType: fields.key.type };
+      const tbs = encodeTbsCertificate({ ...fields, ...names, extensions: [] });
+      const forged = encodeX509Certificate(tbs, fields.key.type, signWithTlsKey(own, tbs));
+      const key = own.key.export({ format: "pem", type: "pkcs8" });
+      const socket = await openSocket(server, { key, cert: pem("CERTIFICATE", forged) });
+      const closed = once(socket.resume(), "close").then(() => "closed");
+      // By the end of this exchange, the server has read the whole handshake of the first connection.
+      await ask(await openSocket(server));
+      expect(await Promise.race([ask(socket), closed])).to.include(Buffer.from(forged).toString("latin1"));
+    });
+  }
 
   it("uses a renewed certificate from the next request on, also with an open connection", async () => {
     const { server, identity } = await serve({ routes });
