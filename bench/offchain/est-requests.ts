@@ -1,5 +1,5 @@
 /** Enrolments by EST, each over a TLS connection of its own. */
-import { X509Certificate } from "node:crypto";
+import { X509Certificate, randomInt } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
@@ -11,7 +11,8 @@ import { enrolmentAttribute, makeCertificateRequest } from "../../src/ca/core/x5
 import { pem } from "../../src/base/encoding/pem.js";
 import { softwareIdentity } from "../../src/ca/client/device/identity.js";
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
-import { RemoteError } from "../../src/base/net/error-body.js";
+import { HttpError, RemoteError } from "../../src/base/net/error-body.js";
+import { retry } from "../../src/base/runtime/retry.js";
 import { provideIssuer, publicFolder } from "../../src/local/local-issuer.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
 import { silent } from "./local-mesh.js";
@@ -94,6 +95,20 @@ export function estRequestsOf(
       return ask;
     }),
   );
+}
+
+/** Numbers of failed attempts, by status; 0 for a connection. */
+export type Failures = Map<number, number>;
+
+/** Repeats a request as a well-behaved EST client does: after Retry-After, or some seconds after a failed connection. */
+export function followingRetryAfter<T>(enrol: () => Promise<T>, signal: AbortSignal, failures: Failures): Promise<T> {
+  const delayAfter = (error: unknown): number | undefined => {
+    const status = error instanceof HttpError ? error.status : 0;
+    failures.set(status, 1 + (failures.get(status) ?? 0));
+    if (!(error instanceof HttpError)) return randomInt(2_000, 10_000);
+    return error.retryAfter === undefined ? undefined : 1000 * error.retryAfter + randomInt(1_000);
+  };
+  return retry(enrol, { signal, delayAfter });
 }
 
 function failed(answer: string): SwarmkeepError {

@@ -4,7 +4,6 @@ import { randomInt } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-import { HttpError } from "../../src/base/net/error-body.js";
 import { type Clock, systemClock } from "../../src/base/runtime/clock.js";
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
 import { retry } from "../../src/base/runtime/retry.js";
@@ -13,7 +12,7 @@ import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
 import type { OffchainFigure } from "../figure.js";
 import { installAgent } from "./agents.js";
-import { addressOf, estPort, estRequestsOf } from "./est-requests.js";
+import { type Failures, addressOf, estPort, estRequestsOf, followingRetryAfter } from "./est-requests.js";
 import { withMesh } from "./local-mesh.js";
 import type { ProvisionedDevice } from "./provisioned-devices.js";
 import { scatteredDevices } from "./scattered-devices.js";
@@ -58,8 +57,8 @@ function takingTurns(places: WorkQueue): { clock: Clock; take(): Promise<void>; 
   return { clock: { now: systemClock.now, sleep }, take, leave: () => leave() };
 }
 
-/** Failed attempts of EST clients, by status; 0 for a connection. */
-const failures = new Map<number, number>();
+/** Failed attempts of EST clients. */
+const failures: Failures = new Map();
 
 /** Prints the failures. @throws RangeError if the validators have put nobody off, so that there was no overload */
 function expectOverload(): void {
@@ -67,17 +66,6 @@ function expectOverload(): void {
   const wasOverloaded = failures.has(503);
   failures.clear();
   if (!wasOverloaded) throw new RangeError("the clients have not overloaded the validators: measure with more");
-}
-
-/** Repeats a request as a well-behaved EST client does: after Retry-After, or some seconds after a failed connection. */
-function followingRetryAfter(enrol: Enrol, signal: AbortSignal): Promise<unknown> {
-  const delayAfter = (error: unknown): number | undefined => {
-    const status = error instanceof HttpError ? error.status : 0;
-    failures.set(status, 1 + (failures.get(status) ?? 0));
-    if (!(error instanceof HttpError)) return randomInt(2_000, 10_000);
-    return error.retryAfter === undefined ? undefined : 1000 * error.retryAfter + randomInt(1_000);
-  };
-  return retry(enrol, { signal, delayAfter });
 }
 
 /**
@@ -143,7 +131,7 @@ export const burstLostOf10000: OffchainFigure = {
         const joinCores = separateCores(local);
         const [begun, signal] = [performance.now(), AbortSignal.timeout(LONGEST_MILLISECONDS)];
         const endings = await Promise.allSettled([
-          ...byEst.map((enrol) => followingRetryAfter(enrol, signal)),
+          ...byEst.map((enrol) => followingRetryAfter(enrol, signal, failures)),
           ...agents.map((enrol) => enrol(signal)),
         ]);
         joinCores();
@@ -174,7 +162,7 @@ export const overloadOverPeak: OffchainFigure = {
         async function perSecond(number: number, atOnce: number): Promise<number> {
           const [begun, ends] = [performance.now(), [] as number[]];
           await inParallel(clients.splice(0, number), atOnce, async (enrol) => {
-            await followingRetryAfter(enrol, signal);
+            await followingRetryAfter(enrol, signal, failures);
             ends.push(performance.now());
           });
           const counted = Math.floor(CROWDED * number);

@@ -2,32 +2,31 @@
  * Four validators, each in its own process, that have the records of a million devices for a day. The records are
  * written into their databases, since signing them would take that day. One device in a hundred is revoked, and the
  * committee rotates. One member has no records, like a new one, and takes over all; another hashes its health statement.
- * Meanwhile devices behind the million get certificates, whose claims are the last to be taken over.
+ * Meanwhile devices of the million get certificates at the rate of its renewals, and so do some behind it, whose claims are
+ * the last to be taken over.
  */
-import { randomBytes } from "node:crypto";
 import { copyFile, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { retry } from "../../src/base/runtime/retry.js";
 import { SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/base/ledger/snapshot.js";
-import { grantOf } from "../../src/ca/client/registrar/grants.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { IssuedBook } from "../../src/ca/node/issuing/issued-book.js";
-import { withSender } from "../../src/committee/client/ledger.js";
 import { FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import type { Agent } from "../../src/device/agent.js";
 import { provideIssuer } from "../../src/local/local-issuer.js";
 import { type LocalMesh, holdEpoch, until } from "../../src/local/local-mesh.js";
-import { grantRegistrar } from "../../src/local/registrar.js";
 import { validatorFolder } from "../../src/local/validator-folders.js";
 import { startValidatorProcess } from "../../src/local/validator-process.js";
 import type { OffchainFigure } from "../figure.js";
+import { median, seconds } from "../ratio.js";
 import { installAgent } from "./agents.js";
-import { addressOf } from "./est-requests.js";
+import { type Failures, addressOf, estPort, estRequestsOf, followingRetryAfter } from "./est-requests.js";
 import { silent, withMesh } from "./local-mesh.js";
 import { provisionFleet } from "./provisioned-devices.js";
-import { explorerFigures, fetched, peakMegabytes, revokeOnePercent } from "./revoked-million.js";
+import { REVOKED_EVERY, explorerFigures, fetched, peakMegabytes, revokeOnePercent } from "./revoked-million.js";
+import { scatteredDevices } from "./scattered-devices.js";
 
 /** The rest of a million is the batch of the devices that ask. */
 const DEVICES = 999_936;
@@ -40,6 +39,8 @@ const QUOTA = 4;
 const BETWEEN_MILLISECONDS = 500;
 /** The handover goes on for longer, with pages of the same size. */
 const WATCHED_MILLISECONDS = 120_000;
+/** Of the whole fleet, from the start of the rotation on. */
+const LOAD = { perSecond: Math.ceil((DEVICES * RENEWALS) / DAY), seconds: 150 } as const;
 const MAXIMUM_SECONDS = 1_800;
 const PARAMETERS = {
   epochSeconds: 60,
@@ -56,24 +57,19 @@ const issuedOf = ({ workspace }: LocalMesh, number: number): string =>
 const logOf = ({ workspace }: LocalMesh, number: number): string =>
   workspace.folder.file("logs", `validator-${number}.log`);
 
-/** Registers the million, and returns agents for its last devices. */
-async function register(local: LocalMesh): Promise<Agent[]> {
-  const { ledger } = local;
-  const registrar = await grantRegistrar(local, FLEET_POLICY.scopes, silent);
-  const { grantId, scopes } = await grantOf(ledger, registrar.address, undefined);
-  const policy = { ...FLEET_POLICY, scopes: [...FLEET_POLICY.scopes], maximumLifetime: DAY / 2, quota: QUOTA };
-  const data = ledger.contracts.fleets.interface.encodeFunctionData("registerFleet", [
-    grantId,
-    [...scopes],
-    policy,
-    randomBytes(32),
-    0,
-    DEVICES,
-  ]);
-  await withSender(ledger.endpoint, registrar.wallet, (sender) =>
-    sender.send({ to: ledger.addresses.fleets, data, action: "register the fleet" }),
-  );
-  await registrar.close();
+type Enrol = () => Promise<void>;
+
+/** Registers the million, and returns requests by EST of devices that will not be revoked. */
+async function registerMillion(local: LocalMesh, requests: number): Promise<Enrol[]> {
+  const policy = { ...FLEET_POLICY, maximumLifetime: DAY / 2, quota: QUOTA };
+  const devices = await scatteredDevices(local, Math.ceil(1.02 * requests), { count: DEVICES, policy });
+  const good = devices.filter(({ provisioning }) => provisioning.index % REVOKED_EVERY !== 0).slice(0, requests);
+  const port = estPort(local);
+  return (await estRequestsOf(local, good)).map((ask) => () => ask(port));
+}
+
+/** Registers the last devices of the million, and returns their agents. */
+async function registerAsking(local: LocalMesh): Promise<Agent[]> {
   const asking = await provisionFleet(local, ASKING);
   await asking.registrar.close();
   const agents: Agent[] = [];
@@ -168,6 +164,25 @@ async function longestGap(certify: () => Promise<void>, work: () => Promise<void
   return longest / 1000;
 }
 
+/**
+ * Sends the requests at the fleet's rate, however long earlier ones take. Returns the longest wait in seconds.
+ * @throws the error of a request that gets no certificate
+ */
+async function longestWait(requests: readonly Enrol[]): Promise<number> {
+  const [signal, failures]: [AbortSignal, Failures] = [AbortSignal.timeout(1000 * MAXIMUM_SECONDS), new Map()];
+  const waits = await Promise.all(
+    requests.map(async (enrol, i) => {
+      await sleep((1000 * i) / LOAD.perSecond);
+      return seconds(() => followingRetryAfter(enrol, signal, failures));
+    }),
+  );
+  const failed = JSON.stringify(Object.fromEntries(failures));
+  note(
+    `${waits.length} certificates by EST, after ${median(waits).toFixed(2)} s in the median; failed attempts: ${failed}`,
+  );
+  return Math.max(...waits);
+}
+
 /** Returns the longest pause since a time, in milliseconds. */
 async function longestPause(path: string, since: number): Promise<number> {
   const lines = (await readFile(path, "utf8")).trim().split("\n");
@@ -188,7 +203,8 @@ async function measureOn(local: LocalMesh, devices: number): Promise<Record<stri
     async () => !(await ledger.contracts.rotation.isFrozen()),
   );
   await provideIssuer(local, silent);
-  const agents = await register(local);
+  const requests = await registerMillion(local, Math.ceil((LOAD.perSecond * LOAD.seconds * devices) / DEVICES));
+  const agents = await registerAsking(local);
   note("the devices are registered");
   await restartWithRecords(local, devices, period, pauses);
   let asked = 0;
@@ -206,7 +222,7 @@ async function measureOn(local: LocalMesh, devices: number): Promise<Record<stri
     note(`the lists are signed: ${JSON.stringify(figures)}`);
     note(`peaks in MB: ${await peaksOf(local)}`);
     await certifyNext();
-    const handoverPauseSecondsAt1M = await longestGap(certifyNext, async () => {
+    const handOver = async (): Promise<void> => {
       await rotate(local);
       note("the next committee is in office");
       const watched = sleep((WATCHED_MILLISECONDS * devices) / DEVICES);
@@ -215,7 +231,11 @@ async function measureOn(local: LocalMesh, devices: number): Promise<Record<stri
       await fetched(local, `${CA_PATH.logEntries}?period=${period}&count=${4 * devices}&offset=${3 * devices}`);
       note("its digests were read");
       await watched;
-    });
+    };
+    const [handoverPauseSecondsAt1M, estWaitSecondsAt1M] = await Promise.all([
+      longestGap(certifyNext, handOver),
+      longestWait(requests),
+    ]);
     const { size } = await stat(join(issuedOf(local, 4), "issued.sqlite"));
     if (size < 10 * devices) throw new Error(`the new member has taken over only ${size} bytes`);
     note(`the new member has ${size} bytes of records`);
@@ -225,6 +245,7 @@ async function measureOn(local: LocalMesh, devices: number): Promise<Record<stri
     return {
       validatorMegabytesAt1M: Math.max(...(await peaksOf(local))),
       handoverPauseSecondsAt1M,
+      estWaitSecondsAt1M,
       loopPauseMillisecondsAt1M: await longestPause(pauses, serving),
       ...figures,
       ...explorer,
@@ -241,13 +262,17 @@ const measure = (devices = DEVICES): Promise<Record<string, number>> =>
 const ROWS: readonly (readonly [operation: string, unit: string, goal?: number])[] = [
   [
     "validatorMegabytesAt1M",
-    "MB, the highest peak of four validators with a day's records of a million devices (4.5 million claims and 3 million certificates, written into their databases), during the revocation of 1 %, a rotation, a health statement, a snapshot and at least 2 minutes of the handover; up to 2 devices a second ask, not 35",
+    "MB, the highest peak of four validators with a day's records of a million devices (4.5 million claims and 3 million certificates, written into their databases), during the revocation of 1 %, a rotation, a health statement, a snapshot and at least 2 minutes of the handover; from the rotation on, 35 devices a second ask by EST for 150 s, and up to 2 by the agent",
     300,
   ],
   [
     "handoverPauseSecondsAt1M",
     "s, the longest time between two certificates of both forms during that rotation and handover, of which the next device waits 0.5 s",
     5,
+  ],
+  [
+    "estWaitSecondsAt1M",
+    "s, the longest time in which one of those EST devices got its certificate, following Retry-After",
   ],
   [
     "loopPauseMillisecondsAt1M",

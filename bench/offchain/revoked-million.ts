@@ -17,7 +17,7 @@ import { retry } from "../../src/base/runtime/retry.js";
 import { silent } from "./local-mesh.js";
 import { processorTime } from "./processor-time.js";
 
-const REVOKED_EVERY = 100;
+export const REVOKED_EVERY = 100;
 const MAXIMUM_SECONDS = 600;
 const MAXIMUM_BYTES = 64 << 20;
 

@@ -17,22 +17,32 @@ import { grantRegistrar } from "../../src/local/registrar.js";
 import { silent } from "./local-mesh.js";
 import { type ProvisionedDevice, contextOf } from "./provisioned-devices.js";
 
-const COUNT = 1_000_000;
-/** Has no factor in common with `COUNT`, and is near its golden section: each device is far from all recent ones. */
-const STEP = 618_033;
+/** A prime near the golden section of a million: each device is far from all recent ones. */
+const STEP = 618_031;
+
+interface ScatteredBatch {
+  /** About a million. */
+  readonly count: number;
+  readonly policy: typeof FLEET_POLICY;
+}
 
 /** Registers the batch, and returns `wanted` of its devices, with P-256 keys. */
-export async function scatteredDevices(local: LocalMesh, wanted: number): Promise<ProvisionedDevice[]> {
+export async function scatteredDevices(
+  local: LocalMesh,
+  wanted: number,
+  { count, policy }: ScatteredBatch = { count: 1_000_000, policy: FLEET_POLICY },
+): Promise<ProvisionedDevice[]> {
   const base = await nextBase(local.ledger);
-  const leaves = new Uint8Array(32 * COUNT);
+  const leaves = new Uint8Array(32 * count);
   const entries = range(wanted).map((i) => {
-    const [privateKey, position] = [generateDeviceKey(KEY_TYPE.p256), (i * STEP) % COUNT];
+    const [privateKey, position] = [generateDeviceKey(KEY_TYPE.p256), (i * STEP) % count];
     const leaf = { key: softwareIdentity(privateKey).key, salt: new Uint8Array(randomBytes(32)), deviceClass: 0 };
     leaves.set(manifestLeaf({ index: base + position, ...leaf }), 32 * position);
     return { privateKey, position, leaf };
   });
   const tree = new PackedTree("the manifest", hashingOnce(), leaves);
-  const batch = { fleetId: await register(local, tree.root(), base), batch: 0, root: tree.root(), base, count: COUNT };
+  const entry = { batch: 0, root: tree.root(), base, count };
+  const batch = { fleetId: await register(local, entry, policy), ...entry };
   const { mesh, ...context } = await contextOf(local);
   const common = {
     ...context,
@@ -40,7 +50,7 @@ export async function scatteredDevices(local: LocalMesh, wanted: number): Promis
     chainId: mesh.chainId,
     anchor: fromHex0x(mesh.anchor),
     rootFingerprint: mesh.rootFingerprint,
-    lifetimeSeconds: FLEET_POLICY.maximumLifetime,
+    lifetimeSeconds: policy.maximumLifetime,
     scope: DEVICE_SCOPE,
     joinMethod: "identity-key",
   } as const;
@@ -60,23 +70,27 @@ function hashingOnce(): (node: Uint8Array) => Uint8Array {
 }
 
 /** Returns the id of the new fleet. */
-async function register(local: LocalMesh, root: Uint8Array, base: number): Promise<number> {
+async function register(
+  local: LocalMesh,
+  { root, base, count }: { readonly root: Uint8Array; readonly base: number; readonly count: number },
+  given: ScatteredBatch["policy"],
+): Promise<number> {
   const { ledger } = local;
   const { fleets } = ledger.contracts;
-  const { wallet } = await grantRegistrar(local, FLEET_POLICY.scopes, silent);
-  return withSender(ledger.endpoint, wallet, async (sender) => {
+  const registrar = await grantRegistrar(local, given.scopes, silent);
+  return withSender(ledger.endpoint, registrar.wallet, async (sender) => {
     const { grantId, scopes } = await grantOf(ledger, sender.address, undefined);
-    const policy = { ...FLEET_POLICY, scopes: [...FLEET_POLICY.scopes] };
+    const policy = { ...given, scopes: [...given.scopes] };
     const data = fleets.interface.encodeFunctionData("registerFleet", [
       grantId,
       [...scopes],
       policy,
       root,
       base,
-      COUNT,
+      count,
     ]);
     const { blockNumber } = await sender.send({ to: ledger.addresses.fleets, data, action: "register the fleet" });
     const [event] = await fleets.queryFilter(fleets.filters.BatchAppended(), blockNumber, blockNumber);
     return Number(event?.args.fleetId);
-  });
+  }).finally(() => registrar.close());
 }

@@ -15,6 +15,7 @@ import {
 import type { Route } from "../../../src/base/net/server.js";
 import { generateTlsKey, signWithTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { OPEN_TLS_PROFILE } from "../../../src/base/net/tls-profile.js";
+import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { PSK, PSK_IDENTITY, clientOf, closeAll, onClose, raw, serve } from "./server-fixture.js";
 import { errorOf } from "../../errors.js";
@@ -71,9 +72,9 @@ describe("mutual TLS", () => {
       const own = await tlsIdentity(await generateTlsKey());
       // Names the server's certificate as its issuer, and is signed by the client.
       const fields = decodeX509Certificate(own.certificate, "own");
-      const names = { subject: distinguishedName("forged"), issuerKeyType: fields.key.type };
+      const names = { subject: distinguishedName("forged"), issuerKeyType: KEY_TYPE.p256 };
       const tbs = encodeTbsCertificate({ ...fields, ...names, extensions: [] });
-      const forged = encodeX509Certificate(tbs, fields.key.type, signWithTlsKey(own, tbs));
+      const forged = encodeX509Certificate(tbs, KEY_TYPE.p256, signWithTlsKey(own, tbs));
       const key = own.key.export({ format: "pem", type: "pkcs8" });
       const socket = await openSocket(server, { key, cert: pem("CERTIFICATE", forged) });
       const closed = once(socket.resume(), "close").then(() => "closed");
