@@ -34,6 +34,15 @@ export interface ProvenDevice {
   readonly held: boolean;
 }
 
+/**
+ * Words that are proven together once one of them lacks nodes. A million devices then take 123 requests instead of 3,907,
+ * for each of which a development chain builds the whole trie.
+ */
+const GROUP = 32;
+
+const slotsOf = (word: number): bigint[] => [REVOCATION_SLOTS.revoked(word), REVOCATION_SLOTS.held(word)];
+const groupOf = (word: number): number[] => Array.from({ length: GROUP }, (_, i) => word - (word % GROUP) + i);
+
 function policyHashOf(fleetWord: bigint): string {
   return toBeHex(bitsOf(fleetWord, 0n, 192n), 24);
 }
@@ -46,18 +55,41 @@ export class MeshReader {
   readonly #provenBatches = new Set<string>();
   /** Nearly each certificate needs another word of the revocation list. */
   readonly #revocations = new ProvenStorage();
+  /** The request for such words that is under way. */
+  #proving: Promise<unknown> | undefined;
 
   constructor(source: LedgerSource, places: Pick<Places, "at">) {
     this.#source = source;
     this.#places = places;
   }
 
-  /** Both bitmaps of some words of the revocation list. */
+  /**
+   * Both bitmaps of some words of the revocation list. One request is under way at a time, so that a crowd of devices leaves the
+   * node to heads and ceremonies. Other callers wait for it, since it often has their nodes too, and share its error.
+   */
   async revocationWords(words: readonly number[], block: VerifiedHeader): Promise<readonly RevocationWord[]> {
-    const slots = words.flatMap((word) => [REVOCATION_SLOTS.revoked(word), REVOCATION_SLOTS.held(word)]);
     const { revocations } = this.#places.at(block.number).addresses;
-    const values = await this.#source.storage(revocations, slots, block, this.#revocations);
-    return words.map((_, index) => ({ revoked: values[2 * index] ?? 0n, held: values[2 * index + 1] ?? 0n }));
+    const slots = words.flatMap(slotsOf);
+    for (;;) {
+      const values =
+        this.#revocations.read(block.stateRoot, revocations, slots) ??
+        (this.#proving === undefined ? await this.#prove(revocations, words, block) : undefined);
+      if (values !== undefined) {
+        return words.map((_, index) => ({ revoked: values[2 * index] ?? 0n, held: values[2 * index + 1] ?? 0n }));
+      }
+      await this.#proving;
+    }
+  }
+
+  /** Returns the values of the words, followed by those of their neighbours. */
+  #prove(address: string, words: readonly number[], block: VerifiedHeader): Promise<readonly bigint[]> {
+    const group = this.#revocations.wantsNodes(block.stateRoot, address) ? groupOf(words[0] ?? 0) : [];
+    const slots = [...words, ...group.filter((word) => !words.includes(word))].flatMap(slotsOf);
+    const proving = this.#source
+      .storage(address, slots, block, this.#revocations)
+      .finally(() => (this.#proving = undefined));
+    this.#proving = proving;
+    return proving;
   }
 
   /** Hash of a batch; zero if it does not exist. */

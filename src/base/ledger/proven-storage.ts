@@ -23,6 +23,11 @@ export class ProvenStorage {
     this.#roots.set(stateRoot + address, storageRoot);
   }
 
+  /** Returns whether nodes that are not needed yet are worth proving: the block's root is known, and they displace none. */
+  wantsNodes(stateRoot: string, address: string): boolean {
+    return this.#roots.has(stateRoot + address) && this.nodes.size < NODES;
+  }
+
   /** Returns the words in these slots; undefined if one of them needs a proof. */
   read(stateRoot: string, address: string, slots: readonly bigint[]): readonly bigint[] | undefined {
     const root = this.#roots.get(stateRoot + address);

@@ -138,7 +138,7 @@ export class LedgerSource {
   /**
    * Reads words of a contract's storage at a block and verifies each against the block's state root, so a single
    * endpoint is enough.
-   * @param known earlier proofs, which save the request if they show all words, and to which the new ones are added
+   * @param known earlier proofs, to which the new ones are added
    * @throws LedgerError `bad-proof` if an endpoint returns a wrong value
    */
   async storage(
@@ -147,8 +147,6 @@ export class LedgerSource {
     block: VerifiedHeader,
     known?: ProvenStorage,
   ): Promise<readonly bigint[]> {
-    const words = known?.read(block.stateRoot, address, slots);
-    if (words !== undefined) return words;
     return this.#any(async (endpoint) => {
       const keys = slots.map((slot) => toBeHex(slot, 32));
       const result = await endpoint.send("eth_getProof", [address, keys, hexNumber(block.number)]);

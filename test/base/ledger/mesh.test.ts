@@ -11,6 +11,7 @@ import { Follower } from "../../../src/base/ledger/follower.js";
 import { MeshReader } from "../../../src/base/ledger/mesh-reader.js";
 import { provenAddresses } from "../../../src/base/ledger/proven-places.js";
 import { Projection } from "../../../src/base/ledger/projection.js";
+import { REVOCATION_SLOTS } from "../../../src/base/ledger/storage-layout.js";
 import { TransactionSender } from "../../../src/base/ledger/sender.js";
 import { type MapVersion, ShardBook } from "../../../src/shards/ledger/shard-book.js";
 import { LedgerSource } from "../../../src/base/ledger/source.js";
@@ -210,6 +211,33 @@ describe("ledger layer on a mesh", () => {
     expect((await heldAt(after)).held).to.deep.equal(first.held.with(1, 4n));
     expect(await heldAt(before)).to.deep.equal({ held: first.held, requests: 0 });
     await registrar.release(await batchOf(0n), [1], [4n]);
+  });
+
+  it("proves the words of a crowd one request after the other, each for 32 words, and lets it share an error", async () => {
+    const saved = await mesh.on.networkHelpers.takeSnapshot();
+    const words = Array.from({ length: 128 }, (_, i) => 1_024 + i);
+    for (const one of words) {
+      await mesh.on.networkHelpers.setStorageAt(addresses.revocations, REVOCATION_SLOTS.revoked(one), word(one));
+    }
+    await mesh.on.networkHelpers.mine();
+    const block = await source.finalised();
+    const proofs = (): number => proxy.calls.filter(({ method }) => method === "eth_getProof").length;
+    async function crowd() {
+      const [own, before] = [new MeshReader(source, Places.of(addresses)), proofs()];
+      const read = words.map((one) => own.revocationWords([one], block).then(([found]) => found!.revoked));
+      const answers = await Promise.all(read.map((one) => one.catch((error: { code: string }) => error.code)));
+      return { answers, requests: proofs() - before };
+    }
+    try {
+      // The first request is for the storage root.
+      expect(await crowd()).to.deep.equal({ answers: words.map(BigInt), requests: 1 + 128 / 32 });
+      proxy.lie = ({ method }, result) =>
+        method === "eth_getProof" ? { ...(result as object), storageProof: [] } : result;
+      expect(await crowd()).to.deep.equal({ answers: words.map(() => "bad-proof"), requests: 1 });
+    } finally {
+      proxy.lie = (_call, result) => result;
+      await saved.restore();
+    }
   });
 
   it("detects a node that hides a revocation from the logs", async () => {
