@@ -40,6 +40,9 @@ export type { ServerCredentials };
 const CBOR = "application/cbor";
 const CBOR_ERRORS: ErrorFormat = { type: CBOR, encode: encodeError };
 
+/** Ends the work for a client that has left, as the agent does once enough others have answered. */
+const DISCONNECTED = new Error("the client disconnected");
+
 export interface Peer {
   /** Remote address as reported by the operating system. */
   readonly address: string;
@@ -252,7 +255,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     const error = typed(raised, options.explain);
     const status = statusOf(error);
     const fields = { request: request.id, route: request.routeOptions.url, address: request.ip, error };
-    if (status >= 500 && error.kind === "internal") log.error(fields, "request failed");
+    if (status >= 500 && error.kind === "internal" && raised !== DISCONNECTED) log.error(fields, "request failed");
     else log.debug(fields, "request refused");
     const retryAfter = retryAfterOf(error);
     if (retryAfter !== undefined) reply.header("retry-after", retryAfter);
@@ -329,7 +332,7 @@ function addRoute(app: FastifyInstance<Server>, route: Route, peerOf: (socket: T
     handler: async (request: FastifyRequest, reply: FastifyReply) => {
       const gone = new AbortController();
       reply.raw.once("close", () => {
-        if (!reply.raw.writableFinished) gone.abort(new Error("the client disconnected"));
+        if (!reply.raw.writableFinished) gone.abort(DISCONNECTED);
       });
       failpoint("server.before-handle");
       const answer = await route.handle({

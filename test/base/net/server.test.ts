@@ -12,9 +12,11 @@ import { IdleConnections } from "../../../src/base/net/idle-connections.js";
 import { formatEndpoint, parseEndpoint } from "../../../src/base/net/endpoint.js";
 import { RemoteError, decodeError } from "../../../src/base/net/error-body.js";
 import { type Slot, RequestSlots } from "../../../src/base/net/request-slots.js";
+import type { Route } from "../../../src/base/net/server.js";
 import { startSideServer } from "../../../src/base/net/side-server.js";
 import { TokenBuckets } from "../../../src/base/net/token-buckets.js";
 import { SwarmkeepError } from "../../../src/base/runtime/errors.js";
+import { createLogger } from "../../../src/base/runtime/log.js";
 import { createMetrics } from "../../../src/base/runtime/metrics.js";
 import { type Fixture, closeAll, onClose, raw, serve, untilClosed } from "./server-fixture.js";
 import { eventually } from "../../e2e/waiting.js";
@@ -37,6 +39,27 @@ function statusFrom(port: number, localAddress: string): Promise<{ status: numbe
 
 describe("a validator's server", () => {
   afterEach(closeAll);
+
+  it("logs a fault of a handler as an error, but not the end of work for a client that has left", async () => {
+    const lines: { level: string; route?: string }[] = [];
+    const destination = { write: (line: string) => void lines.push(JSON.parse(line)) };
+    const handle: Route["handle"] = async ({ signal }) => {
+      leaving.abort();
+      await once(signal, "abort");
+      throw signal.reason;
+    };
+    const fault: Route = { method: "GET", path: "/fault", handle: () => Promise.reject(new Error("a fault")) };
+    const leaving = new AbortController();
+    const { client } = await serve({
+      log: createLogger({ name: "test", level: "debug", destination }),
+      routes: [{ method: "GET", path: "/left", handle }, fault],
+    });
+    await errorOf(client().request({ method: "GET", path: "/left", signal: leaving.signal }));
+    await errorOf(client().request({ method: "GET", path: "/fault" }));
+    const levelOf = async (path: string) => lines.find(({ route }) => route === path)?.level;
+    expect(await eventually("the first request has ended", () => levelOf("/left"))).to.equal("debug");
+    expect(await levelOf("/fault")).to.equal("error");
+  });
 
   it("passes body, query and path to handlers, and returns their bytes", async () => {
     const { client } = await serve();
