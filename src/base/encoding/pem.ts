@@ -3,6 +3,7 @@
  * refused and never skipped: a skipped block would change the numbers of those after it.
  */
 import { placeOf } from "../statements/text.js";
+import { pemParts } from "./pem-parts.js";
 import { Refusal } from "./refusal.js";
 
 export interface PemBlock {
@@ -39,14 +40,7 @@ export function isPem(text: string): boolean {
  * ```
  */
 export function pem(label: string, encoded: Uint8Array): string {
-  // In parts, since a list has too many bytes for the arguments of one call. 48 bytes give a line of 64 characters.
-  const part = 48 * 128;
-  const lines: string[] = [];
-  for (let from = 0; from < encoded.length; from += part) {
-    const text = btoa(Reflect.apply(String.fromCharCode, undefined, encoded.subarray(from, from + part)));
-    for (let at = 0; at < text.length; at += 64) lines.push(text.slice(at, at + 64));
-  }
-  return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ""].join("\n");
+  return [...pemParts(label, encoded)].join("");
 }
 
 /**

@@ -20,7 +20,7 @@ export type FileRequest = Pick<Exchange, "conditions" | "parameters">;
 export interface FileRoute {
   /** May end with one parameter, such as `/crl/list-:name`. A path without one takes precedence. */
   readonly path: string;
-  handle(request: FileRequest): Answer;
+  handle(request: FileRequest): Answer | Promise<Answer>;
 }
 
 export interface PlainServerOptions {
@@ -45,7 +45,7 @@ const RATE = { perSecond: 5, burst: 60 } as const;
 export async function startPlainServer({ host, port, routes, log }: PlainServerOptions): Promise<HttpListener> {
   const buckets = new TokenBuckets(RATE);
 
-  function answer(request: IncomingMessage, response: ServerResponse): void {
+  async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = "" } = request;
     if (method !== "GET" && method !== "HEAD")
       return plain(response, 405, "Only GET and HEAD.\n", { allow: "GET, HEAD" });
@@ -61,7 +61,7 @@ export async function startPlainServer({ host, port, routes, log }: PlainServerO
         body,
         type,
         headers,
-      } = route.handle({ conditions: { ifNoneMatch, ifModifiedSince }, parameters });
+      } = await route.handle({ conditions: { ifNoneMatch, ifModifiedSince }, parameters });
       const length = status === 304 ? {} : { "content-type": type, "content-length": body.length };
       response.writeHead(status, { ...length, ...headers });
       response.end(method === "HEAD" || status === 304 ? undefined : body);
@@ -79,7 +79,7 @@ export async function startPlainServer({ host, port, routes, log }: PlainServerO
     }
   }
 
-  const listener = await plainServer(LIMITS, answer).listen(host, port);
+  const listener = await plainServer(LIMITS, (request, response) => void answer(request, response)).listen(host, port);
   log.info({ endpoint: formatEndpoint(listener) }, "plain HTTP started");
   return listener;
 }

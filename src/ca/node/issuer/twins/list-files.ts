@@ -2,14 +2,15 @@
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { utf8ToBytes } from "@noble/hashes/utils.js";
+import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
-import { pem } from "../../../../base/encoding/pem.js";
+import { pemParts } from "../../../../base/encoding/pem-parts.js";
 import { Refusal } from "../../../../base/encoding/refusal.js";
 import { HttpError } from "../../../../base/net/error-body.js";
 import type { FileRoute } from "../../../../base/net/plain-server.js";
 import { PUBLIC_FILE, makeFolder, readLimited, writeAtomically } from "../../../../base/runtime/atomic-file.js";
 import { systemCode } from "../../../../base/runtime/errors.js";
+import { Pace } from "../../../../base/runtime/pace.js";
 import { WorkQueue } from "../../../../base/runtime/work-queue.js";
 import type { IssuerChain } from "../../../core/issuer/chain.js";
 import { MAXIMUM_CRL_TWIN_LENGTH, decodeCrlTwin } from "../../../core/issuer/crl-twin.js";
@@ -32,6 +33,20 @@ function describe(content: Uint8Array): PublishedFile {
   return { content, tbs, number, modified: thisUpdate, until: nextUpdate, etag: entityTag(content) };
 }
 
+type ServedFile = Omit<PublishedFile, "tbs" | "number">;
+
+async function inPem(lists: readonly Uint8Array[], { modified, until }: PublishedFile): Promise<ServedFile> {
+  const [parts, pace] = [[] as Uint8Array[], new Pace("urgent")];
+  for (const list of lists) {
+    for (const part of pemParts("X509 CRL", list)) {
+      parts.push(utf8ToBytes(part));
+      await pace.step();
+    }
+  }
+  const content = concatBytes(...parts);
+  return { content, etag: entityTag(content), modified, until };
+}
+
 export class ListFiles {
   readonly #folder: string;
   readonly #chain: Pick<ChainStore, "current">;
@@ -39,7 +54,7 @@ export class ListFiles {
   readonly #files = new Map<string, PublishedFile>();
   readonly #writes = new WorkQueue();
   /** All lists in PEM, until one of them or the chain changes. */
-  #all: { readonly chain: IssuerChain; readonly file: Omit<PublishedFile, "tbs" | "number"> } | undefined;
+  #all: { readonly chain: IssuerChain; readonly file: Promise<ServedFile> } | undefined;
 
   private constructor(folder: string, chain: Pick<ChainStore, "current">) {
     this.#folder = folder;
@@ -90,8 +105,8 @@ export class ListFiles {
       {
         path: TWIN_PATH.allLists,
         // Its parts may change within a second, so only the entity tag tells versions apart.
-        handle: ({ conditions }) =>
-          fileAnswer(this.#allLists(), "application/x-pem-file", { ...conditions, ifModifiedSince: undefined }),
+        handle: async ({ conditions }) =>
+          fileAnswer(await this.#allLists(), "application/x-pem-file", { ...conditions, ifModifiedSince: undefined }),
       },
       {
         path: `${TWIN_PATH.list}:name`,
@@ -122,7 +137,7 @@ export class ListFiles {
   }
 
   /** An issuer that has no list yet is left out: it has signed no leaves either, or cannot be used without one. */
-  #allLists(): Omit<PublishedFile, "tbs" | "number"> {
+  #allLists(): Promise<ServedFile> {
     const chain = this.#chain.current();
     if (this.#all !== undefined && this.#all.chain === chain) return this.#all.file;
     const lists = (chain?.issuers ?? []).flatMap(
@@ -130,9 +145,8 @@ export class ListFiles {
     );
     if (chain === undefined || lists.length === 0) throw noList("list of a P-256 issuer");
     const parts = [...lists.toReversed().map((list) => list.content), chain.rootCrl.encoded];
-    const content = utf8ToBytes(parts.map((part) => pem("X509 CRL", part)).join(""));
     const newest = lists.reduce((one, other) => (one.number > other.number ? one : other));
-    this.#all = { chain, file: { content, etag: entityTag(content), modified: newest.modified, until: newest.until } };
+    this.#all = { chain, file: inPem(parts, newest) };
     return this.#all.file;
   }
 }
