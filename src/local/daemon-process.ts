@@ -4,6 +4,7 @@ import { closeSync, openSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
+import { killAtExit } from "../base/runtime/children.js";
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { OWNED_ENVIRONMENT, type OwnerMessage } from "../base/runtime/owner.js";
@@ -76,14 +77,10 @@ export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess
       );
     });
   });
-  const killAtExit = (): void => void child.kill("SIGKILL");
-  process.once("exit", killAtExit);
+  killAtExit(child);
   const exited = new AbortController();
   void rotateLog(logFile, exited.signal);
-  void ended.then(() => {
-    process.off("exit", killAtExit);
-    exited.abort();
-  });
+  void ended.then(() => exited.abort());
 
   const stop = async (): Promise<void> => {
     stopping = true;

@@ -2,6 +2,7 @@
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 
+import { killAtExit } from "../runtime/children.js";
 import { LedgerError } from "./errors.js";
 
 /** Number of output lines kept for error messages. */
@@ -52,13 +53,9 @@ export async function startNodeProcess(options: NodeProcessOptions): Promise<Nod
     child.once("close", reportExit);
     child.once("exit", (code, signal) => void setTimeout(reportExit, LAST_LINES_MILLISECONDS, code, signal).unref());
   });
-  const killAtExit = (): void => void child.kill("SIGKILL");
-  process.once("exit", killAtExit);
+  killAtExit(child);
   const guard = stopAfterUs(child.pid);
-  void ended.then(() => {
-    process.off("exit", killAtExit);
-    guard?.kill("SIGKILL");
-  });
+  void ended.then(() => guard?.kill("SIGKILL"));
 
   // The output is read continuously, so that the node never blocks on it.
   const readiness = new Promise<RegExpExecArray>((resolve) => {
