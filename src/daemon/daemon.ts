@@ -253,7 +253,7 @@ class Validator implements RunningValidator {
     const finalisedBlock = metrics.gauge("swarmkeep_finalised_block_number", "The last finalised block that was read");
     const memory = new MemoryRelease(this.#clock);
     const youngGeneration = new YoungGeneration();
-    limitHeapGrowth();
+    const adaptHeapGrowth = limitHeapGrowth();
     return async (finalised) => {
       const { genesis } = this.#signingStatus.projection;
       if (genesis === undefined) return;
@@ -267,6 +267,7 @@ class Validator implements RunningValidator {
       clockAhead.set(this.#watch.clockAhead ?? 0);
       await mark.move(finalised);
       for (const module of modules) await module.onFinalised?.(finalised);
+      adaptHeapGrowth();
       // A ceremony and the start use most memory.
       memory.advance(this.#signingStatus.office, youngGeneration.advance());
     };

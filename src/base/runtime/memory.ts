@@ -23,9 +23,24 @@ export function limitYoungGeneration(isLimited = true): void {
   setFlagsFromString(`--semi-space-growth-factor=${isLimited ? 1 : 2}`);
 }
 
-/** On a machine with much memory, V8 lets the heap grow to four times its live size between two collections. */
-export function limitHeapGrowth(): void {
-  setFlagsFromString("--heap-growing-percent=50");
+/** Resident bytes above which less growth is worth more collections: a million devices are to fit into 300 MB. */
+const LARGE = 220e6;
+
+/**
+ * On a machine with much memory, V8 lets the heap grow to four times its live size between two collections.
+ * @returns a function that adapts the limit to the size of the process, to be called from time to time
+ */
+export function limitHeapGrowth(
+  resident = (): number => process.memoryUsage.rss(),
+  set = setFlagsFromString,
+): () => void {
+  let last: number | undefined;
+  const adapt = (): void => {
+    const percent = resident() > LARGE ? 15 : 50;
+    if (percent !== last) set(`--heap-growing-percent=${(last = percent)}`);
+  };
+  adapt();
+  return adapt;
 }
 
 /** Lets the young generation grow only while the process is busy. */

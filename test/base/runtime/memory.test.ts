@@ -1,7 +1,13 @@
 import { expect } from "chai";
 
 import { systemClock } from "../../../src/base/runtime/clock.js";
-import { type Load, MemoryRelease, YoungGeneration, collectGarbage } from "../../../src/base/runtime/memory.js";
+import {
+  type Load,
+  MemoryRelease,
+  YoungGeneration,
+  collectGarbage,
+  limitHeapGrowth,
+} from "../../../src/base/runtime/memory.js";
 import { TYPESCRIPT, run } from "../../tools.js";
 
 describe("memory", () => {
@@ -11,6 +17,17 @@ describe("memory", () => {
     await new Promise((resolve) => setImmediate(resolve));
     collectGarbage();
     expect(dropped.deref()).to.equal(undefined);
+  });
+
+  it("grows less between two collections while the process is large", () => {
+    let megabytes = 120;
+    const flags: string[] = [];
+    const adapt = limitHeapGrowth(
+      () => megabytes * 1e6,
+      (flag) => void flags.push(flag),
+    );
+    for (megabytes of [200, 230, 280, 190]) adapt();
+    expect(flags).to.deep.equal([50, 15, 50].map((percent) => `--heap-growing-percent=${percent}`));
   });
 
   it("is not spent on undici by the program's import of node:http", async () => {
