@@ -12,6 +12,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { parseSinglePem } from "../base/encoding/pem.js";
 import { freePorts } from "../base/net/free-ports.js";
+import { killAtExit } from "../base/runtime/children.js";
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { decodeText } from "../base/statements/text.js";
 
@@ -91,7 +92,7 @@ export class SoftwareTpm {
     // It ends with this process, and does not keep it running.
     child.unref();
     this.#process = child;
-    process.once("exit", this.#kill);
+    killAtExit(child);
     await once(child, "spawn");
     const isReady = (): Promise<boolean> =>
       this.#tool("tpm2_getrandom", "8").then(
@@ -104,13 +105,10 @@ export class SoftwareTpm {
     }
   }
 
-  readonly #kill = (): void => void this.#process?.kill("SIGKILL");
-
   /** @param isOrderly false for a power cut */
   async off(isOrderly = true): Promise<void> {
     const child = this.#process;
     this.#process = undefined;
-    process.off("exit", this.#kill);
     if (child === undefined || child.exitCode !== null) return;
     // As firmware does: a TPM that loses power takes it for an attempt to guess passwords.
     if (isOrderly) await this.#tool("tpm2_shutdown", "-c");
