@@ -9,10 +9,10 @@ import type { ContractName } from "./contracts.js";
 import { LedgerError } from "./errors.js";
 import type { Places } from "./places.js";
 import { batchHash, type Batch, type Fleet, type Projection } from "./projection.js";
-import { ProvenStorage } from "./proven-storage.js";
+import { RevocationProofs } from "./revocation-proofs.js";
 import type { LedgerSource } from "./source.js";
 import { wordHex, type VerifiedHeader } from "./state-proof.js";
-import { FLEET_SLOTS, OFFICE_SLOTS, REVOCATION_SLOTS, bitsOf } from "./storage-layout.js";
+import { FLEET_SLOTS, OFFICE_SLOTS, bitsOf } from "./storage-layout.js";
 
 export interface ProvenKeys {
   readonly generation: bigint;
@@ -34,15 +34,6 @@ export interface ProvenDevice {
   readonly held: boolean;
 }
 
-/**
- * Words that are proven together once one of them lacks nodes. A million devices then take 123 requests instead of 3,907,
- * for each of which a development chain builds the whole trie.
- */
-const GROUP = 32;
-
-const slotsOf = (word: number): bigint[] => [REVOCATION_SLOTS.revoked(word), REVOCATION_SLOTS.held(word)];
-const groupOf = (word: number): number[] => Array.from({ length: GROUP }, (_, i) => word - (word % GROUP) + i);
-
 function policyHashOf(fleetWord: bigint): string {
   return toBeHex(bitsOf(fleetWord, 0n, 192n), 24);
 }
@@ -53,43 +44,17 @@ export class MeshReader {
   readonly #places: Pick<Places, "at">;
   /** Proven batches and policies, by fleet and batch; they never change. */
   readonly #provenBatches = new Set<string>();
-  /** Nearly each certificate needs another word of the revocation list. */
-  readonly #revocations = new ProvenStorage();
-  /** The request for such words that is under way. */
-  #proving: Promise<unknown> | undefined;
+  readonly #revocations: RevocationProofs;
 
   constructor(source: LedgerSource, places: Pick<Places, "at">) {
     this.#source = source;
     this.#places = places;
+    this.#revocations = new RevocationProofs(source);
   }
 
-  /**
-   * Both bitmaps of some words of the revocation list. One request is under way at a time, so that a crowd of devices leaves the
-   * node to heads and ceremonies. Other callers wait for it, since it often has their nodes too, and share its error.
-   */
+  /** Both bitmaps of some words of the revocation list. */
   async revocationWords(words: readonly number[], block: VerifiedHeader): Promise<readonly RevocationWord[]> {
-    const { revocations } = this.#places.at(block.number).addresses;
-    const slots = words.flatMap(slotsOf);
-    for (;;) {
-      const values =
-        this.#revocations.read(block.stateRoot, revocations, slots) ??
-        (this.#proving === undefined ? await this.#prove(revocations, words, block) : undefined);
-      if (values !== undefined) {
-        return words.map((_, index) => ({ revoked: values[2 * index] ?? 0n, held: values[2 * index + 1] ?? 0n }));
-      }
-      await this.#proving;
-    }
-  }
-
-  /** Returns the values of the words, followed by those of their neighbours. */
-  #prove(address: string, words: readonly number[], block: VerifiedHeader): Promise<readonly bigint[]> {
-    const group = this.#revocations.wantsNodes(block.stateRoot, address) ? groupOf(words[0] ?? 0) : [];
-    const slots = [...words, ...group.filter((word) => !words.includes(word))].flatMap(slotsOf);
-    const proving = this.#source
-      .storage(address, slots, block, this.#revocations)
-      .finally(() => (this.#proving = undefined));
-    this.#proving = proving;
-    return proving;
+    return this.#revocations.words(this.#places.at(block.number).addresses.revocations, words, block);
   }
 
   /** Hash of a batch; zero if it does not exist. */

@@ -46,8 +46,10 @@ export class WordProver {
     void loadWasmKeccak();
     await this.#proveBatch(index, header);
     const effective = await this.#word(Math.floor(index / 256), header);
-    if (((effective >> BigInt(index % 256)) & 1n) === 0n) return;
-    throw deviceRevoked(index);
+    // A revocation may have become final while the proof was awaited.
+    const { projection, finalised = header } = this.#signingStatus;
+    const isListed = ((effective >> BigInt(index % 256)) & 1n) === 1n;
+    if (isListed || projection.bitmap.isBarred(index, finalised.number)) throw deviceRevoked(index);
   }
 
   async #proveBatch(index: number, header: VerifiedHeader): Promise<void> {

@@ -33,7 +33,8 @@ function world() {
       return [state.word];
     },
   };
-  const prover = new WordProver(reader, new SigningStatus(projection), () => now);
+  const status = new SigningStatus(projection);
+  const prover = new WordProver(reader, status, () => now);
   const prove = async (index: number, block: number): Promise<string> => {
     now = START + block;
     return prover.prove(index, header(block)).then(
@@ -41,7 +42,7 @@ function world() {
       (error: unknown) => (error instanceof SwarmkeepError ? error.code : String(error)),
     );
   };
-  return { state, proofs, prove };
+  return { state, proofs, prove, status };
 }
 
 describe("words of the revocation list, proven", () => {
@@ -61,6 +62,15 @@ describe("words of the revocation list, proven", () => {
       "revoked",
       "proven",
     ]);
+  });
+
+  it("do not stand for a device whose revocation became final while they were awaited", async () => {
+    const { prove, status } = world();
+    const proving = [prove(5, 1), prove(6, 1)];
+    const entry = `0x${"0".repeat(70)}20`;
+    status.projection.bitmap.change(2, entry, ({ held }, revoked) => ({ revoked, held }));
+    status.finalised = header(2);
+    expect(await Promise.all(proving)).to.deep.equal(["revoked", "proven"]);
   });
 
   it("are reused while the ledger is unavailable, for a head's lifetime at most", async () => {
