@@ -24,8 +24,6 @@ export interface OffchainFigure extends Figure {
   readonly unit: string;
   /** A program required for the measurement, which is skipped without it. */
   readonly requires?: string;
-  /** Set until the figure was measured at its stated size on a quiet machine: it may have no row. */
-  readonly isUnmeasured?: boolean;
   /**
    * Returns its value, or by operation those of all figures that are measured in the same run.
    * @param size a smaller one for a trial, whose value is not stored

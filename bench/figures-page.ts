@@ -3,7 +3,6 @@ import { writeFileSync } from "node:fs";
 
 import { type GasRow, type OffchainRow, goalText, meetsGoal } from "./figure.js";
 import { reasonForMiss } from "./misses.js";
-import { OFFCHAIN } from "./offchain.js";
 import { GAS_FILE, OFFCHAIN_FILE, readRows } from "./results.js";
 
 export const FIGURES = new URL("../docs/figures.md", import.meta.url);
@@ -75,13 +74,10 @@ export function figuresPage(gas: readonly GasRow[], offchain: readonly OffchainR
     ]);
     return `## ${title}\n\n${table(["figure", "value", "goal", "best published elsewhere", "commit"], cells)}`;
   });
-  const unmeasured = OFFCHAIN.filter(({ operation }) => !rows.some((row) => row.operation === operation)).map(
-    (figure) => `\`${figure.operation}\`${figure.goal === undefined ? "" : ` (goal ${goalText(figure)})`}`,
-  );
   const summary = `${missed.length} of the ${withGoal.length} rows with a goal miss it. The tables below mark each with its reason.`;
   return [
     `# Figures\n\n${table(["", "value", "goal", "row"], headlines)}`,
-    `${summary}${unmeasured.length === 0 ? "" : ` Not measured yet: ${unmeasured.join(", ")}.`}\n`,
+    `${summary}\n`,
     `${METHOD}\n`,
     ...parts,
   ].join("\n");

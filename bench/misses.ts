@@ -11,23 +11,19 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
   ],
   [
     /^est(Busiest)?OverVault$/,
-    "the profile is flat: judging the request at t members 20 %, FROST 17, HTTP 20, TLS 11, records 8; the computed floor for all servers is 1.7",
+    "the profile is flat: judging the request at t members 20 %, FROST 17, HTTP 20, TLS 11, records 8; Node 26 gives 0.90 and 0.30, an earlier start of V8's optimiser saves less than a tenth; the computed floor for all servers is 1.7",
   ],
   [
     /^renewOverVault$/,
     "a device makes t handshakes, and each member makes a BLS signature and a share of FROST; through one member it would stay below `estOverVault`",
   ],
   [
-    /^burstLostOf10000$/,
-    "a certificate period ended during the run, and members kept telling one agent that they were overloaded; that is mended and tested, but not measured again",
-  ],
-  [
     /^overloadOverPeak$/,
-    "two fifths of the devices were put off, and each refusal costs a handshake and the check of a proof, without which fleets could not take turns",
+    "575 refusals each cost a handshake and the check of a proof, without which fleets could not take turns; that sets a floor near 0.9, and against the lower of the two peaks of that run it is 0.91",
   ],
   [
     /^mutualTlsHandshakesOverPlain$/,
-    "the floor is 0.91, for Node without any list, and the lookup has to get each peer's certificate from Node; `serverOptions` and `clientOptions`, with which OpenSSL verifies the list, reached 0.59",
+    "on a Xeon it is 0.85 and its floor 0.91, for Node without any list; the lookup has to get each peer's certificate from Node, and `getPeerX509Certificate` is no faster; `serverOptions` and `clientOptions`, with which OpenSSL verifies the list, reached 0.59",
   ],
   [
     /^rebuildOverRoundTrip$/,
@@ -35,19 +31,7 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
   ],
   [
     /^explorerIndexOverGetLogs$/,
-    "the index needs each block and receipt too, and mostly waits for the node; the floor is `explorerWriteOverGetLogs`, 7.6, with the node's answers in memory",
-  ],
-  [
-    /^validatorMegabytesAt1M$/,
-    "reached by the member that also hashed and served its digests, the others had up to 296; the floor is 166, with the records open and nothing revoked",
-  ],
-  [
-    /^handoverPauseSecondsAt1M$/,
-    "measured on two cores that other work oversubscribed tenfold, where a validator had a fifth of a core; the floor there was 1 s, before the rotation",
-  ],
-  [
-    /^loopPauseMillisecondsAt1M$/,
-    "a CRL of 2.8 MB is built in parts, but hashed and copied several times in one turn when it is signed; the floor is the 60 ms of a snapshot's longest part",
+    "the index needs each block and receipt too, and mostly waits for the node; batches of 256 instead of 64 give 29; the floor is `explorerWriteOverGetLogs`, with the node's answers in memory",
   ],
   [
     /^validatorResidentMegabytes$/,

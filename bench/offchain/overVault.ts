@@ -109,7 +109,6 @@ export const overVault: readonly OffchainFigure[] = VALIDATORS.flatMap((validato
     atLeast: true,
     best: undefined,
     source: "Vault 2.0.1, three nodes with raft: each can read the key",
-    isUnmeasured: validators === 16,
     measure: (round = ROUND[validators]) =>
       withVault((vault) => withMesh({}, (local) => compare(local, vault, round), validators)),
   })),

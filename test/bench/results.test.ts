@@ -18,10 +18,7 @@ describe("committed results", () => {
   it("cover every figure, with its goal, the goal's direction, and the commit of the measurement", () => {
     for (const [figures, rows] of [
       [GAS, gas],
-      [
-        OFFCHAIN.filter((one) => !one.isUnmeasured || offchain.some((row) => row.operation === one.operation)),
-        offchain,
-      ],
+      [OFFCHAIN, offchain],
     ] as const) {
       expect(rows.map(({ operation, goal, atLeast }) => ({ operation, goal, atLeast }))).to.deep.equal(
         figures.map(({ operation, goal, atLeast = false }) => ({ operation, goal: goal ?? null, atLeast })),
