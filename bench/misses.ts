@@ -18,6 +18,10 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
     "a device makes t handshakes, and each member makes a BLS signature and a share of FROST; through one member it would stay below `estOverVault`",
   ],
   [
+    /^p256TwinOverPlain$/,
+    "a certificate without a twin is signed in one round and in batches, which the twin's threshold ECDSA is not; with warmer code, `estOverVault` over `estTwinOverVault` gives 1.8",
+  ],
+  [
     /^overloadOverPeak$/,
     "575 refusals each cost a handshake and the check of a proof, without which fleets could not take turns; that sets a floor near 0.9, and against the lower of the two peaks of that run it is 0.91",
   ],
