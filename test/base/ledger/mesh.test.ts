@@ -11,6 +11,7 @@ import { Follower } from "../../../src/base/ledger/follower.js";
 import { MeshReader } from "../../../src/base/ledger/mesh-reader.js";
 import { provenAddresses } from "../../../src/base/ledger/proven-places.js";
 import { Projection } from "../../../src/base/ledger/projection.js";
+import { RevocationProofs } from "../../../src/base/ledger/revocation-proofs.js";
 import { REVOCATION_SLOTS } from "../../../src/base/ledger/storage-layout.js";
 import { TransactionSender } from "../../../src/base/ledger/sender.js";
 import { type MapVersion, ShardBook } from "../../../src/shards/ledger/shard-book.js";
@@ -223,8 +224,9 @@ describe("ledger layer on a mesh", () => {
     const block = await source.finalised();
     const proofs = (): number => proxy.calls.filter(({ method }) => method === "eth_getProof").length;
     async function crowd() {
-      const [own, before] = [new MeshReader(source, Places.of(addresses)), proofs()];
-      const read = words.map((one) => own.revocationWords([one], block).then(([found]) => found!.revoked));
+      // Callers wait without a limit here: on a slow machine they would send requests of their own.
+      const [own, before] = [new RevocationProofs(source, () => new Promise(() => undefined)), proofs()];
+      const read = words.map((one) => own.words(addresses.revocations, [one], block).then(([found]) => found!.revoked));
       const answers = await Promise.all(read.map((one) => one.catch((error: { code: string }) => error.code)));
       return { answers, requests: proofs() - before };
     }
