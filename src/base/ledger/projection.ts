@@ -18,7 +18,7 @@ import {
   addCeremonyEvent,
   pruneCeremonies,
 } from "./ceremonies.js";
-import { type Batch, type Fleet, type Grant, type Policy, batchHash, policyHash } from "./fleet-hashes.js";
+import { type Batch, type Fleet, type Grant, batchHash, policyHash } from "./fleet-hashes.js";
 import type { PartState } from "./part-state.js";
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
 import { History } from "./history.js";
@@ -34,7 +34,7 @@ import { Registries } from "./registries.js";
 export type Parameters = LedgerEventNamed<"GenesisAccepted">["args"]["parameters"];
 export type PostedHead = LedgerEventNamed<"HeadPosted">["args"];
 export type PostedCheckpoint = LedgerEventNamed<"CheckpointPosted">["args"];
-export type { Batch, CeremonyEvent, Fleet, Grant, Office, PartState, Policy, Takeover };
+export type { Batch, CeremonyEvent, Fleet, Grant, Office, PartState, Takeover };
 export { batchHash, policyHash };
 
 export interface GenesisFacts {

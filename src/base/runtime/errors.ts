@@ -1,7 +1,7 @@
 /** Errors of the operating system, and exit codes. */
 import { type ErrorKind, SwarmkeepError } from "../statements/errors.js";
 
-export { type ErrorKind, type ErrorOptions, SwarmkeepError } from "../statements/errors.js";
+export { SwarmkeepError } from "../statements/errors.js";
 
 /** 1 is also Node's exit code for an uncaught error; 0 is success. */
 const EXIT_CODES: Readonly<Record<ErrorKind, number>> = {

@@ -19,9 +19,6 @@ const { Point } = ristretto255;
 const { voprf, oprf } = ristretto255_oprf;
 const NONCE = new TextEncoder().encode(TAG.evaluationNonce);
 
-/** The longest input, in bytes (RFC 9497, section 1.2). */
-export const MAXIMUM_INPUT = 0xffff;
-
 /** A client's input, and what it needs for the output. */
 export interface BlindedInput {
   readonly input: Uint8Array;
