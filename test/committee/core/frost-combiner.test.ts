@@ -62,12 +62,12 @@ let members: Member[];
 let leftOut: number[];
 let now: number;
 let wiped: FrostNonces[];
-beforeEach(() => {
+function reset(): void {
   now = 0;
   wiped = [];
   members = [1, 2, 3, 4].map((seat) => new Member(seat));
   leftOut = [];
-});
+}
 
 const combine = (
   share = (member: Member, session: Uint8Array, { commitments }: SigningSession) => member.sign(session, commitments),
@@ -86,6 +86,8 @@ const combine = (
   });
 
 describe("a FROST signature", () => {
+  beforeEach(reset);
+
   it("can cover several messages at once, with all members", async () => {
     const { signatures } = await combine();
     for (const [i, message] of messages.entries()) {
@@ -116,6 +118,8 @@ describe("a FROST signature", () => {
 });
 
 describe("a dishonest FROST combiner", () => {
+  beforeEach(reset);
+
   const round = (message: Uint8Array) => {
     const committed = members.slice(0, key.t).map((member) => member.commit(message));
     const commitments = committed.map(({ seat, hiding, binding }) => ({ seat, hiding, binding }));
