@@ -7,7 +7,9 @@ import { type Browser, type BrowserContext, type Page, chromium } from "playwrig
 
 import { eventually } from "../e2e/waiting.js";
 
-const CHROMIUM = "/usr/bin/chromium";
+/** The first one has no user interface, and takes two fifths less processor time for the same pages. */
+const PROGRAMS = ["/usr/bin/chromium-headless-shell", "/usr/bin/chromium"] as const;
+const CHROMIUM = PROGRAMS.find((path) => existsSync(path)) ?? PROGRAMS[1];
 /** Limit of each wait for a page. On a busy machine, a page can take longer than the 30 s of Playwright. */
 const PATIENCE_SECONDS = 180;
 
