@@ -4,15 +4,19 @@
 const { existsSync, readFileSync, renameSync, writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { pathToFileURL } = require("node:url");
-const { cachedDataVersionTag } = require("node:v8");
+const { cachedDataVersionTag, setFlagsFromString } = require("node:v8");
 const { Script } = require("node:vm");
 
 /** Node's exit code for a module whose top-level `await` never ends. */
 const UNSETTLED = 13;
 
+/** V8's defaults of the flags that daemons set (src/base/runtime/memory.ts). Compiled code is valid for one set of flags. */
+const DEFAULT_FLAGS = ["--semi-space-growth-factor=2", "--heap-growing-percent=0"];
+
 const tag = cachedDataVersionTag();
 const compiled = (name) => join(__dirname, "..", "compiled", `${tag}-${name}`);
-const group = process.argv.slice(2).find((word) => /^[a-z]+$/.test(word)) ?? "none";
+const words = process.argv.slice(2).filter((word) => /^[a-z]+$/.test(word));
+const group = words.slice(0, words[1] === "run" ? 2 : 1).join("-") || "none";
 const own = compiled(group);
 const found = [own, compiled("none")].find((path) => existsSync(path));
 const filename = join(__dirname, "program.js");
@@ -23,7 +27,7 @@ const script = new Script(readFileSync(filename).toString("latin1"), {
 
 if (found !== own) {
   process.once("exit", (code) => {
-    // The tag changes with V8's flags, which daemons set.
+    for (const flag of DEFAULT_FLAGS) setFlagsFromString(flag);
     if (code !== 0 || cachedDataVersionTag() !== tag) return;
     try {
       writeFileSync(`${own}.${process.pid}`, script.createCachedData());
