@@ -6,8 +6,11 @@ const SCENARIOS = "test/e2e/";
 const FIRST_SCENARIO = `${SCENARIOS}up.test.ts`;
 /** `npm test` leaves files to `npm run test:all` that take a processor for longer. */
 const QUICK_SECONDS = 10;
-/** A new process loads the sources and optimises them again, so it gets files for this long. Longer runs end less evenly. */
-const BATCH_SECONDS = 60;
+/**
+ * A new process loads the sources and optimises them again, so few of them get most files. The last ones are short, so
+ * that all end at about the same time.
+ */
+const BATCH_SECONDS = { least: 30, most: 400 };
 /** Assumed for a file that has no record yet. */
 const UNKNOWN = [5, 5];
 /** Characters at the end of the output of a process that has failed without a summary. */
@@ -23,18 +26,21 @@ export function quickFiles(files, durations) {
 
 /**
  * Divides files among processes, and returns these with the longest first. Neighbours stay together, since they load the
- * same sources. A scenario has its own process, unless `meshOf` names a mesh that it has in common with others.
+ * same sources. Each process gets a share of the files that are left, as if they were divided among `places` and one more.
+ * A scenario has its own process, unless `meshOf` names a mesh that it has in common with others.
  */
-export function batchesOf(files, durations, meshOf) {
+export function batchesOf(files, durations, meshOf, places) {
   const secondsOf = (paths) => paths.reduce((sum, path) => sum + (durations[path] ?? UNKNOWN)[0], 0);
   const scenarios = files.filter(isScenario);
-  const batches = [...Map.groupBy(scenarios, (path) => meshOf(path) ?? path).values(), []];
-  for (const path of files.filter((one) => !isScenario(one))) {
-    if (secondsOf([path]) > BATCH_SECONDS) batches.unshift([path]);
-    else if (secondsOf([...batches.at(-1), path]) > BATCH_SECONDS) batches.push([path]);
-    else batches.at(-1).push(path);
+  const batches = [...Map.groupBy(scenarios, (path) => meshOf(path) ?? path).values()];
+  const left = files.filter((path) => !isScenario(path));
+  while (left.length > 0) {
+    const share = Math.min(Math.max(secondsOf(left) / (places + 1), BATCH_SECONDS.least), BATCH_SECONDS.most);
+    const batch = [left.shift()];
+    while (left.length > 0 && secondsOf([...batch, left[0]]) <= share) batch.push(left.shift());
+    batches.push(batch);
   }
-  return batches.filter((batch) => batch.length > 0).toSorted((one, other) => secondsOf(other) - secondsOf(one));
+  return batches.toSorted((one, other) => secondsOf(other) - secondsOf(one));
 }
 
 /** Returns the files of shard `index` (from 1) of `count`. The longest file goes to the shard with the least work. */

@@ -135,7 +135,7 @@ async function mocha(files, settings) {
 /** Returns the jobs that run `files`. Those that need the bundled program wait for the job `bundler`. */
 function jobsOf(files, bundler) {
   const meshOf = (path) => /\bsharedMesh\([^)]*\)/.exec(readFileSync(path, "utf8"))?.[0];
-  return batchesOf(files, readJson(DURATIONS), meshOf).map((batch) => {
+  return batchesOf(files, readJson(DURATIONS), meshOf, LIMITS.all).map((batch) => {
     const hasPriority = isScenario(batch[0]);
     const isAlone = hasPriority && contains(batch[0], RUNS_DEMONSTRATION);
     return {

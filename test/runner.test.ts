@@ -92,19 +92,23 @@ describe("the plan of a run", () => {
     }
   });
 
-  it("gives neighbours one process for up to a minute, and scenarios their own unless they share a mesh", () => {
+  it("gives scenarios their own process unless they share a mesh", () => {
     const shared = ["test/e2e/one.test.ts", "test/e2e/two.test.ts"];
-    const batches = batchesOf([...files, ...shared], durations, (path: string) =>
-      shared.includes(path) ? "mesh" : undefined,
+    const meshOf = (path: string) => (shared.includes(path) ? "mesh" : undefined);
+    const batches = batchesOf(
+      ["test/a", "test/e2e/slow.test.ts", "test/e2e/up.test.ts", ...shared],
+      durations,
+      meshOf,
+      4,
     );
-    expect(batches).to.deep.equal([
-      ["test/a"],
-      ["test/c", "test/new"],
-      ["test/e2e/slow.test.ts"],
-      ["test/b"],
-      shared,
-      ["test/e2e/up.test.ts"],
-    ]);
+    expect(batches).to.deep.equal([["test/a"], ["test/e2e/slow.test.ts"], shared, ["test/e2e/up.test.ts"]]);
+  });
+
+  it("gives neighbours one process, the first for 400 s at most and the last ones for 30 s", () => {
+    const many = Array.from({ length: 200 }, (_, i) => `test/${i}`);
+    const batches = batchesOf(many, Object.fromEntries(many.map((path) => [path, [10, 1]])), () => undefined, 2);
+    expect(batches.flat()).to.deep.equal(many);
+    expect(batches.map((batch: string[]) => batch.length)).to.deep.equal([40, 40, 40, 26, 18, 12, 8, 5, 3, 3, 3, 2]);
   });
 
   it("finds tests that are skipped in any way, unless a list names them with a reason", async () => {
