@@ -7,10 +7,11 @@ import { type AddressInfo, isIPv4 } from "node:net";
 import { Readable } from "node:stream";
 
 import { type FastifyReply, type FastifyRequest, fastify } from "fastify";
-import rateLimit from "@fastify/rate-limit";
 
+import { addressKey } from "../base/net/addresses.js";
 import { HttpError, retryAfterOf, statusOf } from "../base/net/error-body.js";
 import { formatEndpoint } from "../base/net/endpoint.js";
+import { requestRate } from "../base/net/request-rate.js";
 import { listenError } from "../base/net/server-errors.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import type { Database } from "./database.js";
@@ -43,6 +44,8 @@ export interface ExplorerServerOptions {
   readonly funds?: ViewContext["funds"];
   readonly registrar?: RegistrarAccess | undefined;
   readonly now?: () => number;
+  /** Milliseconds for the limit on requests, which a change of the date must not stop. */
+  readonly monotonic?: () => number;
 }
 
 export interface RunningExplorerServer {
@@ -112,12 +115,12 @@ export async function startExplorerServer(options: ExplorerServerOptions): Promi
     // The router refuses paths that cannot be decoded before any handler is called.
     frameworkErrors: (error, _request, reply) => void sendError(reply as unknown as FastifyReply, error),
   });
+  const count = requestRate(REQUESTS.most, 1_000 * REQUESTS.seconds, options.monotonic);
   app.addHook("onRequest", (request, reply, done) => {
     reply.headers(HEADERS);
     if (isLoopback(host) && !LOOPBACK.test(request.headers.host ?? "")) done(wrongHost());
-    else done();
+    else done(count(addressKey(request.ip), reply));
   });
-  await app.register(rateLimit, { max: REQUESTS.most, timeWindow: 1_000 * REQUESTS.seconds });
   app.setErrorHandler((raised, _request, reply) => sendError(reply, raised));
 
   app.get(`/api${STATUS.path}`, () => ({ status: follower.status, views: viewNames(options) }));
@@ -374,12 +377,11 @@ function typed(raised: unknown): SwarmkeepError {
   if (raised instanceof SwarmkeepError) return raised;
   const status = (raised as { statusCode?: unknown } | null)?.statusCode;
   if (typeof status === "number" && status >= 400 && status < 500) {
-    const isMany = status === 429;
-    return new HttpError(isMany ? "too many requests from this address" : "the request is invalid", {
+    return new HttpError("the request is invalid", {
       status,
       kind: "usage",
-      code: isMany ? "too-many-requests" : status === 413 ? "body-too-large" : "bad-request",
-      advice: isMany ? "Try again in some seconds." : "The page /api has the parameters of each path.",
+      code: status === 413 ? "body-too-large" : "bad-request",
+      advice: "The page /api has the parameters of each path.",
       cause: raised,
     });
   }

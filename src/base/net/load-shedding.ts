@@ -5,19 +5,19 @@
 import type { Server } from "node:https";
 import type { TLSSocket } from "node:tls";
 
-import rateLimit from "@fastify/rate-limit";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 
 import { addressKey } from "./addresses.js";
 import type { HttpError } from "./error-body.js";
 import { LoopDelay } from "./loop-delay.js";
+import { requestRate } from "./request-rate.js";
 import { RequestSlots, type Slot } from "./request-slots.js";
 import { RetrySpread } from "./retry-spread.js";
-import { overloaded, tooManyRequests } from "./server-errors.js";
+import { overloaded } from "./server-errors.js";
 import type { Measures } from "./server-measures.js";
 
 export interface LoadLimits {
-  /** Requests of one address in each time window. */
+  /** Requests of one address at once, and in each time window after that. */
   readonly requestsPerAddress: number;
   /** The same for a member of the mesh (`ServerOptions.memberOf`), whose requests do not count for its address. */
   readonly requestsPerMember: number;
@@ -51,7 +51,7 @@ const PATIENCE_MILLISECONDS = 1_000;
 /** These clients are anonymous, so anybody can push the time to its limit. */
 const RETURNS = { spacingMilliseconds: 20, longestSeconds: 30 } as const;
 
-export async function shedLoad(app: App, options: SheddingOptions): Promise<void> {
+export function shedLoad(app: App, options: SheddingOptions): void {
   const { limits, measures, urgent } = options;
   // Once for a connection: it decides only on priority, and each handler identifies its caller again.
   const members = new WeakMap<object, string | undefined>();
@@ -72,14 +72,13 @@ export async function shedLoad(app: App, options: SheddingOptions): Promise<void
     const comesFirst = urgent.has(request.routeOptions.url ?? "") || memberOf(request) !== undefined;
     done(comesFirst ? undefined : refuse("event-loop"));
   });
-  await app.register(rateLimit, {
-    max: (request) => (memberOf(request) === undefined ? limits.requestsPerAddress : limits.requestsPerMember),
-    timeWindow: limits.windowMilliseconds,
-    keyGenerator: (request) => memberOf(request) ?? addressKey(request.ip),
-    errorResponseBuilder: (_request, context) => {
-      measures.shed("address");
-      return tooManyRequests(Math.max(1, Math.ceil(context.ttl / 1000)));
-    },
+  const ofAddresses = requestRate(limits.requestsPerAddress, limits.windowMilliseconds);
+  const ofMembers = requestRate(limits.requestsPerMember, limits.windowMilliseconds);
+  app.addHook("onRequest", (request, reply, done) => {
+    const member = memberOf(request);
+    const refusal = member === undefined ? ofAddresses(addressKey(request.ip), reply) : ofMembers(member, reply);
+    if (refusal !== undefined) measures.shed("address");
+    done(refusal);
   });
 }
 

@@ -241,9 +241,9 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     ...(options.recordsHandshakes === true && { handshake: () => signedHandshake(socket) }),
   });
   const urgent = new Set(options.routes.filter(({ isUrgent }) => isUrgent).map(({ path }) => path));
-  await shedLoad(app, { limits, measures, urgent, memberOf: (socket) => options.memberOf?.(peerOf(socket)) });
+  shedLoad(app, { limits, measures, urgent, memberOf: (socket) => options.memberOf?.(peerOf(socket)) });
 
-  app.setNotFoundHandler({ preHandler: app.rateLimit() }, (request) => {
+  app.setNotFoundHandler((request) => {
     throw new HttpError(`there is no ${request.method} ${request.url.slice(0, 100)}`, {
       status: 404,
       kind: "usage",

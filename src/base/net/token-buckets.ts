@@ -26,11 +26,14 @@ export class TokenBuckets {
     this.#now = now;
   }
 
+  /** Returns the tokens that `key` has now, with their fraction. */
+  left(key: string): number {
+    return this.#filled(key, this.#now());
+  }
+
   /** Returns the whole seconds until `key` has `cost` tokens, 0 if it has them now. Takes nothing. */
   wait(key: string, cost = 1): number {
-    const bucket = this.#buckets.get(key);
-    const tokens = bucket === undefined ? this.#burst : this.#filled(bucket, this.#now());
-    return tokens >= cost ? 0 : Math.max(1, Math.ceil((cost - tokens) / this.#perSecond));
+    return this.#secondsUntil(this.left(key), cost);
   }
 
   /**
@@ -39,14 +42,18 @@ export class TokenBuckets {
    */
   take(key: string, cost = 1): number {
     const at = this.#now();
-    const last = this.#buckets.get(key);
-    const tokens = last === undefined ? this.#burst : this.#filled(last, at);
-    const enough = tokens >= cost;
-    this.#buckets.set(key, { tokens: enough ? tokens - cost : tokens, at });
-    return enough ? 0 : Math.max(1, Math.ceil((cost - tokens) / this.#perSecond));
+    const tokens = this.#filled(key, at);
+    this.#buckets.set(key, { tokens: tokens >= cost ? tokens - cost : tokens, at });
+    return this.#secondsUntil(tokens, cost);
   }
 
-  #filled(bucket: { readonly tokens: number; readonly at: number }, at: number): number {
+  #secondsUntil(tokens: number, cost: number): number {
+    return tokens >= cost ? 0 : Math.max(1, Math.ceil((cost - tokens) / this.#perSecond));
+  }
+
+  #filled(key: string, at: number): number {
+    const bucket = this.#buckets.get(key);
+    if (bucket === undefined) return this.#burst;
     return Math.min(this.#burst, bucket.tokens + (Math.max(0, at - bucket.at) / 1000) * this.#perSecond);
   }
 }

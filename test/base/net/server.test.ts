@@ -240,18 +240,18 @@ describe("a validator's server", () => {
 
   it("limits the requests of one address with Retry-After, and serves others", async () => {
     const metrics = createMetrics(false);
-    const { server } = await serve({ metrics, limits: { requestsPerAddress: 5, windowMilliseconds: 60_000 } });
+    const { server } = await serve({ metrics, limits: { requestsPerAddress: 5, windowMilliseconds: 3_000_000 } });
     const flood = await Promise.all(Array.from({ length: 12 }, () => statusFrom(server.port, "127.0.0.1")));
     expect(flood.filter(({ status }) => status === 200).length).to.equal(5);
     const shed = flood.filter(({ status }) => status === 429);
     expect(shed.length).to.equal(7);
-    for (const { retryAfter } of shed) expect(Number(retryAfter)).to.be.within(1, 60);
+    for (const { retryAfter } of shed) expect(Number(retryAfter)).to.be.within(2_000, 3_000);
     expect((await statusFrom(server.port, "127.0.0.2")).status).to.equal(200);
     expect(await metrics.text()).to.include('swarmkeep_http_shed_total{limit="address"} 7');
   });
 
   it("counts requests for unknown paths as well", async () => {
-    const { client } = await serve({ limits: { requestsPerAddress: 2, windowMilliseconds: 60_000 } });
+    const { client } = await serve({ limits: { requestsPerAddress: 2, windowMilliseconds: 3_000_000 } });
     const keeping = client();
     const statuses: unknown[] = [];
     for (let i = 0; i < 4; i++) {
