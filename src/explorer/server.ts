@@ -44,7 +44,7 @@ export interface ExplorerServerOptions {
   readonly funds?: ViewContext["funds"];
   readonly registrar?: RegistrarAccess | undefined;
   readonly now?: () => number;
-  /** Milliseconds for the limit on requests, which a change of the date must not stop. */
+  /** Monotonic clock of the rate limit, in milliseconds. */
   readonly monotonic?: () => number;
 }
 
@@ -376,11 +376,20 @@ function sendError(reply: FastifyReply, raised: unknown): FastifyReply {
 function typed(raised: unknown): SwarmkeepError {
   if (raised instanceof SwarmkeepError) return raised;
   const status = (raised as { statusCode?: unknown } | null)?.statusCode;
+  if (status === 413) {
+    return new HttpError(`the body has more than ${BODY_BYTES} bytes`, {
+      status,
+      kind: "usage",
+      code: "body-too-large",
+      advice: "Send a smaller body.",
+      cause: raised,
+    });
+  }
   if (typeof status === "number" && status >= 400 && status < 500) {
     return new HttpError("the request is invalid", {
       status,
       kind: "usage",
-      code: status === 413 ? "body-too-large" : "bad-request",
+      code: "bad-request",
       advice: "The page /api has the parameters of each path.",
       cause: raised,
     });
