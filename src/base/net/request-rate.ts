@@ -1,4 +1,4 @@
-/** Limits the requests of each client of a server on Fastify, and tells the client in headers how many it has left. */
+/** Limits the requests of each client of a server on Fastify, and reports in headers how many are left. */
 import type { FastifyReply } from "fastify";
 
 import type { HttpError } from "./error-body.js";
@@ -20,7 +20,7 @@ export function requestRate(most: number, milliseconds: number, now = (): number
       "x-ratelimit-remaining": Math.floor(buckets.left(client)),
       "x-ratelimit-reset": untilFull,
     });
-    // Many devices may share an address. Told the time of the next token, they would all return for that one.
+    // Many devices may share an address. With the time of the next token, they would all return for that one.
     return isServed ? undefined : tooManyRequests(untilFull);
   };
 }

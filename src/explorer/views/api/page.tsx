@@ -59,8 +59,9 @@ function Shown({ api: { groups, lists, errors, refused, limits } }: { api: ApiDe
       </Card>
       <Card title="Errors and limits">
         <p>
-          A client may send {count(limits.requests)} requests in {limits.seconds} s, with bodies of at most{" "}
-          {count(limits.bodyBytes)} bytes. An error has a stable <code>code</code>, and says what to do.
+          A client may send {count(limits.requests)} requests at once and in each further {limits.seconds} s, with
+          bodies of at most {count(limits.bodyBytes)} bytes. An error has a stable <code>code</code>, and says what to
+          do.
         </p>
         <Table label="Errors of all paths" columns={ERRORS} keyOf={({ code }) => code} items={errors} />
         <Example path={refused} />
