@@ -30,10 +30,10 @@ const PARTS: readonly (readonly [title: string, operations: RegExp])[] = [
   ["Custody", /custod|KeyDirectory|^anchorLogs/i],
   ["Attestation", /^(attest|verdicts|anonymous|presentationOnChain)|credential/i],
   ["Explorer", /^explorer/],
-  ["Programs", /^(firstStart|agent|validator|idle|flooded|loopPause)/],
+  ["Programs", /^(firstStart|agent|validator|idle|upIdle|flooded|loopPause)/],
   [
     "Certificates",
-    /certificate|^(bundle|handoverPause|proofSeconds|burst|overload|drl|crl|enrol|renew|issued|x509|est|acme|mutualTls|provision|revo|postHead|registerFleet)/i,
+    /certificate|^(bundle|handoverPause|proofSeconds|burst|overload|drl|crl|enrol|renew|issued|x509|est|acme|mutualTls|provision|inventory|p256Twin|revo|postHead|registerFleet)/i,
   ],
   ["Committee", /./],
 ];
