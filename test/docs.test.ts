@@ -11,6 +11,7 @@ import { DOMAIN_TYPE, STATEMENTS } from "../src/base/statements/eip712.js";
 import { quorumOf } from "../src/base/statements/quorum.js";
 import { DST, TAG } from "../src/base/statements/tags.js";
 import { scratchFolder } from "./base/runtime/scratch.js";
+import { releasedRoutes } from "./docs/released-routes.js";
 import { commandsPage } from "./docs/commands-page.js";
 import { errorsPage } from "./docs/errors-page.js";
 import { libraryPages } from "./docs/reference/library-pages.js";
@@ -146,6 +147,11 @@ describe("docs/protocol", () => {
     // A path with both GET and POST has two rows.
     const named = new Set(paths.map((path) => path?.replace(/\/$/, "")));
     expect([...named].toSorted()).to.deep.equal(pathsOfRoutes().toSorted());
+  });
+
+  it("still has the daemons' paths of both releases", () => {
+    expect(releasedRoutes("daemon")).to.have.length.above(60);
+    expect(pathsOfRoutes()).to.include.members(releasedRoutes("daemon"));
   });
 });
 

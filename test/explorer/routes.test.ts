@@ -3,6 +3,7 @@ import { expect } from "chai";
 
 import type { RunningExplorerServer } from "../../src/explorer/server.js";
 import type { ApiDescription, ApiRoute } from "../../src/explorer/views/api/view.js";
+import { releasedRoutes } from "../docs/released-routes.js";
 import { accountOf } from "./large-chain.js";
 import { type OpenStage, StagedMesh, openStage } from "./staged.js";
 
@@ -30,6 +31,12 @@ describe("the description of the explorer's API", () => {
   after(async () => {
     await server?.close();
     stage?.close();
+  });
+
+  it("has the paths of both releases", () => {
+    expect(releasedRoutes("explorer")).to.have.length.above(70);
+    const paths = new Set(routes.map(({ path }) => path));
+    expect(releasedRoutes("explorer").filter((path) => !paths.has(path))).to.deep.equal([]);
   });
 
   const asksNode = ({ errors }: ApiRoute): boolean => errors.some(({ status }) => status === 503);

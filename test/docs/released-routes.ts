@@ -1,0 +1,8 @@
+/** Paths that the releases 2da8fb2 and 566d5392 serve. A line of the list is removed only with a new major version. */
+import { readFileSync } from "node:fs";
+
+/** Those of the explorer are below `/api`. */
+export function releasedRoutes(server: "daemon" | "explorer"): string[] {
+  const lines = readFileSync(new URL("released-routes.txt", import.meta.url), "utf8").split("\n");
+  return lines.filter((line) => line.startsWith(`${server} `)).map((line) => line.slice(server.length + 1));
+}
