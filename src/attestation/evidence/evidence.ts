@@ -47,7 +47,7 @@ export interface EvidenceKind {
   readonly name: string;
   /** Number in evidence and records; never reused. */
   readonly number: number;
-  /** Maximum length of the evidence in bytes. */
+  /** Maximum length of the evidence in bytes, which `verify` has to enforce. */
   readonly maximumLength: number;
   /**
    * Names of measurements and the lengths in bytes that each may have, for policies; undefined if machines choose the names of
