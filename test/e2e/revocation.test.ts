@@ -22,9 +22,9 @@ describe("revocation in a swarm of processes", () => {
 
   before(async () => {
     mesh = await sharedMesh("four");
-    fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 4 }]);
+    fleet = await makeFleet(mesh, [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: 5 }]);
     verifier = new OfflineVerifier((await mesh.clients()).trust);
-    for (let i = 0; i < 4; i++) {
+    for (let i = 0; i < 5; i++) {
       const opened = await openFrom(fleet, i);
       devices.push(opened);
       await opened.agent.enrol();
@@ -103,7 +103,9 @@ describe("revocation in a swarm of processes", () => {
   });
 
   it("a device that revoked itself is refused permanently", async () => {
-    const device = devices[2] as Device;
+    const device = devices[4] as Device;
+    await device.agent.revoke(REVOCATION_REASON.cessationOfOperation);
+    await untilJudged(device, "revoked");
     expect(await codeOf(device.agent.renew())).to.equal("revoked");
     const { revocations } = mesh.ledger.contracts;
     const index = indexOf(device);

@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { type RequestListener, type Server, createServer } from "node:http";
 import { type AddressInfo, type Socket, type Server as TcpServer, createServer as createTcpServer } from "node:net";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { type TLSSocket, createServer as createTlsServer } from "node:tls";
 
 import { expect } from "chai";
@@ -68,6 +69,18 @@ describe("settings for challenges", () => {
   });
 });
 
+/** Compares the end of `work` with timers, whose order a slow machine does not change. */
+async function endsAtTheLimit<T>(work: () => Promise<T>): Promise<T> {
+  const early = AbortSignal.timeout(CHALLENGE_MILLISECONDS - 100);
+  const result = work();
+  const late = AbortSignal.timeout(CHALLENGE_MILLISECONDS + 1_000);
+  // A cancelled query reports its end in a later phase of the event loop.
+  const tooLate = once(late, "abort").then(() => setImmediate().then(() => setImmediate("too late")));
+  expect(await Promise.race([result, tooLate])).not.to.equal("too late");
+  expect(early.aborted, "it has waited for the limit").to.equal(true);
+  return result;
+}
+
 describe("name servers for challenges", () => {
   it("have no more time than the challenge, however many there are", async () => {
     const silent = await Promise.all(
@@ -81,13 +94,9 @@ describe("name servers for challenges", () => {
     const verifier = new ChallengeVerifier({ addresses: new ChallengeAddresses([]), resolvers });
     const verify = (type: AcmeChallengeType): Promise<string> =>
       codeOf(verifier.verify({ name: NAME, type, token: TOKEN, thumbprint: THUMBPRINT }));
-    const start = Date.now();
     try {
-      expect(await Promise.all([verify("dns-01"), verify("http-01")])).to.deep.equal([
-        "challenge-dns",
-        "challenge-dns",
-      ]);
-      expect(Date.now() - start).to.be.within(CHALLENGE_MILLISECONDS - 100, CHALLENGE_MILLISECONDS + 3_000);
+      const codes = await endsAtTheLimit(() => Promise.all([verify("dns-01"), verify("http-01")]));
+      expect(codes).to.deep.equal(["challenge-dns", "challenge-dns"]);
     } finally {
       for (const socket of silent) socket.close();
     }
@@ -145,10 +154,8 @@ describe("challenges", () => {
     expect(await codeOf(verify("http-01"))).to.equal("challenge-failed");
     answer = (_, response) => response.end(ANSWER + " ".repeat(2_000));
     expect(await codeOf(verify("http-01"))).to.equal("challenge-failed");
-    const start = Date.now();
     answer = (_, response) => response.write(ANSWER);
-    expect(await codeOf(verify("http-01"))).to.equal("challenge-unreachable");
-    expect(Date.now() - start).to.be.within(CHALLENGE_MILLISECONDS - 100, CHALLENGE_MILLISECONDS + 5_000);
+    expect(await endsAtTheLimit(() => codeOf(verify("http-01")))).to.equal("challenge-unreachable");
   });
 
   /** Starts a server of this test that no challenge may reach. @returns its port, and the number of its connections */
