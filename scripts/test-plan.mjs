@@ -7,7 +7,7 @@ const FIRST_SCENARIO = `${SCENARIOS}up.test.ts`;
 /** `npm test` leaves files to `npm run test:all` that take a processor for longer. */
 const QUICK_SECONDS = 10;
 /**
- * A new process loads the sources and optimises them again, so few of them get most files. The last ones are short, so
+ * A new process loads the sources and optimises them again, so most files run in few processes. The last ones are short, so
  * that all end at about the same time.
  */
 const BATCH_SECONDS = { least: 30, most: 400 };
