@@ -14,7 +14,8 @@ import { JOIN_METHOD_BITS } from "../ca/client/device/provisioning.js";
 import { readProvisioning } from "../ca/client/device/store.js";
 import { type BatchFolder, openBatchFolder } from "../ca/client/registrar/batch-folder.js";
 import { type DeviceLot, provisionBatch, range, writeProvisioning } from "../ca/client/registrar/factory.js";
-import { withSender } from "../committee/client/ledger.js";
+import { RELEASES } from "../base/ledger/release.js";
+import { blockTime, withSender } from "../committee/client/ledger.js";
 import { type RegistrarFolder, batchesFolder } from "../ca/client/registrar/registrar-folder.js";
 import { openMaster } from "../shards/client/registrar/shard-master.js";
 import { type FleetPolicy, nextBase, registerFleet, uploadChannelKeys } from "../ca/client/registrar/registrar.js";
@@ -78,6 +79,17 @@ export async function bringFleet(local: LocalMesh, progress: Progress): Promise<
     enrol(2, `with a request by ${request.madeBy}`, { csr: request.request }, request.privateKey),
   );
   return { registrar, lamp, meter, gate };
+}
+
+/** Returns whether the fleet can get shards. At contracts of releases 1 and 2 it stays under an expired grant. */
+export async function hasValidGrant({ ledger }: LocalMesh, { lamp }: Fleet, progress: Progress): Promise<boolean> {
+  const { fleets } = ledger.contracts;
+  const { grantId } = await fleets.fleetOf(lamp.agent.provisioning.enrolment.fleetId);
+  const { expiry } = await fleets.grantOf(grantId);
+  if (expiry >= (await blockTime(ledger.endpoint))) return true;
+  const remedy = RELEASES[await ledger.release()].hasRemedies ? "fleet take" : "mesh migrate";
+  progress.say(`  Shards are left out: the fleet's grant has expired. Run \`swarmkeep ${remedy}\`, and start again.`);
+  return false;
 }
 
 /** Creates the gate's key first, since its public part is in the manifest. */

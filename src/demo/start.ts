@@ -12,7 +12,7 @@ import { tellCustodyStory } from "./custody-story.js";
 import { createCustomer } from "../local/local-custody.js";
 import { tellDeviceStory } from "./device-story.js";
 import { startExplorerProcess } from "../local/explorer-process.js";
-import { bringFleet } from "./fleet-story.js";
+import { bringFleet, hasValidGrant } from "./fleet-story.js";
 import { enrolGateway, startCandidate } from "./gateway-story.js";
 import { tellRotationStory } from "./rotation-story.js";
 import { tellShardStory } from "./shard-story.js";
@@ -86,7 +86,7 @@ async function tell(workspace: Workspace, running: Running, progress: Progress):
   const [fleet] = await together(bringFleet(local, progress), provideIssuer(local, progress));
   await enrolGateway(local, fleet, progress);
   const [, gateway] = await together(tellDeviceStory(local, fleet, progress), startCandidate(local, progress));
-  await tellShardStory(local, fleet, progress);
+  if (await hasValidGrant(local, fleet, progress)) await tellShardStory(local, fleet, progress);
   // An earlier version founded the mesh without a log of attestations, which has the fleets' policies.
   const isLogged = local.mesh.attestationLog !== undefined;
   await together(

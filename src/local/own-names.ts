@@ -9,7 +9,7 @@ import { withSender } from "../committee/client/ledger.js";
 import { MAXIMUM_SCOPES } from "../committee/client/proposals/kinds/grant.js";
 import { type LocalMesh, patiently, untilRead } from "./local-mesh.js";
 import { LOCALHOST } from "./validator-folders.js";
-import { giveLocalGrant } from "./registrar.js";
+import { giveLocalGrant } from "./local-grant.js";
 
 /** Certificates end with their grant, and nothing renews it while the mesh runs. */
 const GRANT_SECONDS = 10 * 365 * 86_400;

@@ -1,30 +1,23 @@
-/**
- * A registrar of the local mesh with a grant signed by the swarm. All operators are the same person, who approves it
- * for each.
- */
-import { randomBytes } from "node:crypto";
-import { join } from "node:path";
+/** The registrar of the local mesh, with a grant that is given again each year. */
+import { ZeroAddress } from "ethers";
 
-import { getAddress } from "ethers";
-
-import { toHex0x } from "../base/encoding/hex.js";
-import { fundFromNode } from "../committee/client/dev-account.js";
+import { RELEASES } from "../base/ledger/release.js";
+import { hasDataFolder } from "../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
+import { grantsAndFleets, takeFleet } from "../ca/client/registrar/grants.js";
 import {
   type RegistrarFolder,
   createRegistrarFolder,
   openRegistrarFolder,
 } from "../ca/client/registrar/registrar-folder.js";
-import { withSender } from "../committee/client/ledger.js";
-import { GRANT, type GrantProposal } from "../committee/client/proposals/kinds/grant.js";
-import { createMaster } from "../shards/client/registrar/shard-master.js";
-import { makeFolder } from "../base/runtime/atomic-file.js";
-import { hasDataFolder } from "../base/runtime/data-folder.js";
-import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
-import { approve } from "../committee/node/signing/approvals.js";
 import type { Progress } from "../cli/shared/progress.js";
-import { type LocalMesh, patiently } from "./local-mesh.js";
-import { validatorFolder } from "./validator-folders.js";
-import { grantsOf } from "../committee/client/mesh/mesh-state.js";
+import { fundFromNode } from "../committee/client/dev-account.js";
+import { type MeshLedger, blockTime, withSender } from "../committee/client/ledger.js";
+import { createMaster } from "../shards/client/registrar/shard-master.js";
+import { BUDGET, type GrantPlan, planGrant } from "./grant-plan.js";
+import { giveLocalGrant } from "./local-grant.js";
+import type { LocalMesh } from "./local-mesh.js";
 
 const ETHER = 10n ** 18n;
 const YEAR = 365 * 86_400;
@@ -35,7 +28,7 @@ export async function grantRegistrar(
   scopes: readonly string[],
   progress: Progress,
 ): Promise<RegistrarFolder> {
-  const { workspace, ledger, mesh, running } = local;
+  const { workspace, mesh, running } = local;
   return progress.step("grant", async () => {
     const path = workspace.folder.file("registrar");
     const exists = await hasDataFolder(path);
@@ -44,41 +37,64 @@ export async function grantRegistrar(
       : await createRegistrarFolder(path, workspace.passphrase, mesh, LIGHT_KDF);
     running.closers.push(() => registrar.close());
     if (!exists) await createMaster(registrar);
-    const given = await grantsOf(ledger, registrar.address);
-    if (given.length > 0) return { detail: "as before", value: registrar };
-
-    await fundFromNode(ledger.endpoint, [registrar.address], ETHER);
-    await giveLocalGrant(local, { registrar: registrar.address, scopes, indexes: 1_000_000n, candidates: 2n }, YEAR);
-    return {
-      detail: `the committee permits a registrar to register a million devices within ${scopes.join(", ")}`,
-      value: registrar,
-    };
+    return { detail: await provideGrant(local, registrar, scopes, !exists), value: registrar };
   });
 }
 
-/** Approves a grant for each validator, and submits it. @param lifetime in seconds */
-export async function giveLocalGrant(
+/** @returns the detail of the step */
+async function provideGrant(
   local: LocalMesh,
-  fields: Pick<GrantProposal, "registrar" | "scopes" | "indexes" | "candidates">,
-  lifetime: number,
-): Promise<void> {
-  const { workspace, operator, ledger, mesh, running } = local;
-  const grant: GrantProposal = {
-    meshId: toHex0x(mesh.meshId),
-    chainId: mesh.chainId,
-    fleets: getAddress(ledger.addresses.fleets),
-    ...fields,
-    expiry: BigInt(Math.floor(Date.now() / 1000) + lifetime),
-    salt: toHex0x(randomBytes(32)),
+  registrar: RegistrarFolder,
+  scopes: readonly string[],
+  isNew: boolean,
+): Promise<string> {
+  const { ledger } = local;
+  const { address } = registrar;
+  const plan = async (): Promise<GrantPlan> => {
+    const { grants } = await grantsAndFleets(ledger);
+    return planGrant([...grants.values()], { address, scopes, isNew }, await blockTime(ledger.endpoint));
   };
-  for (const [i] of running.validators.entries()) {
-    const approvals = join(validatorFolder(workspace, i + 1), "approvals");
-    await makeFolder(approvals);
-    await approve(approvals, GRANT.digest(grant), GRANT.proposed(grant).request);
+  const give = async (): Promise<void> => {
+    await fundFromNode(ledger.endpoint, [address], ETHER);
+    await giveLocalGrant(local, { registrar: address, scopes, ...BUDGET }, YEAR);
+  };
+  const { action, expired } = await plan();
+  if (action === "withheld") return "none is given, since a grant was cancelled; `swarmkeep mesh grant` gives one";
+  if (expired.length === 0) {
+    if (action === "none") return "as before";
+    await give();
+    return `the committee permits a registrar to register a million devices within ${scopes.join(", ")}`;
   }
-  // The committee may change during the request.
-  await patiently(async () => {
-    const validators = await local.validators();
-    return withSender(ledger.endpoint, operator.wallet, (sender) => GRANT.submit(ledger, validators, sender, grant));
-  });
+
+  const done: string[] = [];
+  try {
+    if (action === "give") {
+      await give();
+      done.push(`grant ${expired.at(-1)} has expired; the committee gives another one for a year`);
+    }
+    const moved = await moveFleets(ledger, registrar, await plan());
+    if (moved > 0) done.push(`fleets put under the new grant: ${moved}`);
+  } catch (error) {
+    // The remedy needs a running mesh, as does a migration that was interrupted.
+    if (!(error instanceof SwarmkeepError)) throw error;
+    done.push(`the renewal is incomplete: ${error.message} (${error.code}); the next start tries again`);
+  }
+  return done.join("; ") || "as before";
+}
+
+/** Puts the fleets of expired grants under the valid one, if the contracts can. @returns their number */
+async function moveFleets(
+  ledger: MeshLedger,
+  { wallet }: RegistrarFolder,
+  { expired, valid }: GrantPlan,
+): Promise<number> {
+  if (valid === undefined || !RELEASES[await ledger.release()].hasRemedies) return 0;
+  let moved = 0;
+  for (const { fleetId, grantId } of (await grantsAndFleets(ledger)).fleets.values()) {
+    // A move would withdraw the offer to another registrar.
+    if (!expired.includes(grantId) || (await ledger.contracts.fleets.offerOf(fleetId)) !== ZeroAddress) continue;
+    await withSender(ledger.endpoint, wallet, (sender) => takeFleet(ledger, sender, fleetId, valid));
+    moved += 1;
+  }
+  return moved;
 }

@@ -28,6 +28,7 @@ import { type LocalMesh, bringUp, holdEpoch, together } from "./local-mesh.js";
 import { LOCALHOST } from "./validator-folders.js";
 import { provideOwnNames } from "./own-names.js";
 import { programWords } from "./program-words.js";
+import { grantsOf } from "../committee/client/mesh/mesh-state.js";
 import { grantRegistrar } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
 import { expectAllHere, reportSpread } from "./spread-mesh.js";
@@ -164,8 +165,12 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
         granted,
         together(hasRegistrar ? undefined : granted.then(explore), provideIssuer(local, progress)),
       );
-      const names = await provideOwnNames(local, registrar.address, domains, progress);
-      if (options.acme) acme = await provideAcme(local, registrar, { scope: scopes[0] as string, names }, progress);
+      // A registrar whose grants were all cancelled does not get its names back by a restart.
+      const isGranted = (await grantsOf(local.ledger, registrar.address)).length > 0;
+      if (!isGranted) progress.say("  The registrar has no grant, so --domain and --acme have no effect.");
+      const names = await provideOwnNames(local, registrar.address, isGranted ? domains : [], progress);
+      if (options.acme && isGranted)
+        acme = await provideAcme(local, registrar, { scope: scopes[0] as string, names }, progress);
       next = await firstDeviceSteps(local, registrar, scopes);
       custody = await firstKeySteps(local, customer);
       contextName = await provideContext(workspace, wanted).catch((error: unknown) => {

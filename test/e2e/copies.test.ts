@@ -1,7 +1,6 @@
 /** Scenario: a validator's folder is copied or restored from a backup, and its clock is wrong. */
 import { cp, readFile, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
@@ -11,11 +10,10 @@ import { LeaseBook } from "../../src/committee/node/signing/lease-book.js";
 import { SETTINGS_FILE } from "../../src/daemon/settings.js";
 import { type Device, type Fleet, askOne, makeFleet, openFrom, provisioningOf } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { clockAhead } from "./mesh-clock.js";
 import { type Health, ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
-
-const SKEWED_CLOCK = fileURLToPath(new URL("./skewed-clock.mjs", import.meta.url));
 
 describe("an additional or old process of a validator", () => {
   let mesh: ScenarioMesh;
@@ -131,7 +129,7 @@ describe("an additional or old process of a validator", () => {
 
   it("a clock that is off by less than a minute is tolerated, and a larger difference is reported", async () => {
     const withSkew = (seconds: number): object => ({
-      environment: { NODE_OPTIONS: `--import ${SKEWED_CLOCK}`, SKEW: String(seconds) },
+      environment: clockAhead(seconds),
     });
     for (const seconds of [50, -50]) {
       await original.restart(withSkew(seconds));

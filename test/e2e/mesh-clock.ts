@@ -6,6 +6,12 @@ import type { Endpoint } from "../../src/base/ledger/endpoint.js";
 
 const SKEWED_CLOCK = new URL("./skewed-clock.mjs", import.meta.url).href;
 
+/** Returns the environment for a process whose clock is ahead, or behind for negative seconds. Its children inherit it. */
+export const clockAhead = (seconds: number): Record<string, string> => ({
+  NODE_OPTIONS: `--import ${SKEWED_CLOCK}`,
+  SKEW: String(seconds),
+});
+
 export class MeshClock {
   readonly #file: string;
   readonly #before = { now: Date.now, options: process.env["NODE_OPTIONS"] };

@@ -16,15 +16,17 @@ import { eventually } from "./waiting.js";
 
 /** Exit code of a refused command. */
 const REFUSED = 4;
+const LEFT_OUT = "Shards are left out";
 
-/** Checks all steps of the demonstration on the stored mesh. */
-function expectWhole({ code, stdout, stderr }: Ended): void {
+/** Checks all steps of the demonstration on the stored mesh. @param grantEnds seconds since 1970 */
+function expectWhole({ code, stdout, stderr }: Ended, grantEnds = Infinity): void {
   expect(code, `${stdout}\n${stderr}`).to.equal(0);
   expect(stdout).to.contain("Continuing the mesh of the last start");
   expect(stdout).to.match(/✓ P-256 issuer +experimental; .*5 sign, but 3 could compute the key/);
   // The stored certificate of the revoked device expired some hours after it was issued.
   expect(stdout).to.match(/the gate (requests a renewal, and the validators refuse it: revoked|was already revoked)/);
-  expect(stdout).to.match(/✓ rebuild +the lamp fetches and verifies its shards, and reconstructs its key/);
+  if (stdout.includes(LEFT_OUT)) expect(grantEnds).to.be.below(Date.now() / 1_000);
+  else expect(stdout).to.match(/✓ rebuild +the lamp fetches and verifies its shards, and reconstructs its key/);
 }
 
 describe("a mesh stored by a release", function () {
@@ -49,20 +51,25 @@ describe("a mesh stored by a release", function () {
       await unpack(release, this);
       const counts = mesh.file("devices", "lamp", "one-time.json");
       const counted = JSON.parse(await readFile(counts, "utf8")) as Record<string, number>;
-      expectWhole(await mesh.start());
+      // The stored grants end in December 2027, and their contracts cannot put a fleet under another one.
+      const started = await mesh.start();
+      expectWhole(started, Number(stored["grantExpiry"]));
       expect(await mesh.state()).to.deep.equal(stored);
 
       expect(JSON.parse(await readFile(counts, "utf8"))).to.include(counted);
+      const words = ["device", "sign", counts, "--out", mesh.file("signature"), "--offline", "--json"];
       const sign = async (): Promise<string> => {
-        const words = ["device", "sign", counts, "--out", mesh.file("signature"), "--offline", "--json"];
         const { index, root } = JSON.parse(await mesh.succeed("devices/lamp", ...words)) as {
           index: number;
           root: string;
         };
         return `${root}/${index}`;
       };
-      const used = [await sign(), await sign()];
-      expect(new Set(used).size).to.equal(2);
+      if (started.stdout.includes(LEFT_OUT)) {
+        expect((await mesh.command("devices/lamp", ...words).ended).stderr).to.contain('"code":"map-ended"');
+      } else {
+        expect(await sign()).not.to.equal(await sign());
+      }
       for (const [version, count] of Object.entries(counted)) {
         expect(await takeNumbers(counts, Number(version), 1)).to.equal(count);
       }

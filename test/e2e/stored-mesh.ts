@@ -149,13 +149,14 @@ export class StoredMesh {
     const mesh = await readMeshFile(this.file("operator", "mesh.json"));
     const ledger = await openMeshLedger({ ...mesh, chainId: LOCAL_CHAIN_ID, rpc: [node.url] });
     try {
-      const { anchor, groupKeys, revocations } = ledger.contracts;
+      const { anchor, groupKeys, revocations, fleets } = ledger.contracts;
       const { generation, blsKey, edKey } = await groupKeys.office();
       return {
         meshId: await anchor.meshId(),
         generation,
         blsKey: [...blsKey],
         edKey,
+        grantExpiry: (await fleets.grantOf(1)).expiry,
         isRevoked: await revocations.isRevoked(REVOKED),
       };
     } finally {

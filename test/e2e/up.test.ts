@@ -4,39 +4,14 @@ import { once } from "node:events";
 import { cp, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 
 import { expect } from "chai";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { type Command, command, pasted, processesOf, succeed } from "./processes.js";
+import { stopEveryUp, up } from "./up-process.js";
 import { eventually } from "./waiting.js";
-
-/** Environment of a command that a shell starts, without npm. */
-const SHELL = { npm_command: "" };
-
-const started: Command[] = [];
-
-/** Starts the command. Resolves with its output when the mesh is running. */
-async function up(words: readonly string[]): Promise<Command & { readonly printed: string }> {
-  const one = command(["up", ...words], SHELL);
-  started.push(one);
-  const lines: string[] = [];
-  const reader = createInterface({ input: one.child.stdout as NodeJS.ReadableStream });
-  const ready = new Promise<void>((resolve) => {
-    reader.on("line", (line) => {
-      lines.push(line);
-      if (/cert verify/.test(line)) resolve();
-    });
-  });
-  const early = one.ended.then(({ code, stdout, stderr }) => {
-    throw new Error(`it ended with ${code}: ${stdout}\n${stderr}`);
-  });
-  await Promise.race([ready, early]);
-  early.catch(() => undefined);
-  return { ...one, printed: lines.join("\n") };
-}
 
 /** Kills the command and all its children at once. */
 async function killAll({ child, ended }: Command, folder: string): Promise<void> {
@@ -78,11 +53,7 @@ async function loseNoRevocation(folder: string, enrol: string): Promise<void> {
 
 describe("swarmkeep up", () => {
   after(async () => {
-    // Processes of a failed test may still run.
-    for (const { child, ended } of started) {
-      child.kill("SIGTERM");
-      await ended;
-    }
+    await stopEveryUp();
     await removeScratchFolders();
   });
 

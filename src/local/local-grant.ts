@@ -1,0 +1,40 @@
+/** Grants of the local mesh. All operators are the same person, who approves them for each. */
+import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+
+import { getAddress } from "ethers";
+
+import { toHex0x } from "../base/encoding/hex.js";
+import { makeFolder } from "../base/runtime/atomic-file.js";
+import { withSender } from "../committee/client/ledger.js";
+import { GRANT, type GrantProposal } from "../committee/client/proposals/kinds/grant.js";
+import { approve } from "../committee/node/signing/approvals.js";
+import { type LocalMesh, patiently } from "./local-mesh.js";
+import { validatorFolder } from "./validator-folders.js";
+
+/** Approves a grant for each validator, and submits it. @param lifetime in seconds */
+export async function giveLocalGrant(
+  local: LocalMesh,
+  fields: Pick<GrantProposal, "registrar" | "scopes" | "indexes" | "candidates">,
+  lifetime: number,
+): Promise<void> {
+  const { workspace, operator, ledger, mesh, running } = local;
+  const grant: GrantProposal = {
+    meshId: toHex0x(mesh.meshId),
+    chainId: mesh.chainId,
+    fleets: getAddress(ledger.addresses.fleets),
+    ...fields,
+    expiry: BigInt(Math.floor(Date.now() / 1000) + lifetime),
+    salt: toHex0x(randomBytes(32)),
+  };
+  for (const [i] of running.validators.entries()) {
+    const approvals = join(validatorFolder(workspace, i + 1), "approvals");
+    await makeFolder(approvals);
+    await approve(approvals, GRANT.digest(grant), GRANT.proposed(grant).request);
+  }
+  // The committee may change during the request.
+  await patiently(async () => {
+    const validators = await local.validators();
+    return withSender(ledger.endpoint, operator.wallet, (sender) => GRANT.submit(ledger, validators, sender, grant));
+  });
+}

@@ -1,0 +1,45 @@
+import { expect } from "chai";
+import { ZeroAddress } from "ethers";
+
+import type { Grant } from "../../src/base/ledger/projection.js";
+import { scopeOfNameSpace } from "../../src/ca/core/names/name-grants.js";
+import { BUDGET, planGrant } from "../../src/local/grant-plan.js";
+
+const [ADDRESS, OTHER] = [`0x${"aB".repeat(20)}`, `0x${"cd".repeat(20)}`];
+const NOW = 1_000;
+const SCOPES = ["grp:local", "geo:u33"];
+const [VALID, EXPIRED, CANCELLED] = [{ expiry: BigInt(NOW) }, {}, { registrar: ZeroAddress }];
+
+function plan(changes: readonly object[], isNew = false) {
+  const usual = { registrar: ADDRESS.toLowerCase(), scopes: SCOPES.toReversed(), ...BUDGET, expiry: BigInt(NOW - 1) };
+  const grants = changes.map((change, i) => ({ grantId: BigInt(i + 1), ...usual, ...change }) as Grant);
+  return planGrant(grants, { address: ADDRESS, scopes: SCOPES, isNew }, NOW);
+}
+
+describe("the grant at a start of the local mesh", () => {
+  it("is given to a registrar without one, and again after its end", () => {
+    expect(plan([]).action).to.equal("give");
+    expect(plan([{ ...VALID, registrar: OTHER }]).action).to.equal("give");
+    expect(plan([VALID])).to.deep.equal({ action: "none", expired: [], valid: 1n });
+    expect(plan([EXPIRED])).to.deep.equal({ action: "give", expired: [1n], valid: undefined });
+    expect(plan([EXPIRED, { ...VALID, scopes: [scopeOfNameSpace("example.test")] }]).action).to.equal("give");
+    expect(plan([EXPIRED, VALID])).to.deep.equal({ action: "none", expired: [1n], valid: 2n });
+  });
+
+  it("does not repeat grants with other terms, or move fleets to them, and is not given beside a valid one", () => {
+    for (const other of [{ scopes: ["grp:guests"] }, { indexes: 10n }, { candidates: 0n }]) {
+      expect(plan([other])).to.deep.equal({ action: "none", expired: [], valid: undefined });
+      expect(plan([EXPIRED, { ...VALID, ...other }])).to.deep.equal({
+        action: "none",
+        expired: [1n],
+        valid: undefined,
+      });
+    }
+  });
+
+  it("is withheld after a cancellation, except from a new key", () => {
+    expect(plan([CANCELLED]).action).to.equal("withheld");
+    expect(plan([EXPIRED, CANCELLED]).action).to.equal("withheld");
+    expect(plan([CANCELLED], true).action).to.equal("give");
+  });
+});
