@@ -9,32 +9,45 @@ import { clockAhead } from "./mesh-clock.js";
 import { pasted, succeed } from "./processes.js";
 import { stopEveryUp, up } from "./up-process.js";
 
+const OTHER_REGISTRAR = `0x${"12".repeat(20)}`;
+
 describe("swarmkeep up after a year", () => {
   after(async () => {
     await stopEveryUp();
     await removeScratchFolders();
   });
 
-  it("renews the registrar's grant at the first start after its year, with its fleets, but not after a cancellation", async () => {
+  it("renews the registrar's grant at the first start after its year, with the fleets that are not offered, but not after a cancellation", async () => {
     const folder = join(await scratchFolder(), "mesh");
     const [port = 0] = await freePorts(6);
     const first = await up(["--data", folder, "--port", String(port)]);
     const steps = first.printed.split("\n").filter((line) => /^ {2}node /.test(line));
     for (const step of steps.slice(0, 3)) await pasted(step);
+    const passphrase = ["--passphrase-file", join(folder, "passphrase")];
+    let clock = {};
+    const run = (role: string, ...words: string[]): Promise<string> =>
+      succeed([...words, "--data", join(folder, role), ...passphrase], clock);
+    await run("registrar", "fleet", "provision", "offered", "--identity-keys", "1", "--scope", "grp:local");
+    await run("registrar", "fleet", "register", "offered");
+    await run("registrar", "fleet", "hand-over", "--fleet", "2", "--registrar", OTHER_REGISTRAR);
     await stopEveryUp();
 
-    const later = clockAhead(400 * 86_400);
-    const second = await up(["--data", folder], later);
+    clock = clockAhead(400 * 86_400);
+    const second = await up(["--data", folder], clock);
     expect(second.printed).to.contain("grant 1 has expired; the committee gives another one for a year");
-    const passphrase = ["--passphrase-file", join(folder, "passphrase")];
-    const run = (role: string, ...words: string[]): Promise<string> =>
-      succeed([...words, "--data", join(folder, role), ...passphrase], later);
     const fleetsByGrant = async () =>
       JSON.parse(await run("registrar", "fleet", "grants", "--json")).grants.map(
         ({ fleets }: { fleets: [] }) => fleets,
       );
-    expect(await fleetsByGrant()).to.deep.equal([[], [1]]);
+    expect(await fleetsByGrant()).to.deep.equal([[2], [1]]);
     expect(await run("devices/device-1", "device", "enroll")).to.contain("grp:local");
+
+    // A start that was killed between the grant and the move leaves the same state.
+    await run("registrar", "fleet", "hand-over", "--fleet", "2", "--none");
+    await stopEveryUp();
+    const third = await up(["--data", folder], clock);
+    expect(third.printed).to.contain("fleets put under the new grant: 1").and.not.to.contain("gives another one");
+    expect(await fleetsByGrant()).to.deep.equal([[], [1, 2]]);
 
     const statement = ["--statement", join(await scratchFolder(), "cancel.json")] as const;
     await run("operator", "mesh", "cancel-grant", "--grant", "1", "2", "--out", statement[1]);
@@ -44,8 +57,8 @@ describe("swarmkeep up after a year", () => {
     }
     await run("operator", "mesh", "cancel-grant", ...statement, "--yes");
     await stopEveryUp();
-    const third = await up(["--data", folder, "--domain", "example.test", "--acme"], later);
-    expect(third.printed)
+    const fourth = await up(["--data", folder, "--domain", "example.test", "--acme"], clock);
+    expect(fourth.printed)
       .to.contain("none is given, since a grant was cancelled")
       .and.to.contain("--acme have no effect");
     expect(await fleetsByGrant()).to.deep.equal([]);
