@@ -36,9 +36,12 @@ export function planGrant(
   );
   const expired = usual.filter(({ expiry }) => expiry < now).map(({ grantId }) => grantId);
   const valid = usual.findLast(({ expiry }) => expiry >= now)?.grantId;
+  const forDevices = own.filter((one) => !one.scopes.every(nameSpaceOfScope));
   // Beside a second valid grant for devices, commands would have no default one.
-  const isServed = own.some((one) => one.expiry >= now && !one.scopes.every(nameSpaceOfScope));
-  const isDue = own.length === 0 || (expired.length > 0 && valid === undefined && !isServed);
+  const isServed = forDevices.some(({ expiry }) => expiry >= now);
+  // A later grant with other terms is the operators' last word, also after its end.
+  const isUsual = usual.some((one) => one === forDevices.at(-1));
+  const isDue = own.length === 0 || (isUsual && !isServed);
   // A cancelled grant no longer names its registrar, whose key may have been stolen.
   const isDoubted = !isNew && grants.some(({ registrar }) => registrar === ZeroAddress);
   if (!isDue) return { action: "none", expired, valid };

@@ -1,8 +1,11 @@
 /** ACME on the local mesh: a fleet of servers, a credential, and the command of a client. */
 import { join } from "node:path";
 
+import { ZeroAddress } from "ethers";
+
 import { httpRequest } from "../base/net/http-request.js";
 import { readIfPresent, readLimited, writeAtomically } from "../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
 import { shellWord } from "../base/statements/shell.js";
@@ -11,6 +14,7 @@ import { JOIN_METHOD_BITS } from "../ca/client/device/provisioning.js";
 import { type AcmeCredential, makeAcmeCredential } from "../ca/client/registrar/acme-credential.js";
 import { type BatchFolder, openBatchFolder } from "../ca/client/registrar/batch-folder.js";
 import { provisionBatch, rebaseBatch } from "../ca/client/registrar/factory.js";
+import { grantInForce, grantsAndFleets } from "../ca/client/registrar/grants.js";
 import { nextBase, registerFleet } from "../ca/client/registrar/registrar.js";
 import { type RegistrarFolder, batchesFolder } from "../ca/client/registrar/registrar-folder.js";
 import type { Progress } from "../cli/shared/progress.js";
@@ -28,6 +32,8 @@ const SERVERS = 64;
 /** As many certificates of a day as the revocation list takes for one device. */
 const TERMS = { maximumLifetime: DAY, quota: 8, graceSeconds: DAY, joinMethods: JOIN_METHOD_BITS["identity-key"] };
 const CREDENTIAL_SECONDS = { lifetime: 365 * DAY, leastLeft: 30 * DAY } as const;
+/** Their remedies need a running mesh. */
+const GRANT_ERRORS: readonly string[] = ["no-grant", "grant-used-up", "grant-cancelled"];
 
 export interface LocalAcme {
   readonly directory: string;
@@ -42,14 +48,21 @@ export interface LocalAcme {
   readonly next: readonly [string, string];
 }
 
+/** @returns undefined if the fleet of servers has no grant */
 export async function provideAcme(
   local: LocalMesh,
   registrar: RegistrarFolder,
   { scope, names }: { readonly scope: string; readonly names: readonly string[] },
   progress: Progress,
-): Promise<LocalAcme> {
+): Promise<LocalAcme | undefined> {
   return progress.step("ACME", async () => {
-    const batch = await serversOf(local, registrar, scope);
+    let batch: BatchFolder;
+    try {
+      batch = await serversOf(local, registrar, scope);
+    } catch (error) {
+      if (!(error instanceof SwarmkeepError && GRANT_ERRORS.includes(error.code))) throw error;
+      return { detail: `left out: ${error.message} (${error.code})`, value: undefined };
+    }
     const { keyId, hmacKey } = await credentialOf(local, registrar, batch);
     const { workspace, running } = local;
     const [directory, p256Directory] = ["est", "estP256"].map((port) => {
@@ -76,7 +89,7 @@ export async function provideAcme(
   });
 }
 
-/** Registers the fleet, unless an earlier start has. */
+/** Registers the fleet, unless an earlier start has. @throws SwarmkeepError with a code of `GRANT_ERRORS` */
 async function serversOf(
   { ledger, workspace }: LocalMesh,
   registrar: RegistrarFolder,
@@ -100,7 +113,12 @@ async function serversOf(
           deviceCost: LIGHT_KDF,
           deliveries: 0,
         });
-  if (made.facts.registered !== undefined) return made;
+  if (made.facts.registered !== undefined) {
+    // The fleet is missing while a migration is incomplete.
+    const fleet = (await grantsAndFleets(ledger)).fleets.get(BigInt(made.facts.registered.fleetId));
+    if (fleet?.registrar === ZeroAddress) await grantInForce(ledger, fleet.grantId);
+    return made;
+  }
   const batch = made.facts.base === base ? made : await rebaseBatch(made, base, context);
   const policy = { ...TERMS, scopes: [scope] };
   return (

@@ -167,10 +167,9 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
       );
       // A registrar whose grants were all cancelled does not get its names back by a restart.
       const isGranted = (await grantsOf(local.ledger, registrar.address)).length > 0;
-      if (!isGranted) progress.say("  The registrar has no grant, so --domain and --acme have no effect.");
+      if (!isGranted && domains.length > 0) progress.say("  The registrar has no grant, so --domain has no effect.");
       const names = await provideOwnNames(local, registrar.address, isGranted ? domains : [], progress);
-      if (options.acme && isGranted)
-        acme = await provideAcme(local, registrar, { scope: scopes[0] as string, names }, progress);
+      if (options.acme) acme = await provideAcme(local, registrar, { scope: scopes[0] as string, names }, progress);
       next = await firstDeviceSteps(local, registrar, scopes);
       custody = await firstKeySteps(local, customer);
       contextName = await provideContext(workspace, wanted).catch((error: unknown) => {

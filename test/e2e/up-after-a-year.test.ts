@@ -20,8 +20,8 @@ describe("swarmkeep up after a year", () => {
   it("renews the registrar's grant at the first start after its year, with the fleets that are not offered, but not after a cancellation", async () => {
     const folder = join(await scratchFolder(), "mesh");
     const [port = 0] = await freePorts(6);
-    const first = await up(["--data", folder, "--port", String(port)]);
-    const steps = first.printed.split("\n").filter((line) => /^ {2}node /.test(line));
+    const first = await up(["--data", folder, "--port", String(port), "--acme"]);
+    const steps = first.printed.split("\n").filter((line) => /^ {2}node /.test(line) && !line.includes("fleet acme"));
     for (const step of steps.slice(0, 3)) await pasted(step);
     const passphrase = ["--passphrase-file", join(folder, "passphrase")];
     let clock = {};
@@ -29,7 +29,7 @@ describe("swarmkeep up after a year", () => {
       succeed([...words, "--data", join(folder, role), ...passphrase], clock);
     await run("registrar", "fleet", "provision", "offered", "--identity-keys", "1", "--scope", "grp:local");
     await run("registrar", "fleet", "register", "offered");
-    await run("registrar", "fleet", "hand-over", "--fleet", "2", "--registrar", OTHER_REGISTRAR);
+    await run("registrar", "fleet", "hand-over", "--fleet", "3", "--registrar", OTHER_REGISTRAR);
     await stopEveryUp();
 
     clock = clockAhead(400 * 86_400);
@@ -39,18 +39,19 @@ describe("swarmkeep up after a year", () => {
       JSON.parse(await run("registrar", "fleet", "grants", "--json")).grants.map(
         ({ fleets }: { fleets: [] }) => fleets,
       );
-    expect(await fleetsByGrant()).to.deep.equal([[2], [1]]);
+    // The second grant is for the names of ACME, whose servers are the first fleet.
+    expect(await fleetsByGrant()).to.deep.equal([[3], [], [1, 2]]);
     expect(await run("devices/device-1", "device", "enroll")).to.contain("grp:local");
 
     // A start that was killed between the grant and the move leaves the same state.
-    await run("registrar", "fleet", "hand-over", "--fleet", "2", "--none");
+    await run("registrar", "fleet", "hand-over", "--fleet", "3", "--none");
     await stopEveryUp();
     const third = await up(["--data", folder], clock);
     expect(third.printed).to.contain("fleets put under the new grant: 1").and.not.to.contain("gives another one");
-    expect(await fleetsByGrant()).to.deep.equal([[], [1, 2]]);
+    expect(await fleetsByGrant()).to.deep.equal([[], [], [1, 2, 3]]);
 
     const statement = ["--statement", join(await scratchFolder(), "cancel.json")] as const;
-    await run("operator", "mesh", "cancel-grant", "--grant", "1", "2", "--out", statement[1]);
+    await run("operator", "mesh", "cancel-grant", "--grant", "1", "2", "3", "--out", statement[1]);
     const meshFile = ["--mesh", join(folder, "operator", "mesh.json")];
     for (const number of [1, 2, 3]) {
       await run(`validators/${number}`, "validator", "approve", ...statement, ...meshFile, "--yes");
@@ -60,7 +61,8 @@ describe("swarmkeep up after a year", () => {
     const fourth = await up(["--data", folder, "--domain", "example.test", "--acme"], clock);
     expect(fourth.printed)
       .to.contain("none is given, since a grant was cancelled")
-      .and.to.contain("--acme have no effect");
+      .and.to.contain("--domain has no effect")
+      .and.to.match(/ACME +left out: grant 3 was cancelled \(grant-cancelled\)/);
     expect(await fleetsByGrant()).to.deep.equal([]);
   });
 });

@@ -29,6 +29,9 @@ describe("the grant at a start of the local mesh", () => {
   it("does not repeat grants with other terms, or move fleets to them, and is not given beside a valid one", () => {
     for (const other of [{ scopes: ["grp:guests"] }, { indexes: 10n }, { candidates: 0n }]) {
       expect(plan([other])).to.deep.equal({ action: "none", expired: [], valid: undefined });
+      expect(plan([EXPIRED, other]).action).to.equal("none");
+      expect(plan([other, EXPIRED]).action).to.equal("give");
+      expect(plan([{ ...VALID, ...other }, EXPIRED]).action).to.equal("none");
       expect(plan([EXPIRED, { ...VALID, ...other }])).to.deep.equal({
         action: "none",
         expired: [1n],
