@@ -9,7 +9,7 @@ export const BUDGET = { indexes: 1_000_000n, candidates: 2n } as const;
 export interface GrantPlan {
   /** `withheld`: one is due, but the operators have cancelled a grant. */
   readonly action: "none" | "give" | "withheld";
-  /** The registrar's grants with the terms of a start. All others were decided by the operators. */
+  /** Both fields count only the registrar's grants with the default terms. The operators decided all others. */
   readonly expired: readonly bigint[];
   readonly valid: bigint | undefined;
 }
@@ -39,7 +39,7 @@ export function planGrant(
   const forDevices = own.filter((one) => !one.scopes.every(nameSpaceOfScope));
   // Beside a second valid grant for devices, commands would have no default one.
   const isServed = forDevices.some(({ expiry }) => expiry >= now);
-  // A later grant with other terms is the operators' last word, also after its end.
+  // A later grant with other terms replaces the default one, even after it has expired.
   const isUsual = usual.some((one) => one === forDevices.at(-1));
   const isDue = own.length === 0 || (isUsual && !isServed);
   // A cancelled grant no longer names its registrar, whose key may have been stolen.
