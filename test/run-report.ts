@@ -1,6 +1,6 @@
 /**
  * Reports the duration of each file of a run, and the tests that were skipped, to the file SWARMKEEP_TEST_REPORT.
- * scripts/test.mjs adds this file to each run.
+ * scripts/tooling/test.mjs adds this file to each run.
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { relative, sep } from "node:path";

@@ -6,11 +6,11 @@ import { setImmediate } from "node:timers/promises";
 import { expect } from "chai";
 
 // @ts-expect-error scripts have no types
-import { runJobs } from "../scripts/job-pool.mjs";
+import { runJobs } from "../scripts/tooling/job-pool.mjs";
 // @ts-expect-error scripts have no types
-import { batchesOf, quickFiles, shardFiles, unexpectedSkips } from "../scripts/test-plan.mjs";
+import { batchesOf, quickFiles, shardFiles, unexpectedSkips } from "../scripts/tooling/test-plan.mjs";
 // @ts-expect-error scripts have no types
-import { runWatched } from "../scripts/watched-process.mjs";
+import { runWatched } from "../scripts/tooling/watched-process.mjs";
 import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
 
 const node = (code: string, silenceSeconds = 60): Promise<{ ok: boolean; text: string }> =>
@@ -124,7 +124,7 @@ describe("the plan of a run", () => {
         describe("an outer", () => it("hook", () => {}));
       });`,
     );
-    const words = ["scripts/mocha.mjs", file, "test/run-report.ts"];
+    const words = ["scripts/tooling/mocha.mjs", file, "test/run-report.ts"];
     await runWatched(process.execPath, words, { silenceSeconds: 60, env: { SWARMKEEP_TEST_REPORT: path } });
     const { skipped, durations: measured } = JSON.parse(await readFile(path, "utf8"));
     const [{ file: name }] = skipped;

@@ -34,4 +34,4 @@ export function run(
 export const BUILT_SOURCES = ["--no-warnings", "--import", new URL("built-sources.mjs", import.meta.url).href];
 
 /** Options with which Node runs a program of the tests from its source, without a compiler. */
-export const TYPESCRIPT = ["--import", new URL("../scripts/typescript.mjs", import.meta.url).href];
+export const TYPESCRIPT = ["--import", new URL("../scripts/tooling/typescript.mjs", import.meta.url).href];

@@ -6,7 +6,7 @@ import { expect } from "chai";
 import * as fc from "fast-check";
 import { network } from "hardhat";
 
-import { COMB_FILE, combSource } from "../../scripts/ed25519-comb.js";
+import { COMB_FILE, combSource } from "../../scripts/tooling/ed25519-comb.js";
 import type { Ed25519Harness } from "../../typechain-types/index.js";
 
 type Point = InstanceType<typeof ed25519.Point>;

@@ -1,5 +1,5 @@
 // Writes contracts/libraries/Ed25519Comb.sol, the multiples of the base point that Ed25519.sol adds: `node
-// scripts/ed25519-comb.ts`. The output depends only on the curve; a test compares the committed file with it.
+// scripts/tooling/ed25519-comb.ts`. The output depends only on the curve; a test compares the committed file with it.
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
@@ -9,9 +9,12 @@ import { ed25519 } from "@noble/curves/ed25519.js";
 const TEETH = 6;
 const SPACING = 43;
 
-export const COMB_FILE = new URL("../contracts/libraries/Ed25519Comb.sol", import.meta.url);
+export const COMB_FILE = new URL("../../contracts/libraries/Ed25519Comb.sol", import.meta.url);
 
-/** Returns the Solidity source of the table, as prettier formats it. */
+/**
+ * Returns the Solidity source of the table, as prettier formats it. Its notice omits the folder `tooling`: comments are
+ * hashed into the deployed code, so they change only with a release of the contracts.
+ */
 export function combSource(): string {
   const field = ed25519.Point.Fp;
   const half = field.inv(2n);

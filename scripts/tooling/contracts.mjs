@@ -2,10 +2,10 @@
 // `src/base/ledger/error-notices.ts`, with the notices of their errors. Both are in the repository: this pins the deployed
 // code, and programs are built without the Solidity compiler, which takes two minutes.
 //
-//   node scripts/contracts.mjs           writes types for programs, from deploy/compiled; compiles if sources have changed
-//   node scripts/contracts.mjs --tests   writes artifacts and types for tests, from their archive; compiles likewise
-//   node scripts/contracts.mjs --all     compiles everything, contracts of tests too, and updates the generated files
-//   node scripts/contracts.mjs --check   compiles everything into cache/check, and fails if a generated file differs
+//   node scripts/tooling/contracts.mjs           writes types for programs, from deploy/compiled; compiles if sources have changed
+//   node scripts/tooling/contracts.mjs --tests   writes artifacts and types for tests, from their archive; compiles likewise
+//   node scripts/tooling/contracts.mjs --all     compiles everything, contracts of tests too, and updates the generated files
+//   node scripts/tooling/contracts.mjs --check   compiles everything into cache/check, and fails if a generated file differs
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, sep } from "node:path";
@@ -49,7 +49,7 @@ const DEPLOYED = [
   "ValidatorRegistry",
 ];
 const mode = process.argv[2] ?? "";
-/** The first one is that of scripts/check.config.ts. */
+/** The first one is that of scripts/tooling/check.config.ts. */
 const ARTIFACTS = mode === "--check" ? "cache/check/artifacts" : "artifacts";
 
 function artifactOf(name) {
@@ -110,8 +110,8 @@ async function differingFiles() {
 }
 
 async function check() {
-  const NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --require ./scripts/solc-calls.cjs`;
-  compile(["--config", "scripts/check.config.ts"], { ...process.env, NODE_OPTIONS });
+  const NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --require ./scripts/tooling/solc-calls.cjs`;
+  compile(["--config", "scripts/tooling/check.config.ts"], { ...process.env, NODE_OPTIONS });
   const stale = (await differingFiles()).map(([path]) => path);
   if (compiledText(ARTIFACTS) !== archivedText()) stale.push(ARCHIVE);
   if (stale.length === 0) return;

@@ -14,7 +14,7 @@ const ENTRIES = [
   "src/base/runtime/prometheus",
 ];
 
-const path = (name: string): string => fileURLToPath(new URL(`../${name}`, import.meta.url));
+const path = (name: string): string => fileURLToPath(new URL(`../../${name}`, import.meta.url));
 
 export default defineConfig({
   logLevel: "warn",

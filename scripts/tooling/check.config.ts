@@ -5,7 +5,7 @@
 import type { SolidityHooks } from "hardhat/types/hooks";
 import type { HardhatPlugin } from "hardhat/types/plugins";
 
-import config from "../hardhat.config.js";
+import config from "../../hardhat.config.js";
 
 /**
  * Hardhat runs the compiler once for each override, and asks each run for the code of all files that it imports. This

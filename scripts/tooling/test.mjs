@@ -50,7 +50,7 @@ const OPTIONS = {
 
 const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
 const start = (command, args, options) => runWatched(command, args, { silenceSeconds: SILENCE_SECONDS, ...options });
-const contracts = (mode, options) => start("node", ["scripts/contracts.mjs", mode], options);
+const contracts = (mode, options) => start("node", ["scripts/tooling/contracts.mjs", mode], options);
 
 const FILES = readdirSync("test", { recursive: true })
   .map((name) => `test/${name.split(sep).join("/")}`)
@@ -127,7 +127,7 @@ async function mocha(files, settings) {
   const path = `cache/report-${files[0].replaceAll("/", "-")}.json`;
   rmSync(path, { force: true });
   const env = { SWARMKEEP_TEST_REPORT: path };
-  const ended = await start(process.execPath, ["scripts/mocha.mjs", ...files, ...HOOKS], { ...settings, env });
+  const ended = await start(process.execPath, ["scripts/tooling/mocha.mjs", ...files, ...HOOKS], { ...settings, env });
   // A run that crashed has no report.
   return { ...ended, ...(existsSync(path) && readJson(path)) };
 }
@@ -156,14 +156,15 @@ async function runFiles(files, hasSolidity) {
     name: "tests in Solidity",
     after: compiler,
     run: () =>
-      start("hardhat", ["--config", "scripts/check.config.ts", "test", "solidity", "--no-compile"], {
+      start("hardhat", ["--config", "scripts/tooling/check.config.ts", "test", "solidity", "--no-compile"], {
         niceness: NICENESS,
       }),
   };
   // Otherwise each of the first processes would make the same bundle.
   const bundler = {
     name: "the program's bundle",
-    run: () => start(process.execPath, ["--import", "./scripts/typescript.mjs", "--input-type=module", "-e", BUNDLE]),
+    run: () =>
+      start(process.execPath, ["--import", "./scripts/tooling/typescript.mjs", "--input-type=module", "-e", BUNDLE]),
   };
   const tests = jobsOf(files, bundler);
   const jobs = [

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { registerHooks } from "node:module";
 
-const ROOT = new URL("../", import.meta.url).href;
+const ROOT = new URL("../../", import.meta.url).href;
 const isSource = (url) => url.endsWith(".ts") && url.startsWith(ROOT);
 
 registerHooks({
