@@ -149,7 +149,7 @@ describe("docs/protocol", () => {
     expect([...named].toSorted()).to.deep.equal(pathsOfRoutes().toSorted());
   });
 
-  it("still has the daemons' paths of both releases", () => {
+  it("still has the daemons' paths of all released versions", () => {
     expect(releasedRoutes("daemon")).to.have.length.above(60);
     expect(pathsOfRoutes()).to.include.members(releasedRoutes("daemon"));
   });

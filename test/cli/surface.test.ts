@@ -7,10 +7,10 @@ import { expect } from "chai";
 import { wholeProgram } from "../../src/cli/program.js";
 
 /**
- * The commits of the releases. The list of each has one item on each line: `export <path> <name> <type>`, or `command <words> [<option
+ * The released versions. The list of each has one item on each line: `export <path> <name> <type>`, or `command <words> [<option
  * as in the help>]`. A line is removed only with a new major version.
  */
-const RELEASES = ["2da8fb2", "566d5392"];
+const RELEASES = ["0.1.0", "0.2.0", "0.3.0"];
 
 /** Removes the names of an option's arguments, which may change. Their number may not. */
 function withoutNames(flags: string): string {
@@ -39,7 +39,7 @@ function commandsBelow(command: Command, words: readonly string[]): string[] {
 }
 
 for (const release of RELEASES)
-  describe(`the interface of release ${release}`, () => {
+  describe(`the interface of Swarmkeep ${release}`, () => {
     let released: string[];
 
     before(async () => {

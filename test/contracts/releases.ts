@@ -1,5 +1,5 @@
 /**
- * The contracts of earlier releases as deployed: creation bytecode of commits 2da8fb2 (release 1) and 566d5392 (release
+ * The contracts of earlier releases as deployed: creation bytecode of Swarmkeep 0.1.0 (release 1) and 0.2.0 (release
  * 2), compiled with their settings. The compiled code of later sources differs, and existing meshes keep the old
  * contracts.
  */

@@ -137,7 +137,7 @@ export class Validator {
   readonly spki: Uint8Array;
   readonly pin: Uint8Array;
   misbehaviour: Misbehaviour | undefined;
-  /** Whether it is of the first release, which does not support commitments in advance. */
+  /** Whether it is of Swarmkeep 0.1.0, which does not support commitments in advance. */
   isOfFirstRelease = false;
   /** Requested paths in order. */
   readonly calls: string[] = [];

@@ -10,7 +10,8 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-export const RELEASE = "566d53922af45c9b0dc95fa60ac69ce3c58078aa";
+/** The commit of Swarmkeep 0.2.0. */
+const RELEASE = "566d53922af45c9b0dc95fa60ac69ce3c58078aa";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const TOOLS = join(ROOT, "node_modules");

@@ -35,7 +35,7 @@ describe("a mesh stored by a release", function () {
   let mesh: StoredMesh;
   let stored: Record<string, unknown>;
 
-  async function unpack(release: "2da8fb2" | "566d5392", context: Mocha.Context): Promise<void> {
+  async function unpack(release: "0.1.0" | "0.2.0", context: Mocha.Context): Promise<void> {
     mesh = await StoredMesh.unpack(`start of ${release}`, context);
     stored = await mesh.state();
     expect(stored["isRevoked"]).to.equal(true);
@@ -46,7 +46,7 @@ describe("a mesh stored by a release", function () {
     await removeScratchFolders();
   });
 
-  for (const release of ["2da8fb2", "566d5392"] as const) {
+  for (const release of ["0.1.0", "0.2.0"] as const) {
     it(`continues from ${release}: group keys, revocations, shards and the numbers of one-time keys`, async function () {
       await unpack(release, this);
       const counts = mesh.file("devices", "lamp", "one-time.json");
@@ -76,8 +76,8 @@ describe("a mesh stored by a release", function () {
     });
   }
 
-  it("moves from 2da8fb2 to the contracts of this version, also in several runs, and devices that were offline continue there", async function () {
-    await unpack("2da8fb2", this);
+  it("moves from 0.1.0 to the contracts of this version, also in several runs, and devices that were offline continue there", async function () {
+    await unpack("0.1.0", this);
     const proposal = mesh.file("successor.json");
     const meshFile = mesh.file("operator", "mesh.json");
     const named = await readFile(meshFile, "utf8");

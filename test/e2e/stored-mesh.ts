@@ -19,9 +19,9 @@ import { eventually } from "./waiting.js";
 
 /** Archives beside the project (2 MB each) with data folders of the releases, and each folder's name in its archive. */
 const STORED = {
-  "start of 2da8fb2": ["local-mesh-2da8fb2.tar.xz", "compat"],
-  "start of 566d5392": ["meshes-566d5392.tar.xz", "demo"],
-  "up of 566d5392": ["meshes-566d5392.tar.xz", "up"],
+  "start of 0.1.0": ["local-mesh-2da8fb2.tar.xz", "compat"],
+  "start of 0.2.0": ["meshes-566d5392.tar.xz", "demo"],
+  "up of 0.2.0": ["meshes-566d5392.tar.xz", "up"],
 } as const;
 /** The gate, which was revoked before the mesh was stored. */
 const REVOKED = 2;

@@ -1,4 +1,4 @@
-/** Scenario: the mesh that `swarmkeep up` of release 566d5392 stored continues, and all that it protected opens. */
+/** Scenario: the mesh that `swarmkeep up` of Swarmkeep 0.2.0 stored continues, and all that it protected opens. */
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 
@@ -20,7 +20,7 @@ interface ShownKey extends Pick<KeyLine, "customer" | "kind" | "version" | "thre
   readonly custodians: readonly { readonly pin: string; readonly shares: number }[];
 }
 
-describe("the mesh of `swarmkeep up` stored by release 566d5392", () => {
+describe("the mesh of `swarmkeep up` stored by Swarmkeep 0.2.0", () => {
   let mesh: StoredMesh;
   let message: string;
   const sample = (name: string): string => mesh.file("..", "samples", name);
@@ -28,7 +28,7 @@ describe("the mesh of `swarmkeep up` stored by release 566d5392", () => {
   const keys = (...words: string[]): Promise<string> => mesh.succeed("customer", "keys", ...words);
 
   before(async function () {
-    mesh = await StoredMesh.unpack("up of 566d5392", this);
+    mesh = await StoredMesh.unpack("up of 0.2.0", this);
     message = await textOf("message.txt");
     expect(JSON.parse(await mesh.serve(".", "up", "--json", "--domain", ...NAMES))).to.include({ ready: true });
   });

@@ -1,5 +1,5 @@
 /**
- * Scenario: the program of release 566d5392 founds a mesh, whose members are then upgraded one at a time. Three of the four
+ * Scenario: the program of Swarmkeep 0.2.0 founds a mesh, whose members are then upgraded one at a time. Three of the four
  * sign, so with two of each version every signature needs both.
  */
 import { X509Certificate } from "node:crypto";
@@ -19,7 +19,7 @@ import { withTool } from "../tools.js";
 import { OfflineVerifier, clientOf, untilRead } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
-import { RELEASE, isReleaseInHistory, releasedProgram } from "./released-program.js";
+import { isReleaseInHistory, releasedProgram } from "./released-program.js";
 import {
   type AgentDevice,
   type Devices,
@@ -194,8 +194,8 @@ function scenario(): void {
   it("serves all with four new members", () => upgrade(4));
 }
 
-describe("a mesh of release 566d5392 that is upgraded one member at a time", function () {
+describe("a mesh of Swarmkeep 0.2.0 that is upgraded one member at a time", function () {
   this.timeout(1_200_000);
   if (isReleaseInHistory()) withTool("curl", "upgrades", () => withTool("openssl", "upgrades", scenario));
-  else it.skip(`this checkout's history lacks commit ${RELEASE.slice(0, 8)}: run git fetch --unshallow`);
+  else it.skip(`this checkout's history lacks Swarmkeep 0.2.0: run git fetch --unshallow`);
 });

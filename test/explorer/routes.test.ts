@@ -33,7 +33,7 @@ describe("the description of the explorer's API", () => {
     stage?.close();
   });
 
-  it("has the paths of both releases", () => {
+  it("has the paths of all released versions", () => {
     expect(releasedRoutes("explorer")).to.have.length.above(70);
     const paths = new Set(routes.map(({ path }) => path));
     expect(releasedRoutes("explorer").filter((path) => !paths.has(path))).to.deep.equal([]);

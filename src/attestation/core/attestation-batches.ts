@@ -10,7 +10,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { type PartialAnswer, decodePartialAnswer, encodePartialAnswer } from "../../committee/core/api.js";
 
-/** Records in a page of pending ones. Members of release 566d5392 read no longer page, and sign no longer batch. */
+/** Records in a page of pending ones. Members of Swarmkeep 0.2.0 read no longer page, and sign no longer batch. */
 export const PAGE_RECORDS = 2_048;
 
 const bytesOf = (records: number): number => records * (MAXIMUM_RECORD_LENGTH + 3) + 256;

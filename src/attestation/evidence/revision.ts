@@ -13,7 +13,7 @@ interface Names {
 }
 type Policy = { readonly kinds: readonly Names[] };
 
-/** 1 is that of the releases up to 566d5392. */
+/** 1 is that of Swarmkeep up to 0.2.0. */
 export type Revision = 1 | 2;
 export const REVISION: Revision = 2;
 

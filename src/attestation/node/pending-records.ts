@@ -200,7 +200,7 @@ export class PendingRecords {
   #restore(payload: Uint8Array, sequence: number): void {
     const known = this.#records.get(leafOf(payload));
     if (known === undefined) {
-      // Journals of release 566d5392 have any number of records of a device, of which it kept the newest ones.
+      // Journals of Swarmkeep 0.2.0 have any number of records of a device, of which it kept the newest ones.
       const ofDevice = this.#ofDevice.get(summaryOf(payload).index) ?? [];
       if (ofDevice.length >= MAXIMUM_OF_DEVICE) this.#forget(ofDevice[0] as string);
     }

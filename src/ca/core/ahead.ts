@@ -3,7 +3,7 @@
  * message (RFC 9591 permits it), so that a device with such commitments of t members gets their signature shares in the
  * response to its request. It gets them with the first trust bundle, and with each certificate for the next one.
  *
- * All of it is in the query of existing paths: validators of release 1 ignore it and respond as before, which costs the
+ * All of it is in the query of existing paths: validators of Swarmkeep 0.1.0 ignore it and respond as before, which costs the
  * device one more round trip.
  */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
@@ -53,7 +53,7 @@ export function encodeIntroduction({ bundle, authority, ahead }: Introduction): 
   return encodeCbor([bundle ?? null, authority ?? null, ahead.map(commitmentValue)]);
 }
 
-/** Also accepts the bundle alone, a map, which validators of release 1 send. @throws Refusal `malformed` */
+/** Also accepts the bundle alone, a map, which validators of Swarmkeep 0.1.0 send. @throws Refusal `malformed` */
 export function decodeIntroduction(encoded: Uint8Array): Introduction {
   const value = decodeCbor(encoded, "introduction", LARGE);
   if (value instanceof Map) return { bundle: encoded, authority: undefined, ahead: [] };
@@ -104,7 +104,7 @@ export function encodeAheadAnswer({ answer, shares, next }: AheadAnswer): Uint8A
   );
 }
 
-/** Also accepts the plain response, an array, which validators of release 1 send. @throws Refusal `malformed` */
+/** Also accepts the plain response, an array, which validators of Swarmkeep 0.1.0 send. @throws Refusal `malformed` */
 export function decodeAheadAnswer(encoded: Uint8Array, hasX509: boolean): AheadAnswer {
   const value = decodeCbor(encoded, "issueAnswer", SMALL);
   if (!(value instanceof Map)) return { answer: decodeIssueAnswer(encoded, hasX509), shares: [], next: [] };

@@ -13,7 +13,7 @@ export interface IssuedRecord extends DeviceSerial {
 
 /** Maximum number of records in one response, some 50 bytes each. */
 export const MAXIMUM_SERIALS = 16_384;
-/** Maximum number of records in all responses of one report: a member of a release needs 4 GB for so many. */
+/** Maximum number of records in all responses of one report: a member of a version before 0.3.0 needs 4 GB for so many. */
 export const MAXIMUM_REPORTED = 1 << 23;
 /** Maximum length of a response in bytes. */
 export const MAXIMUM_SERIALS_BYTES = 1 << 20;

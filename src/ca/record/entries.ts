@@ -31,7 +31,7 @@ export const RECORD_KEPT = {
 /**
  * Protocols, in the order of their numbers. Signers see `own`, `est` or `acme`. An entry with `coap` or `twin` is a
  * mark on the certificate with the same fields, from the members that took part. `unknown` is that of a serial signed
- * by a release, which stored only a digest.
+ * by a version before 0.3.0, which stored only a digest.
  */
 export const WAYS = ["unknown", "own", "est", "acme", "coap", "twin"] as const;
 export type Way = (typeof WAYS)[number];

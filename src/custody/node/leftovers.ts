@@ -76,7 +76,7 @@ export class Leftovers {
     const { plan } = known.record;
     const others = this.#others(plan);
     const answers = await Promise.allSettled(others.map((one) => client.newest(one, plan.keyId, known)));
-    // Release 566d5392 kept the steps of deleted keys. They are older than the record by which a custodian has left.
+    // Swarmkeep 0.2.0 kept the steps of deleted keys. They are older than the record by which a custodian has left.
     const least = plan.version + (positionOf(plan, this.#options.pin) === undefined ? 0 : 1);
     const isAlive = (one: CompleteRecord | undefined): one is CompleteRecord =>
       one !== undefined && one.record.plan.version >= least;

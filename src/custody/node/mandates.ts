@@ -50,7 +50,7 @@ export class Mandates {
   }
 
   /**
-   * Reads all files, before any request is served. Removes those that release 566d5392 left: proofs about keys that are gone, and records
+   * Reads all files, before any request is served. Removes those that Swarmkeep 0.2.0 left: proofs about keys that are gone, and records
    * on standby that another customer has sent under the id of a key that is here.
    * @param onDamaged called for each key whose files cannot be read
    */

@@ -135,7 +135,7 @@ export class ShareVault {
     for (const id of await this.keys()) {
       try {
         const stored = (await this.key(id)) as KeptKey;
-        // Release 566d5392 kept versions of former customers.
+        // Swarmkeep 0.2.0 kept versions of former customers.
         const kept = { ...stored, versions: withoutWithheld(stored.versions) };
         if (kept.versions.length < stored.versions.length) await this.keep(id, kept);
         else this.#note(id, kept);

@@ -25,7 +25,7 @@ export interface Operation<S extends Shape> extends Omit<Address, "method"> {
   readonly payload: readonly (keyof S & string)[];
   /** Vault's `encrypt` and `decrypt`: an item without its payload fails the batch, and the error of an item decides the status. */
   readonly strict?: "encrypt" | "decrypt";
-  /** Tries a failed item again with its own parameters alone: release 566d5392 encrypted without those beside a batch. */
+  /** Tries a failed item again with its own parameters alone: Swarmkeep 0.2.0 encrypted without those beside a batch. */
   readonly opensEarlier?: true;
   /** The fields that a result in a batch has even if it has no value for them. */
   readonly defaults?: Fields;

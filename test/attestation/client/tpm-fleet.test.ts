@@ -199,7 +199,7 @@ describe("a fleet of machines with TPMs", () => {
     const signer = createHash("sha256").update(publicKey.export({ format: "der", type: "pkcs1" }));
     expect(Buffer.from(measurements.get("imageSigner") ?? [])).to.deep.equal(signer.digest());
     expect(boot?.explained.get(11)).to.have.length(1);
-    // Members of release 566d5392 could not read it.
+    // Members of Swarmkeep 0.2.0 could not read it.
     expect((await claims(ofSystemd, policyOf({ pcr11: NONCE }))).revision).to.equal(undefined);
   });
 

@@ -163,7 +163,7 @@ withVectors("evidence from the field", () => {
       expect(codeOfCall(() => withQuote("tpm/gce-nonce9009-sha1.json"))).to.equal("evidence-unbound");
     });
 
-    it("marks the evidence that members of release 566d5392 refuse", () => {
+    it("marks the evidence that members of Swarmkeep 0.2.0 refuse", () => {
       const later = manifest
         .filter((entry) => entry.type === "files" && claimsOf(entry.files.map(read), timeOf(entry)).revision === 2)
         .map(({ name }) => name);

@@ -43,7 +43,7 @@ describe("the log of attestation records under load", () => {
     await world.read();
   };
 
-  it("logs a failure at once although 64 devices have asked each member alone, also in journals of release 566d5392", async () => {
+  it("logs a failure at once although 64 devices have asked each member alone, also in journals of Swarmkeep 0.2.0", async () => {
     world = await LogWorld.open(systemClock);
     const first = await world.addFleet(64);
     for (const member of world.members) {
@@ -125,7 +125,7 @@ describe("the log of attestation records under load", () => {
     expect((await world.log.head()).records).to.equal(1n);
   });
 
-  it("makes smaller batches with members that refuse large ones, as those of release 566d5392 do", async () => {
+  it("makes smaller batches with members that refuse large ones, as those of Swarmkeep 0.2.0 do", async () => {
     let giveUp = (): void => undefined;
     world = await LogWorld.open({
       now: () => systemClock.now(),

@@ -46,7 +46,7 @@ describe("an owner whose key has parted from the ledger", () => {
   const revoke = (i: number): void => void revokedPins.add(Buffer.from(server(i).identity.pin).toString("hex"));
   const store = (record: KeyRecord): Promise<void> =>
     client.folder.write(name, { record, pending: undefined, unfinished: undefined });
-  /** As a folder of release 566d5392, or an old backup. */
+  /** As a folder of Swarmkeep 0.2.0, or an old backup. */
   const forgetListedRecords = (): void => void (access = world.withMesh(client, randomBytes(8).toString("hex")));
 
   /** Custodians 0 to 2 with a threshold of 2, and the others on standby. */

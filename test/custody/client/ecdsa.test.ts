@@ -135,7 +135,7 @@ describe("custodians of an ECDSA key", () => {
 
   it("are named if their release lacks the kind", async () => {
     const custodian = server(2).custodian as Custodian;
-    // As release 566d5392 reads the kind of a plan.
+    // As Swarmkeep 0.2.0 reads the kind of a plan.
     custodian.run = () => Promise.resolve(Uint8Array.of(oneOf(2, 3, 4)(6, "plan.kind")));
     const error = await createKey(client, "new", keyOf("p256")).catch((reason: Error) => reason);
     Reflect.deleteProperty(custodian, "run");

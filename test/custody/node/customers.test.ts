@@ -31,7 +31,7 @@ describe("customers of the same custodians", () => {
     );
   const another = (plan: KeyPlan): KeyPlan => ({ ...plan, keyId: new Uint8Array(randomBytes(16)) });
 
-  it("cannot freeze a key by a record on standby with its id, also one that release 566d5392 has stored", async () => {
+  it("cannot freeze a key by a record on standby with its id, also one that Swarmkeep 0.2.0 has stored", async () => {
     const { owner, other } = world;
     const first = await createKey(owner, "frozen", world.key());
     const targets = [0, 1, 2].map(world.target);

@@ -92,7 +92,7 @@ describe("a client that approvers replace as the customer of a key", () => {
     await expectLost(refresh, handover.record);
   });
 
-  it("loses a version that release 566d5392 has kept beside the new customer's", async () => {
+  it("loses a version that Swarmkeep 0.2.0 has kept beside the new customer's", async () => {
     const { owner, other } = world;
     const first = await createKey(owner, "stored", world.key());
     const id = bytesToHex(first.plan.keyId);
@@ -112,7 +112,7 @@ describe("a client that approvers replace as the customer of a key", () => {
     await expectLost(third, current);
   });
 
-  it("loses a version with the nonce of a custodian, which release 566d5392 has accepted from it", async () => {
+  it("loses a version with the nonce of a custodian, which Swarmkeep 0.2.0 has accepted from it", async () => {
     const { owner, other } = world;
     const first = await createKey(owner, "accepted", world.key());
     const id = bytesToHex(first.plan.keyId);

@@ -60,7 +60,7 @@ describe("what a custodian keeps of a key", () => {
     expect((await everywhere(first)).flat()).to.deep.equal([]);
   });
 
-  it("is also gone if release 566d5392 has deleted the key", async () => {
+  it("is also gone if Swarmkeep 0.2.0 has deleted the key", async () => {
     const first = await repaired("earlier");
     const id = bytesToHex(first.plan.keyId);
     const steps: CompleteRecord[] = await world.withFiles(0, (_, files) => files.steps(id));

@@ -171,7 +171,7 @@ describe("the transit API", () => {
     await dataOf(post("decrypt/orders", { associated_data: shared.associated_data, batch_input: results }));
   });
 
-  it("decrypts what release 566d5392 has encrypted without the parameters beside its batch", async () => {
+  it("decrypts what Swarmkeep 0.2.0 has encrypted without the parameters beside its batch", async () => {
     const { ciphertext } = await dataOf(post("encrypt/orders", { plaintext: PLAINTEXT }));
     const associated_data = base64("row");
     await dataOf(post("decrypt/orders", { associated_data, batch_input: [{ ciphertext }] }));

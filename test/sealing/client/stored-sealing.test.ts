@@ -1,4 +1,4 @@
-/** A file that release 566d5392 sealed, with the folders of its device and registrar. */
+/** A file that Swarmkeep 0.2.0 sealed, with the folders of its device and registrar. */
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 
 const ARCHIVE = fileURLToPath(new URL("../../../../shared/compat/meshes-566d5392.tar.xz", import.meta.url));
 
-describe("a file that release 566d5392 sealed", () => {
+describe("a file that Swarmkeep 0.2.0 sealed", () => {
   let [folder, passphrase, text] = ["", "", ""];
   let sealed: Uint8Array;
 

@@ -98,7 +98,7 @@ function expectCertifiedFor(leaf: VendorCertificate, report: SnpReport, generati
   throw new EvidenceError("evidence-forged", FIELD, "is from a different chip than the certificate");
 }
 
-/** Returns whether a certificate or list has RSASSA-PSS without the trailer, which release 566d5392 refuses. */
+/** Returns whether a certificate or list has RSASSA-PSS without the trailer, which Swarmkeep 0.2.0 refuses. */
 function lacksTrailer(signed: Uint8Array): boolean {
   const reader = readSequence(signed, "evidence", "signed");
   reader.any();

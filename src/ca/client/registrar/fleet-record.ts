@@ -62,7 +62,7 @@ export interface RecordAnswer<Item> {
   readonly items: readonly Item[];
   /** At most f members. While f are missing, one more that lies could hide a certificate. */
   readonly missing: readonly MissingMember[];
-  /** Time from which the mesh has the record: 0 unless it was founded with a release. */
+  /** Time from which the mesh has the record: 0 unless it was founded with a version before 0.3.0. */
   readonly begins: number;
 }
 

@@ -13,7 +13,7 @@ export interface IssuedCertificate {
   readonly notBefore: number;
   /** Undefined for the way `unknown`. */
   readonly expires: number | undefined;
-  /** `unknown` if members of a release signed it. One member's word is enough to show `coap` instead of `est`. */
+  /** `unknown` if members of a version before 0.3.0 signed it. One member's word is enough to show `coap` instead of `est`. */
   readonly way: Exclude<Way, "twin">;
   /** Whether any member reports a P-256 twin of it. */
   readonly hasTwin: boolean;

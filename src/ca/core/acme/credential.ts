@@ -19,7 +19,7 @@ import { MAXIMUM_COMMITTEE } from "../../../base/statements/quorum.js";
 import { TAG } from "../../../base/statements/tags.js";
 
 /**
- * The class in a credential's entry, which the registrar signs. The MAC key of a `derived` one, as release 566d5392 made them, follows from
+ * The class in a credential's entry, which the registrar signs. The MAC key of a `derived` one, as Swarmkeep 0.2.0 made them, follows from
  * the credential. The code hash of a `bound` one is the public key of its secret.
  */
 export const CREDENTIAL_FORM = { derived: 0, bound: 1 } as const;

@@ -119,7 +119,7 @@ export class Accounts {
     return this.change({ account: history.creation.account, key: history.key }, sent, nonces, bound.proof);
   }
 
-  /** Stores an account that a release has created, with a request that shows its use. Without room it works on by its URL. */
+  /** Stores an account that a version before 0.3.0 has created, with a request that shows its use. Without room it works on by its URL. */
   async adopt({ account, key }: Subscriber, { body }: Sent): Promise<void> {
     const { accounts, checks } = this.#records;
     if (accounts.at(account) !== undefined) return;

@@ -199,7 +199,7 @@ export class Handover {
     return end;
   }
 
-  /** @param isOutdated whether so many members run a release that the others may not confirm a certificate's details */
+  /** @param isOutdated whether so many members run a version before 0.3.0 that the others may not confirm a certificate's details */
   async #store(table: Table, reports: readonly Report[], f: number, isOutdated: boolean): Promise<void> {
     const { issued, account, clock } = this.#options;
     const stored = new Set(reports.find(({ name }) => name === account)?.entries);

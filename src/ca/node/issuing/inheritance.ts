@@ -59,7 +59,7 @@ interface Pending {
   handover?: Handover;
 }
 
-/** The position of a member of a release in a report, which it knows only as a number of records. */
+/** The position of a member of a version before 0.3.0 in a report, which it knows only as a number of records. */
 interface Reading {
   readonly ceremony: number;
   readonly offset: number;
@@ -102,7 +102,7 @@ export class Inheritance {
     const periodSeconds = Number(parameters.certificatePeriodSeconds);
     this.#firstPeriod = firstPeriodAt(time, periodSeconds);
     if (issued.state.known === undefined) {
-      // The folder of a release has the serials of two periods, and there is nothing more to take over.
+      // The folder of a version before 0.3.0 has the serials of two periods, and there is nothing more to take over.
       const begins = Math.max(0, firstPeriodAt(seconds(clock), periodSeconds) - 1) * periodSeconds;
       await issued.remember(done === undefined ? { known: null } : { known: done, begins });
     }
@@ -193,7 +193,7 @@ export class Inheritance {
   }
 
   /**
-   * Answers a validator of a release, which reads all claims that it can need in one report.
+   * Answers a validator of a version before 0.3.0, which reads all claims that it can need in one report.
    * @throws as `answerRange`; SwarmkeepError `report-over` for a page that does not follow the reader's last one
    */
   answer(body: Uint8Array, reader: string): Uint8Array {

@@ -60,7 +60,7 @@ export interface BookState {
   /** Time of the last pass over certificates and refusals. */
   readonly swept: number;
   readonly recentFrom: number;
-  /** Whether there are claims of a release whose serials are not yet among the certificates. */
+  /** Whether there are claims of a version before 0.3.0 whose serials are not yet among the certificates. */
   readonly lacksSerials: boolean;
   /** Name of the committee term at whose beginning it had all earlier certificates; undefined before its first term. */
   readonly known?: string | null;
@@ -119,7 +119,7 @@ export class IssuedBook {
     this.refusals = new RefusalLog(store);
   }
 
-  /** Opens the records in a folder, and migrates the journal of a release. @throws SwarmkeepError naming the damaged file */
+  /** Opens the records in a folder, and migrates the journal of a version before 0.3.0. @throws SwarmkeepError naming the damaged file */
   static open(folder: string): Promise<IssuedBook> {
     const path = join(folder, "issued.sqlite");
     return migrateJournal(
@@ -280,7 +280,7 @@ export class IssuedBook {
     if (period > this.#state.firstPeriod) await this.remember({ firstPeriod: period });
   }
 
-  /** Does the work that is due: lists the serials of a release, and deletes what is no longer kept. One run at a time. */
+  /** Does the work that is due: lists the serials of a version before 0.3.0, and deletes what is no longer kept. One run at a time. */
   tidy(now: number, rules: SerialRules): Promise<void> {
     return (this.#tidying ??= this.#tidy(now, rules).finally(() => (this.#tidying = undefined)));
   }
@@ -303,7 +303,7 @@ export class IssuedBook {
     await this.remember({ swept: now });
   }
 
-  /** Adds the serials of claims that a release made to the certificates, without details. @param claims ascending */
+  /** Adds the serials of claims that a version before 0.3.0 made to the certificates, without details. @param claims ascending */
   async listSerials(claims: readonly Entry[], { meshId, periodSeconds }: SerialRules): Promise<void> {
     const list = (own: readonly Entry[]): void => {
       const records = own.map(claimOf).filter(({ index }) => index < MEMBER_SERIALS);

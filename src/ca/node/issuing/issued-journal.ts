@@ -7,7 +7,7 @@ import { ENTRY_BYTES, type Entry, hexOf } from "../../record/entries.js";
 import { SLICE } from "../record/entry-table.js";
 
 /**
- * The only record of a migrated journal. Its length is that of no other record, so a release refuses to start on the
+ * The only record of a migrated journal. Its length is that of no other record, so a version before 0.3.0 refuses to start on the
  * folder, where it would otherwise sign used serials again.
  */
 const MOVED = new TextEncoder().encode("moved to the database");

@@ -1,4 +1,4 @@
-/** The members of an earlier committee as sources of records, also those that run a release (docs/protocol.md, section 13.5). */
+/** The members of an earlier committee as sources of records, also those that run a version before 0.3.0 (docs/protocol.md, section 13.5). */
 import { malformed } from "../../../base/encoding/refusal.js";
 import { RemoteError } from "../../../base/net/error-body.js";
 import { type Clock, untilAborted } from "../../../base/runtime/clock.js";
@@ -44,7 +44,7 @@ export interface PreviousMemberOptions {
 
 export class PreviousMember {
   readonly #options: PreviousMemberOptions;
-  /** The whole report of a member of a release. It arrives in no order, and is sorted in a table. */
+  /** The whole report of a member of a version before 0.3.0. It arrives in no order, and is sorted in a table. */
   #report: Promise<{ readonly table: EntryTable; readonly known: string | null }> | undefined;
   #spool: string | undefined;
   #isOutdated = false;

@@ -12,7 +12,7 @@ export const PRESENT_MILLISECONDS = 5_000;
 /** The member keeps the nonces for 30 s. */
 const COMMITMENT_MILLISECONDS = 20_000;
 const TIMEOUT_MILLISECONDS = 2_000;
-/** Time without requests for commitments: after a failure, and for a member of a release, which has no such route. */
+/** Time without requests for commitments: after a failure, and for a member of a version before 0.3.0, which has no such route. */
 const REST_MILLISECONDS = { failed: 5_000, outdated: 60_000 } as const;
 
 export interface BatchLinkOptions {

@@ -15,7 +15,7 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 const KEPT = 256;
 /** Number of committee terms that are stored as disputed. */
 const DISPUTED = 8;
-/** Number of fields in a file of release 1. */
+/** Number of fields in a file of Swarmkeep 0.1.0. */
 const OLDER_LENGTH = 3;
 const LIMITS: CborLimits = { maximumLength: 262_144, maximumDepth: 4 };
 

@@ -1,5 +1,5 @@
 /**
- * Number of round trips until a device has its certificate, with validators of the current release, of release 1, and
+ * Number of round trips until a device has its certificate, with validators of this version, of Swarmkeep 0.1.0, and
  * of both.
  */
 import { expect } from "chai";
@@ -84,7 +84,7 @@ describe("round trips of a device", () => {
     });
   });
 
-  it("increase by one with validators of release 1, and with a mixture", async () => {
+  it("increase by one with validators of Swarmkeep 0.1.0, and with a mixture", async () => {
     for (const count of [7, 3]) {
       for (const validator of mesh.validators.slice(0, count)) validator.isOfFirstRelease = true;
       const { agent } = await newDevice();

@@ -42,7 +42,7 @@ export const DOMAIN = scopeDomain(meshLabel(meshId), SCOPE);
 const accountOf = (number: number): string => `0x${String(number).padStart(40, "0")}`;
 const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
 
-/** Returns a credential whose MAC key is derived, as release 566d5392 made them. */
+/** Returns a credential whose MAC key is derived, as Swarmkeep 0.2.0 made them. */
 export function binding({ index = BASE, expiry = NOW + 600, scope = SCOPE } = {}): Binding & {
   credential: Uint8Array;
 } {

@@ -59,7 +59,7 @@ const TOKEN = "evaGxfADs6pSRb2LAv9IZf17Dt3juxGJ-PCt92wr-oA";
 
 const swarm = sharedKeys(4, "est world");
 
-/** By default as release 566d5392 made them. */
+/** By default as Swarmkeep 0.2.0 made them. */
 function credential({
   by = registrar,
   expiry = NOW + 600,

@@ -1,4 +1,4 @@
-/** Responses to devices that support commitments in advance, and to devices of release 1. */
+/** Responses to devices that support commitments in advance, and to devices of Swarmkeep 0.1.0. */
 import { expect } from "chai";
 
 import { type IssuingValidator, openIssuingValidator } from "../../../../bench/offchain/issuing-validator.js";
@@ -14,7 +14,7 @@ describe("a validator that gets a certificate request", () => {
 
   const request = (which: number): Uint8Array => validator.requests[which] as Uint8Array;
 
-  it("sends a device of release 1 only the response", async () => {
+  it("sends a device of Swarmkeep 0.1.0 only the response", async () => {
     const { compact, x509 } = decodeIssueAnswer(await validator.issue(request(0)), true);
     expect([compact.seat, x509?.seat]).to.deep.equal([1, 1]);
   });

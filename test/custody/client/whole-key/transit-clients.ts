@@ -1,4 +1,4 @@
-/** Clients that serve the transit API to `node-vault`, and keys as release 566d5392 stored them. */
+/** Clients that serve the transit API to `node-vault`, and keys as Swarmkeep 0.2.0 stored them. */
 import { randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";

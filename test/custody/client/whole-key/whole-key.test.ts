@@ -1,4 +1,4 @@
-/** Policy, handover and deletion of transit keys with several versions, also of those that release 566d5392 has stored. */
+/** Policy, handover and deletion of transit keys with several versions, also of those that Swarmkeep 0.2.0 has stored. */
 import { randomBytes } from "node:crypto";
 import { cp, readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -251,7 +251,7 @@ describe("a transit key as one key", () => {
     expect(moved.map((entry) => entry.split(".")[0])).to.include.members([...kinds]);
   });
 
-  describe("of release 566d5392", () => {
+  describe("of Swarmkeep 0.2.0", () => {
     const stored = async (name: string, versions: number) => {
       const made = [];
       for (let version = 1; version <= versions; version++) {

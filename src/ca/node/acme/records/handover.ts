@@ -199,7 +199,7 @@ export class Handover {
           items.push(report.items);
           known = report.known;
         } catch (error) {
-          // A member of release 566d5392 stores nothing.
+          // A member of Swarmkeep 0.2.0 stores nothing.
           if (isRefusal(error, "not-found")) return { items, known: Infinity };
           throw error;
         }

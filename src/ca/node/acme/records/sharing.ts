@@ -39,7 +39,7 @@ export interface Shared<Item> {
   readonly isComplete: boolean;
   /** Returns whether t members hold a record of this description. */
   isHeld(has: (item: Item) => boolean): boolean;
-  /** Whether t members have answered that store records: those of release 566d5392 do not. */
+  /** Whether t members have answered that store records: those of Swarmkeep 0.2.0 do not. */
   readonly canStore: boolean;
 }
 

@@ -16,7 +16,7 @@ export type CancellationProposal = Proposal<"RecoveryCancellation", Cancellation
 const MAXIMUM_NUMBER = 2 ** 32;
 
 export const CANCELLATION = new ProposalKind<"RecoveryCancellation", CancellationFields, object>({
-  // Name of the files since the first release.
+  // Name of the files since Swarmkeep 0.1.0.
   name: "objection",
   statements: ["RecoveryCancellation"],
   whileMoving: true,

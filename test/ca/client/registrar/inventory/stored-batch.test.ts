@@ -1,4 +1,4 @@
-/** An inventory for a batch that release 566d5392 stored. */
+/** An inventory for a batch that Swarmkeep 0.2.0 stored. */
 import { existsSync } from "node:fs";
 import { readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import { run } from "../../../../tools.js";
 
 const ARCHIVE = fileURLToPath(new URL("../../../../../../shared/compat/meshes-566d5392.tar.xz", import.meta.url));
 
-describe("a batch that release 566d5392 stored", () => {
+describe("a batch that Swarmkeep 0.2.0 stored", () => {
   let folder: string;
 
   before(async function () {
