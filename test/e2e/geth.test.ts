@@ -23,7 +23,8 @@ import { run } from "../tools.js";
 import { describeInNamespace } from "./network/own-namespace.js";
 import { SlowNetwork, noSlowNetwork } from "./network/slow-network.js";
 import { SSHD, openTunnels } from "./network/ssh-tunnels.js";
-import { OWN_CONTEXTS, command, daemon, processesOf } from "./processes.js";
+import { processesOf } from "./process-list.js";
+import { OWN_CONTEXTS, command, daemon } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 /** The namespace has no other programs. */

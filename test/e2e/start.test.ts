@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
-import { command, processesOf } from "./processes.js";
+import { processesOf } from "./process-list.js";
+import { command } from "./processes.js";
 import { eventually } from "./waiting.js";
 
 /**

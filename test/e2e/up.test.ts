@@ -9,7 +9,8 @@ import { expect } from "chai";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
-import { type Command, command, pasted, processesOf, succeed } from "./processes.js";
+import { processesOf } from "./process-list.js";
+import { type Command, command, pasted, succeed } from "./processes.js";
 import { stopEveryUp, up } from "./up-process.js";
 import { eventually } from "./waiting.js";
 
