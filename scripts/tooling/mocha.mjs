@@ -1,5 +1,7 @@
-// Runs the given files of tests in this process. Unlike `hardhat test mocha`, it loads Hardhat only if a file imports it.
+// Runs the given files of tests in this process; with `--grep PATTERN`, only the tests whose titles match.
+// It loads Hardhat only if a file imports it.
 import { flushCompileCache } from "node:module";
+import { parseArgs } from "node:util";
 
 import Mocha from "mocha";
 
@@ -12,8 +14,10 @@ const TIMEOUT_MILLISECONDS = 600_000;
 process.env.NODE_ENV ??= "test";
 process.on("unhandledRejection", (reason) => console.log(`warning: a rejection was not awaited: ${reason?.message}`));
 
-const mocha = new Mocha({ timeout: TIMEOUT_MILLISECONDS });
-for (const file of process.argv.slice(2)) mocha.addFile(file);
+const { values, positionals } = parseArgs({ options: { grep: { type: "string" } }, allowPositionals: true });
+// A pattern that matches no title is a mistake, and must not look like a success.
+const mocha = new Mocha({ timeout: TIMEOUT_MILLISECONDS, grep: values.grep, failZero: values.grep !== undefined });
+for (const file of positionals) mocha.addFile(file);
 await mocha.loadFilesAsync();
 // Node would write the cache on exit, too late for the processes that start meanwhile.
 flushCompileCache();

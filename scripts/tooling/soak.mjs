@@ -18,7 +18,7 @@ const environment = {
   ...(values.load === undefined ? {} : { SWARMKEEP_SOAK_LOAD: values.load }),
   ...(values.seed === undefined ? {} : { SWARMKEEP_SOAK_SEED: values.seed }),
 };
-const child = spawn("hardhat", ["test", "--no-compile", "test/e2e/soak.test.ts"], {
+const child = spawn(process.execPath, ["scripts/tooling/mocha.mjs", "test/e2e/soak.test.ts"], {
   stdio: "inherit",
   env: { ...process.env, ...environment },
 });

@@ -3,7 +3,7 @@
 // The files run in several processes at a time. Scenarios of real processes mostly wait for blocks and have deadlines,
 // so they have priority on the processor. The output of a process is shown when it ends.
 import { spawn } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { posix, resolve, sep } from "node:path";
 import { parseArgs } from "node:util";
@@ -35,6 +35,7 @@ const BUNDLE = '(await import("./test/e2e/program.ts")).program()';
  */
 const RUNS_DEMONSTRATION = /\bcommand\(\["start"/;
 const MAXIMUM_SHARDS = 64;
+const MOCHA = "scripts/tooling/mocha.mjs";
 const HOOKS = ["test/property-seed.ts", "test/run-report.ts", "test/exit-check.ts"];
 const DURATIONS = "test/durations.json";
 const ALLOWED_SKIPS = "test/allowed-skips.json";
@@ -46,6 +47,7 @@ const OPTIONS = {
   rest: { type: "boolean" },
   shard: { type: "string" },
   record: { type: "boolean" },
+  grep: { type: "string" },
 };
 
 const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
@@ -58,17 +60,37 @@ const FILES = readdirSync("test", { recursive: true })
   .toSorted();
 const PARTS = [...new Set(FILES.map((path) => path.split("/")).flatMap((names) => (names[2] ? [names[1]] : [])))];
 
-const given = process.argv.slice(2);
-const { values: options, positionals } = parseArgs({ args: given, options: OPTIONS, strict: false });
-const isOwn =
-  Object.keys(options).every((name) => name in OPTIONS) && positionals.every((word) => /^[\w-]+$/.test(word));
+const { values: options, positionals } = commandLine();
+const isPart = (word) => PARTS.includes(word);
 
 if (options.record) recordDurations();
-else if (isOwn) process.exitCode = (await runAll(plan())) ? 0 : 1;
-else if ((await contracts("--tests", { isShown: true })).ok) {
-  const child = spawn("hardhat", ["test", ...given, "--no-compile"], { stdio: "inherit" });
+else if (options.grep === undefined && positionals.every(isPart)) process.exitCode = (await runAll(plan())) ? 0 : 1;
+else await runNamed(positionals.length > 0 ? positionals.flatMap(filesOf) : FILES);
+
+function commandLine() {
+  try {
+    return parseArgs({ options: OPTIONS, allowPositionals: true });
+  } catch (error) {
+    const [problem] = error.message.split(/\.\s/);
+    return refuse(`${problem}: the options are --${Object.keys(OPTIONS).join(", --")} (see CONTRIBUTING.md)`);
+  }
+}
+
+/** Returns the files that a word of the command line names. */
+function filesOf(word) {
+  if (isPart(word)) return FILES.filter((path) => path.startsWith(`test/${word}/`));
+  if (word.endsWith(".sol")) refuse(`${word} needs the compiler: run \`npx hardhat test ${word}\``);
+  if (statSync(word, { throwIfNoEntry: false })?.isFile()) return [word];
+  return refuse(`there is no file or part ${word}: name a file, or one of ${PARTS.join(", ")}`);
+}
+
+/** Runs files in one process, whose output is shown as it arrives. */
+async function runNamed(files) {
+  if (!(await contracts("--tests", { isShown: true })).ok) process.exit(1);
+  const pattern = options.grep === undefined ? [] : [`--grep=${options.grep}`];
+  const child = spawn(process.execPath, [MOCHA, ...files, ...pattern], { stdio: "inherit" });
   child.once("exit", (code) => process.exit(code ?? 1));
-} else process.exitCode = 1;
+}
 
 function refuse(problem) {
   console.error(`error: ${problem}`);
@@ -80,10 +102,11 @@ function plan() {
   const durations = readJson(DURATIONS);
   const earlier = { files: [], totals: { passing: 0, pending: 0, failing: 0 }, failures: [], durations: {} };
   if (positionals.length > 0) {
-    const unknown = positionals.find((part) => !PARTS.includes(part));
-    if (unknown !== undefined) refuse(`there is no part ${unknown}: name a file, or one of ${PARTS.join(", ")}`);
-    const files = FILES.filter((path) => positionals.includes(path.split("/")[1]));
-    return { files, hasSolidity: positionals.includes("contracts"), earlier };
+    return {
+      files: [...new Set(positionals.flatMap(filesOf))],
+      hasSolidity: positionals.includes("contracts"),
+      earlier,
+    };
   }
   if (options.shard !== undefined) {
     const [index, shards] = /^(\d+)\/(\d+)$/.exec(options.shard)?.slice(1).map(Number) ?? [];
@@ -127,7 +150,7 @@ async function mocha(files, settings) {
   const path = `cache/report-${files[0].replaceAll("/", "-")}.json`;
   rmSync(path, { force: true });
   const env = { SWARMKEEP_TEST_REPORT: path };
-  const ended = await start(process.execPath, ["scripts/tooling/mocha.mjs", ...files, ...HOOKS], { ...settings, env });
+  const ended = await start(process.execPath, [MOCHA, ...files, ...HOOKS], { ...settings, env });
   // A run that crashed has no report.
   return { ...ended, ...(existsSync(path) && readJson(path)) };
 }
