@@ -1,5 +1,3 @@
-import { fileURLToPath } from "node:url";
-
 import hardhatEthers from "@nomicfoundation/hardhat-ethers";
 import hardhatChaiMatchers from "@nomicfoundation/hardhat-ethers-chai-matchers";
 import hardhatIgnitionEthers from "@nomicfoundation/hardhat-ignition-ethers";
@@ -10,21 +8,11 @@ import hardhatVerify from "@nomicfoundation/hardhat-verify";
 import { defineConfig, task } from "hardhat/config";
 import { ArgumentType } from "hardhat/types/arguments";
 
-// The compiler comes from the package registry like every other dependency, pinned by the lock file; nothing is downloaded.
-// `osaka` is the first fork with both EIP-2537 (BLS12-381) and EIP-7951 (P-256).
-const solc = {
-  version: "0.8.37",
-  path: fileURLToPath(import.meta.resolve("solc/soljson.js")),
-  settings: { viaIR: true, optimizer: { enabled: true, runs: 200 }, evmVersion: "osaka" },
-};
-
-// The compiler shortens each 32-byte constant to instructions that compute it, unless told that they run often: field arithmetic
-// on Ed25519 names its prime in every instruction, and takes a third less gas this way.
-const often = { ...solc, settings: { ...solc.settings, optimizer: { enabled: true, runs: 1_000_000 } } };
-// The ceremony is near the size that a chain takes (EIP-170).
-const seldom = { ...solc, settings: { ...solc.settings, optimizer: { enabled: true, runs: 100 } } };
-const overrides = { "contracts/libraries/Ed25519.sol": often, "contracts/KeyCeremony.sol": seldom };
-const build = { compilers: [solc], overrides };
+import { PROFILE } from "./scripts/tooling/compiler-settings.mjs";
+import { committedContracts } from "./scripts/tooling/hardhat/committed-contracts.js";
+import { compiler } from "./scripts/tooling/hardhat/compiler.js";
+import { quietNode } from "./scripts/tooling/hardhat/quiet-node.js";
+import { solidityTests } from "./scripts/tooling/hardhat/solidity-tests.js";
 
 const local = { chainType: "l1", hardfork: "osaka", chainId: 31337 } as const;
 
@@ -48,16 +36,21 @@ export default defineConfig({
     hardhatNetworkHelpers,
     hardhatTypechain,
     hardhatVerify,
+    // Described in CONTRIBUTING.md, "Contracts".
+    committedContracts,
+    compiler,
+    quietNode,
+    solidityTests,
   ],
   // Ignition builds with `production`, everything else with `default`: the two are one, so that what is tested is deployed.
-  solidity: { profiles: { default: build, production: build } },
+  solidity: { profiles: { default: PROFILE, production: PROFILE } },
   paths: {
     sources: "./contracts",
-    tests: { mocha: "./test", solidity: "./test/contracts" },
+    tests: { mocha: "./test/contracts", solidity: "./test/contracts" },
     ignition: "./deploy",
   },
-  // The generator writes type-only namespaces with stray semicolons, which `erasableSyntaxOnly` takes for code.
-  typechain: { outDir: "./typechain-types", tsNocheck: true },
+  // `committedContracts` runs TypeChain, also when nothing is compiled.
+  typechain: { outDir: "./typechain-types", dontOverrideCompile: true },
   networks: {
     default: { type: "edr-simulated", ...local },
     // `hardhat node`: a block a second, so that deadlines and finality move on without transactions, and one for each

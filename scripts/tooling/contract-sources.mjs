@@ -1,74 +1,50 @@
-// Sources of the compiled contracts, as hashes of all files that determine the compiler's output.
+// Sources of the contracts, and hashes of everything that determines the compiler's output for them.
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
-import { join, posix, sep } from "node:path";
+import { posix } from "node:path";
 
-/** Contains the hash of the sources from which `artifacts` and the types beside this file were compiled. */
-const COMPILED = join("typechain-types", ".compiled");
+import { pathsIn, readText } from "./checkout-files.mjs";
+import { PROFILE, settingsOf } from "./compiler-settings.mjs";
 
-/** Deployed contracts, without those of tests. */
-const DEPLOYED = { folder: "contracts", without: "test/" };
+export const hashOf = (text) => createHash("sha256").update(text).digest("hex");
 
-function pathsIn({ folder, without }) {
-  return readdirSync(folder, { recursive: true })
-    .map((name) => name.split(sep).join("/"))
-    .filter((name) => name.endsWith(".sol") && (without === undefined || !name.startsWith(without)))
-    .toSorted()
-    .map((name) => `${folder}/${name}`);
-}
+/** Returns the paths of all contracts, including those that only tests deploy. */
+export const contractPaths = () => pathsIn("contracts", ".sol").filter((path) => !path.endsWith(".t.sol"));
 
-/** Reads a text with LF line endings, which checkouts on Windows replace. */
-export function readText(path) {
-  return readFileSync(path, "utf8").replaceAll("\r\n", "\n");
-}
-
-function hashOf(folders) {
-  const { devDependencies: versions } = JSON.parse(readFileSync("package.json", "utf8"));
-  const hash = createHash("sha256").update(`${versions.solc} ${versions["@openzeppelin/contracts"]}\n`);
-  for (const path of [...folders.flatMap(pathsIn), "hardhat.config.ts"]) hash.update(`${path}\n${readText(path)}`);
-  return hash.digest("hex");
-}
+export const deployedPaths = () => contractPaths().filter((path) => !path.startsWith("contracts/test/"));
 
 /** Returns the sources of the deployed contracts, in the order of their paths. */
-export function deployedTexts() {
-  return pathsIn(DEPLOYED).map(readText);
-}
+export const deployedTexts = () => deployedPaths().map(readText);
 
-/** Returns the hash of the sources of the deployed contracts. */
-export function deployedSources() {
-  return hashOf([DEPLOYED]);
-}
-
-/** Returns the hash of the sources of all contracts that tests deploy. */
-export function contractSources() {
-  return hashOf([{ folder: "contracts" }]);
-}
-
-/** Returns the hash of each source of the deployed contracts, including those of imported packages, by its path. */
-export function deployedFiles() {
+/** Returns the hashes of the given sources and of all that they import, by path. A missing file counts as empty. */
+export function fileHashes(paths) {
   const files = {};
   const add = (path) => {
     if (files[path] !== undefined) return;
-    const text = readText(path.startsWith("@") ? join("node_modules", path) : path);
-    files[path] = createHash("sha256").update(text).digest("hex");
-    for (const [, target] of text.matchAll(/^import [^;]*?"([^"]+)";/gm)) {
+    const text = readText(path.startsWith("contracts/") ? path : `node_modules/${path}`) ?? "";
+    files[path] = hashOf(text);
+    for (const [, target] of text.matchAll(/^\s*import\b[^;]*?["']([^"']+)["']/gm)) {
       add(target.startsWith(".") ? posix.join(posix.dirname(path), target) : target);
     }
   };
-  for (const path of pathsIn(DEPLOYED)) add(path);
+  for (const path of paths) add(path);
   return Object.fromEntries(Object.entries(files).toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** Returns whether artifacts and types of all contracts, including those of tests, match the sources. */
-export function areCompiled() {
-  return existsSync("artifacts") && existsSync(COMPILED) && readFileSync(COMPILED, "utf8") === allSources();
+/** Returns one hash of the given sources, their imports, the compiler's version and its settings for them. */
+export function stampOf(paths, profile = PROFILE) {
+  const { solc } = JSON.parse(readText("package.json")).devDependencies;
+  return hashOf(JSON.stringify([solc, paths.map((path) => settingsOf(path, profile)), fileHashes(paths)]));
 }
 
-/** Records the sources after the compiler has run. */
-export function markCompiled() {
-  writeFileSync(COMPILED, allSources());
+export const DEPLOYED_SOURCES = "deploy/compiled/sources.json";
+
+/** Returns the text of `DEPLOYED_SOURCES` for the present sources. */
+export function deployedSources() {
+  return `${JSON.stringify({ sources: stampOf(deployedPaths()), files: fileHashes(deployedPaths()) })}\n`;
 }
 
-function allSources() {
-  return hashOf([{ folder: "contracts" }, { folder: "test/contracts" }]);
+/** Returns whether the sources of deploy/compiled are unchanged. A contract that was added beside them does not count. */
+export function areDeployedCurrent() {
+  const { sources, files = {} } = JSON.parse(readText(DEPLOYED_SOURCES) ?? "{}");
+  return sources === stampOf(Object.keys(files).filter((path) => path.startsWith("contracts/")));
 }

@@ -1,4 +1,4 @@
-// Preloaded where the Solidity compiler checks the committed contracts, to make it faster. The compiler is C++ built
+// Preloaded into the process of the Solidity compiler by hardhat/compiler.ts, to make it faster. The compiler is C++ built
 // with Emscripten's exceptions in JavaScript: each call that may throw leaves WebAssembly for a function `invoke_*`,
 // which calls back inside `try`. These transitions take most of its time. This file supplies the same functions in
 // WebAssembly. The compiler's own code is unchanged, and the committed contracts are compiled without this file.

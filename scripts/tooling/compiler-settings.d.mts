@@ -1,0 +1,3 @@
+import type { MultiVersionSolcUserConfig } from "hardhat/types/config";
+
+export const PROFILE: MultiVersionSolcUserConfig;

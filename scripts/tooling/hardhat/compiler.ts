@@ -1,0 +1,61 @@
+/** Hardhat plugin that announces each compilation, and shortens it without a change of the bytecode. */
+import { fileURLToPath } from "node:url";
+
+import type { SolidityHooks } from "hardhat/types/hooks";
+import type { HardhatPlugin } from "hardhat/types/plugins";
+import type { CompilationJob } from "hardhat/types/solidity";
+
+const FASTER_CALLS = fileURLToPath(new URL("../solc-calls.cjs", import.meta.url));
+const PROGRESS_SECONDS = 30;
+/** A compilation of more files than this usually includes several of the mesh's large contracts. */
+const FEW_FILES = 5;
+
+/**
+ * Hardhat asks each run of the compiler for the code of all imported files too, and discards it. This hook asks only
+ * for the code that becomes an artifact.
+ */
+function onlyRootsOf(jobs: readonly CompilationJob[]): SolidityHooks["invokeSolc"] {
+  return (context, compiler, input, config, next) => {
+    const roots = jobs
+      .filter(({ solcConfig }) => solcConfig === config)
+      .flatMap(({ dependencyGraph }) => [...dependencyGraph.getRoots().values()])
+      .map(({ inputSourceName }) => inputSourceName);
+    const { "*": all = {}, ...named } = input.settings.outputSelection;
+    const outputSelection = { ...named, "*": { "": all[""] ?? [] } };
+    for (const root of roots) Object.assign(outputSelection, { [root]: { ...named[root], ...all } });
+    return next(context, compiler, { ...input, settings: { ...input.settings, outputSelection } }, config);
+  };
+}
+
+/** Says how long the compiler will take, and reports at intervals until the returned timer is cleared. */
+function announce(files: number): NodeJS.Timeout {
+  const duration = files > FEW_FILES ? "This will take minutes" : "A large contract takes up to a minute";
+  console.error(`Compiling ${files} Solidity ${files === 1 ? "file" : "files"}. ${duration}; the result is cached.`);
+  let seconds = 0;
+  const report = (): void => console.error(`Still compiling after ${(seconds += PROGRESS_SECONDS)} s ...`);
+  return setInterval(report, PROGRESS_SECONDS * 1000);
+}
+
+const build: SolidityHooks["build"] = async (context, paths, options, next) => {
+  const plan = await context.solidity.getCompilationJobs(paths, options);
+  if (!plan.success || plan.compilationJobsPerFile.size === 0) return next(context, paths, options);
+
+  const progress = announce(plan.compilationJobsPerFile.size);
+  const hooks = { invokeSolc: onlyRootsOf([...new Set(plan.compilationJobsPerFile.values())]) };
+  context.hooks.registerHandlers("solidity", hooks);
+  // The environment is the only way to pass options to the compiler's process.
+  const { NODE_OPTIONS = "", SWARMKEEP_PLAIN_SOLC } = process.env;
+  if (!SWARMKEEP_PLAIN_SOLC) process.env["NODE_OPTIONS"] = `${NODE_OPTIONS} --require ${JSON.stringify(FASTER_CALLS)}`;
+  try {
+    return await next(context, paths, options);
+  } finally {
+    process.env["NODE_OPTIONS"] = NODE_OPTIONS;
+    context.hooks.unregisterHandlers("solidity", hooks);
+    clearInterval(progress);
+  }
+};
+
+export const compiler: HardhatPlugin = {
+  id: "swarmkeep:compiler",
+  hookHandlers: { solidity: async () => ({ default: async () => ({ build }) }) },
+};

@@ -1,0 +1,3 @@
+import type { SolidityBuildProfileConfig } from "hardhat/types/config";
+
+export function unpackArchive(profile?: SolidityBuildProfileConfig): { changed: string[]; unchanged: string[] };
