@@ -1,4 +1,4 @@
-/** Reads blocks, receipts and logs from the node for the indexer, and checks their format. */
+/** Reads blocks, receipts and logs from the node and checks their format. */
 import { ZeroHash } from "ethers";
 
 import { sendAll } from "../base/ledger/batch.js";
@@ -18,6 +18,9 @@ export interface ChainTransaction {
   readonly value: bigint;
 }
 
+/** A transaction that may not be in a block yet. */
+export type SentTransaction = Omit<ChainTransaction, "position">;
+
 export interface ChainBlock {
   readonly number: number;
   readonly hash: string;
@@ -35,6 +38,15 @@ export interface Receipt {
   /** Wei per unit of gas. */
   readonly gasPrice: bigint;
   readonly created: string | undefined;
+}
+
+export type ChainLog = Pick<LedgerLog, "address" | "topics" | "data">;
+
+/** The receipt of a transaction, with its block and all of its logs. */
+export interface Inclusion extends Receipt {
+  readonly block: number;
+  readonly time: number;
+  readonly logs: readonly ChainLog[];
 }
 
 export class Chain {
@@ -72,6 +84,41 @@ export class Chain {
     return blocks.map((block, i) =>
       lacksParent(block) ? { ...block, parent: blocks[i - 1]?.hash ?? before ?? ZeroHash } : block,
     );
+  }
+
+  /** Returns those of the blocks that exist. */
+  async blocksAt(numbers: readonly number[]): Promise<readonly ChainBlock[]> {
+    const lists = numbers.map((number) => [hexNumber(number), true]);
+    const answers = await sendAll(this.endpoint, "eth_getBlockByNumber", lists);
+    return answers.filter((answer) => answer !== null).map((answer) => blockOf(answer, this.endpoint.label));
+  }
+
+  /** Returns undefined for an unknown block. @param id its hash, or its decimal number */
+  async block(id: string): Promise<ChainBlock | undefined> {
+    if (!id.startsWith("0x")) return (await this.blocksAt([Number(id)]))[0];
+    const answer = await this.endpoint.send("eth_getBlockByHash", [id, true]);
+    return answer === null ? undefined : blockOf(answer, this.endpoint.label);
+  }
+
+  /** Returns a mined or pending transaction; undefined for an unknown one. */
+  async transaction(id: string): Promise<SentTransaction | undefined> {
+    const answer = await this.endpoint.send("eth_getTransactionByHash", [id]);
+    return answer === null ? undefined : transactionOf(answer, 0, this.endpoint.label);
+  }
+
+  /** Returns undefined unless a block has the transaction. */
+  async inclusion(id: string): Promise<Inclusion | undefined> {
+    const { label } = this.endpoint;
+    const receipt = (await this.endpoint.send("eth_getTransactionReceipt", [id])) as Record<string, unknown> | null;
+    if (receipt === null) return undefined;
+    const header = await this.endpoint.send("eth_getBlockByHash", [receipt["blockHash"], false]);
+    if (header === null) return undefined;
+    return {
+      ...receiptOf(receipt, id, label),
+      block: count(receipt["blockNumber"], label, "blockNumber"),
+      time: count((header as Record<string, unknown>)["timestamp"], label, "timestamp"),
+      logs: list(receipt["logs"], label, "logs").map((entry) => logOf(entry, label)),
+    };
   }
 
   /** Returns undefined if the chain has no such block. */
@@ -115,8 +162,7 @@ function receiptOf(answer: unknown, hash: string, label: string): Receipt {
 /** @throws LedgerError `bad-answer` */
 export function blockOf(answer: unknown, label: string): ChainBlock {
   const block = (answer ?? {}) as Record<string, unknown>;
-  const transactions = block["transactions"];
-  if (!Array.isArray(transactions)) throw bad(label, "transactions", transactions);
+  const transactions = list(block["transactions"], label, "transactions");
   return {
     number: count(block["number"], label, "number"),
     hash: hash(block["hash"], label, "hash"),
@@ -139,6 +185,20 @@ function transactionOf(entry: unknown, position: number, label: string): ChainTr
     input: matching(transaction["input"], /^0x([0-9a-f]{2})*$/i, label, "input"),
     value: amount(transaction["value"], label, "value"),
   };
+}
+
+function logOf(entry: unknown, label: string): ChainLog {
+  const log = (entry ?? {}) as Record<string, unknown>;
+  return {
+    address: matching(log["address"], /^0x[0-9a-f]{40}$/i, label, "address"),
+    topics: list(log["topics"], label, "topics").map((topic) => hash(topic, label, "topic")),
+    data: matching(log["data"], /^0x[0-9a-f]*$/i, label, "data"),
+  };
+}
+
+function list(value: unknown, label: string, field: string): readonly unknown[] {
+  if (!Array.isArray(value)) throw bad(label, field, value);
+  return value;
 }
 
 function matching(value: unknown, pattern: RegExp, label: string, field: string): string {

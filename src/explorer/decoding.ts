@@ -53,7 +53,8 @@ export function shownText(text: string): string {
   return text.length > MAXIMUM_TEXT ? `${clean}… (${text.length} characters)` : clean;
 }
 
-function shownBytes(hex: string): string {
+/** Truncates a byte string to a displayable length. */
+export function shownBytes(hex: string): string {
   const length = (hex.length - 2) / 2;
   return length > MAXIMUM_BYTES ? `${hex.slice(0, 2 + 2 * MAXIMUM_BYTES)}… (${length} bytes)` : hex;
 }

@@ -31,6 +31,17 @@ export interface TransactionLine extends Source {
   readonly words: Sentence;
 }
 
+/** The facts of a transaction that need no ABI. */
+export interface PlainTransaction extends Pick<TransactionLine, "hash" | "sender" | "value"> {
+  /** Null if the transaction creates a contract. */
+  readonly recipient: string | null;
+  /** The four bytes that select the called function; null without a call. */
+  readonly selector: string | null;
+}
+
+/** A transaction that the index does not keep. */
+export interface UnindexedLine extends PlainTransaction, Source {}
+
 /** A transaction as evidence: of a validator that runs, or of a swarm that signs. */
 export interface Seen {
   /** Description without the sender: "posted head 12 of the revocation list". */

@@ -21,7 +21,7 @@ import { BODY_BYTES, REQUESTS } from "./limits.js";
 import type { Live } from "./live.js";
 import { type DownloadFormat, type ReadPage, fileOf } from "./download.js";
 import type { Page } from "./lines.js";
-import { MAXIMUM_LIMIT, anyText, fromEvent } from "./parameters.js";
+import { MAXIMUM_LIMIT, TRANSACTION, anyText, fromEvent } from "./parameters.js";
 import { Query, type QueryOptions } from "./query.js";
 import type { RegistrarAccess } from "./registrar-access.js";
 import type { StaticFile } from "./static-files.js";
@@ -335,6 +335,13 @@ async function search(options: ExplorerServerOptions, request: FastifyRequest): 
       asked.map(async (view) => (await view.searchPrivately?.(context, wanted, others.length > 0)) ?? []),
     )
   ).flat();
+  if (own.length + others.length === 0 && TRANSACTION.accepts(wanted)) {
+    // The search also answers while the node is unavailable, which the status bar reports.
+    const answers = await Promise.allSettled(
+      views.map(async (view) => view.searchNode?.(context, wanted.toLowerCase())),
+    );
+    return answers.flatMap((one) => (one.status === "fulfilled" ? (one.value ?? []) : []));
+  }
   return [...own, ...others.filter(({ path }) => !own.some((one) => one.path === path))].slice(0, MAXIMUM_FOUND);
 }
 

@@ -104,6 +104,8 @@ export interface ViewServer {
   readonly routes: readonly ViewRoute[];
   /** Results for a search text. */
   search?(context: ViewContext, text: string): readonly Found[];
+  /** Results from the node for a hash that no view has found. @param hash `0x` and 64 digits, in lower case */
+  searchNode?(context: ViewContext, hash: string): Promise<readonly Found[]>;
   /** Results from a registrar's data, which come first. @param hasOthers whether other views found something */
   searchPrivately?(context: ViewContext, text: string, hasOthers: boolean): Promise<readonly Found[]>;
 }

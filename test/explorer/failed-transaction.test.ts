@@ -1,5 +1,7 @@
+import { readFileSync } from "node:fs";
+
 import { expect } from "chai";
-import { AbiCoder, ZeroHash } from "ethers";
+import { AbiCoder, ErrorFragment, ZeroHash } from "ethers";
 
 import { LedgerError } from "../../src/base/ledger/errors.js";
 import { view } from "../../src/explorer/views/transactions/server.js";
@@ -20,6 +22,22 @@ describe("the reason of a failed transaction", () => {
     const data = `0x08c379a0${AbiCoder.defaultAbiCoder().encode(["string"], ["too late"]).slice(2)}`;
     expect(await reasonAfter({ message: "execution reverted", data })).to.match(/: too late$/);
     expect(await reasonAfter({ message: "execution reverted" })).to.match(/: no reason given$/);
+  });
+
+  it("names each error that the library DeviceMessages raises in a user's contract", async () => {
+    const source = readFileSync("contracts/libraries/DeviceMessages.sol", "utf8");
+    const errors = (source.match(/error \w+\([^)]*\)/g) ?? []).map((text) => ErrorFragment.from(text));
+    expect(errors).to.have.length.above(7);
+    for (const { name, selector, inputs } of errors) {
+      const data = selector + "00".repeat(32 * inputs.length);
+      expect(await reasonAfter({ message: "execution reverted", data })).to.contain(`(${name})`);
+    }
+  });
+
+  it("is the beginning of bytes that are not a valid error", async () => {
+    for (const data of ["0x01", "0x08c379a0", "0x12345678"]) {
+      expect(await reasonAfter({ message: "execution reverted", data })).to.contain(`: unknown error ${data}`);
+    }
   });
 
   it("is unknown if the node has dropped the state of its block", async () => {

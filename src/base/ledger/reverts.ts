@@ -1,5 +1,5 @@
 /** Converts a contract's custom error to the sentence in its source, with the values of the arguments. */
-import { AbiCoder, type ErrorDescription, ZeroAddress } from "ethers";
+import { AbiCoder, type ErrorDescription, Interface, ZeroAddress } from "ethers";
 
 import { when } from "../statements/time.js";
 import { INTERFACES } from "./contracts.js";
@@ -10,6 +10,18 @@ import { plainFields } from "./events.js";
 /** `Error(string)` and `Panic(uint256)`, which the compiler generates. */
 const ERROR_STRING = "0x08c379a0";
 const PANIC = "0x4e487b71";
+
+/** Errors of the library DeviceMessages. It is compiled into users' contracts, so no ABI of the mesh has them. */
+const LIBRARY_ERRORS = [
+  "error CertificateOutOfScope(string found, string required)",
+  "error CertificateNotInForce(uint64 notBefore, uint64 expires)",
+  "error CertificateOfOtherKeys(uint64 found, uint64 current)",
+  "error AnchorSuperseded(address successor)",
+  "error DeviceNotCertified(uint64 device)",
+  "error DeviceRevoked(uint64 device)",
+  "error MessageTimeInvalid(uint64 signedAt)",
+  "error MessageNotSigned(uint64 device, string audience)",
+];
 
 const WITHOUT_REGISTRAR = "the grant does not exist, or was cancelled by the operators (NotRegistrar)";
 
@@ -76,26 +88,27 @@ function describe({ name, signature }: ErrorDescription, args: Readonly<Record<s
  * @param action the attempted action, for the message: "register the validator"
  */
 export function revertError(data: string | undefined, action: string, cause?: unknown): LedgerError {
-  const message = (reason: string): string => `the ledger refused to ${action}: ${reason}`;
-  if (data === undefined || data === "0x") {
-    return new LedgerError("reverted", message("no reason given"), {}, cause);
+  const { reason, details } =
+    data === undefined || data === "0x" ? { reason: "no reason given", details: {} } : decodeRevert(data);
+  return new LedgerError("reverted", `the ledger refused to ${action}: ${reason}`, details, cause);
+}
+
+function decodeRevert(data: string): { readonly reason: string; readonly details: Record<string, unknown> } {
+  try {
+    if (data.startsWith(ERROR_STRING) || data.startsWith(PANIC)) {
+      const type = data.startsWith(PANIC) ? "uint256" : "string";
+      const reason = String(AbiCoder.defaultAbiCoder().decode([type], `0x${data.slice(10)}`)[0]);
+      return { reason, details: { error: type === "string" ? "Error" : "Panic" } };
+    }
+    for (const abi of [...Object.values(INTERFACES), new Interface(LIBRARY_ERRORS)]) {
+      const error = abi.parseError(data);
+      if (error === null) continue;
+      const args = plainFields(error.fragment.inputs, error.args);
+      const isOrphan = error.name === "NotRegistrar" && args["registrar"] === ZeroAddress;
+      return { reason: isOrphan ? WITHOUT_REGISTRAR : describe(error, args), details: { error: error.name, args } };
+    }
+  } catch {
+    // A contract outside the mesh may revert with any bytes.
   }
-  if (data.startsWith(ERROR_STRING) || data.startsWith(PANIC)) {
-    const type = data.startsWith(PANIC) ? "uint256" : "string";
-    const reason = String(AbiCoder.defaultAbiCoder().decode([type], `0x${data.slice(10)}`)[0]);
-    return new LedgerError("reverted", message(reason), { error: type === "string" ? "Error" : "Panic" }, cause);
-  }
-  for (const abi of Object.values(INTERFACES)) {
-    const error = abi.parseError(data);
-    if (error === null) continue;
-    const args = plainFields(error.fragment.inputs, error.args);
-    const isOrphan = error.name === "NotRegistrar" && args["registrar"] === ZeroAddress;
-    return new LedgerError(
-      "reverted",
-      message(isOrphan ? WITHOUT_REGISTRAR : describe(error, args)),
-      { error: error.name, args },
-      cause,
-    );
-  }
-  return new LedgerError("reverted", message(`unknown error ${data.slice(0, 10)}`), { data }, cause);
+  return { reason: `unknown error ${data.slice(0, 10)}`, details: { data } };
 }

@@ -1,9 +1,9 @@
 /** Lists of events and transactions for all pages. */
 import type { JSX } from "preact";
 
-import type { EventLine, TransactionLine } from "../lines.js";
+import type { EventLine, TransactionLine, PlainTransaction, UnindexedLine } from "../lines.js";
 import { useTable } from "./data.js";
-import { count, words } from "./format.js";
+import { count, ether, words } from "./format.js";
 import { Badge, Card, Link, Time, Words } from "./parts.js";
 import { type Column, LongTable } from "./table.js";
 
@@ -50,6 +50,43 @@ export const TRANSACTION_COLUMNS: readonly Column<TransactionLine>[] = [
   { title: "Time", sort: "", width: 1.7, cell: ({ time }) => <Time at={time} /> },
   { title: "Description", width: 5, cell: (transaction) => <Deed transaction={transaction} /> },
   { title: "Gas", sort: "gas", width: 0.8, isNumber: true, cell: ({ gasUsed }) => count(gasUsed) },
+  { title: "Block", width: 0.7, isNumber: true, cell: ({ block }) => <Link kind="block" value={String(block)} /> },
+  { title: "Transaction", width: 1.3, cell: ({ hash }) => <Link kind="transaction" value={hash} /> },
+];
+
+/** Describes what the sender asked for, which may have failed. */
+export function PlainDeed({
+  transaction: { sender, recipient, selector, value },
+}: {
+  transaction: PlainTransaction;
+}): JSX.Element {
+  const from = <Link kind="address" value={sender} />;
+  const paid = value === "0" ? "" : `, with ${ether(value)}`;
+  if (recipient === null)
+    return (
+      <>
+        Deployment of a contract by {from}
+        {paid}
+      </>
+    );
+  const to = <Link kind="address" value={recipient} />;
+  if (selector === null)
+    return (
+      <>
+        Transfer of {ether(value)} from {from} to {to}
+      </>
+    );
+  return (
+    <>
+      Call of function <code>{selector}</code> at {to} by {from}
+      {paid}
+    </>
+  );
+}
+
+export const UNINDEXED_COLUMNS: readonly Column<UnindexedLine>[] = [
+  { title: "Time", width: 1.7, cell: ({ time }) => <Time at={time} /> },
+  { title: "Description", width: 5, cell: (transaction) => <PlainDeed transaction={transaction} /> },
   { title: "Block", width: 0.7, isNumber: true, cell: ({ block }) => <Link kind="block" value={String(block)} /> },
   { title: "Transaction", width: 1.3, cell: ({ hash }) => <Link kind="transaction" value={hash} /> },
 ];

@@ -335,7 +335,7 @@ export function Arguments({ args }: { args: Readonly<Record<string, Json>> }): J
 }
 
 /** Requests raw data from the node when it is opened. */
-export function Raw({ path, title = "Raw data from the node" }: { path: string; title?: string }): JSX.Element {
+export function Raw({ path }: { path: string }): JSX.Element {
   const [isOpen, setOpen] = useState(false);
   const [text, setText] = useState<string>();
   const toggle = (event: Event): void => {
@@ -349,7 +349,7 @@ export function Raw({ path, title = "Raw data from the node" }: { path: string; 
   };
   return (
     <details class="raw" onToggle={toggle}>
-      <summary>{title}</summary>
+      <summary>Raw data from the node</summary>
       {text !== undefined ? (
         <>
           <Copy text={text} />

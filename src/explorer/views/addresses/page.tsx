@@ -3,22 +3,33 @@ import type { JSX } from "preact";
 import { useData, useTable } from "../../web/data.js";
 import { capital, count, ether } from "../../web/format.js";
 import { HISTORY_COLUMNS, historyKey } from "../../web/history.js";
-import { Card, Facts, Loaded, Name, Title } from "../../web/parts.js";
+import { UNINDEXED_COLUMNS } from "../../web/lines.js";
+import { Card, Facts, Failed, Loaded, Name, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
-import { LongTable } from "../../web/table.js";
-import type { AddressDetail, AddressState, HistoryLine } from "./view.js";
+import { LongTable, Table } from "../../web/table.js";
+import type { AddressDetail, AddressState, HistoryLine, RecentTransactions } from "./view.js";
 
 export function Page({ parameters }: PageProps): JSX.Element {
   const address = parameters["address"] ?? "";
-  const detail = useData<AddressDetail>(`/addresses/${address}`);
-  const state = useData<AddressState>(`/addresses/${address}/state`);
-  const history = useTable<HistoryLine>(`/addresses/${address}/history`);
   return (
     <>
       <Title kind="Address">
         <span class="mono">{address.toLowerCase()}</span>
         <Name of={address} />
       </Title>
+      <One address={address} />
+    </>
+  );
+}
+
+function One({ address }: { address: string }): JSX.Element {
+  const detail = useData<AddressDetail>(`/addresses/${address}`);
+  const state = useData<AddressState>(`/addresses/${address}/state`);
+  const history = useTable<HistoryLine>(`/addresses/${address}/history`);
+  const recent = useData<RecentTransactions>(`/addresses/${address}/recent`);
+  if (detail.error?.code === "bad-parameter") return <Failed error={detail.error} />;
+  return (
+    <>
       <Card title="Summary">
         <Loaded of={detail} what="the address">
           {({ roles }) => (
@@ -27,7 +38,7 @@ export function Page({ parameters }: PageProps): JSX.Element {
                 [
                   "In this mesh",
                   roles.length === 0
-                    ? "an account without a role"
+                    ? "no role"
                     : roles.map(({ role, name, path }, i) => (
                         <span key={role}>
                           {i === 0 ? "" : ", "}
@@ -44,7 +55,7 @@ export function Page({ parameters }: PageProps): JSX.Element {
             <Facts
               list={[
                 ["Balance", ether(balance)],
-                ["Transactions sent", count(nonce)],
+                [codeLength === 0 ? "Transactions sent" : "Nonce", count(nonce)],
                 ["Code", codeLength === 0 ? "none (an account)" : `${count(codeLength)} bytes`],
               ]}
             />
@@ -60,6 +71,19 @@ export function Page({ parameters }: PageProps): JSX.Element {
           empty="This address has no history in the mesh."
           filters={["fleet"]}
         />
+      </Card>
+      <Card title="Other transactions" aside={recent.value && `from block ${count(recent.value.fromBlock)} on`}>
+        <Loaded of={recent} what="its other transactions">
+          {({ transactions }) => (
+            <Table
+              label="Transactions outside the mesh"
+              columns={UNINDEXED_COLUMNS}
+              keyOf={({ hash }) => hash}
+              items={transactions}
+              empty="These blocks have no other transactions of this address."
+            />
+          )}
+        </Loaded>
       </Card>
     </>
   );

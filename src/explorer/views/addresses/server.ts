@@ -6,6 +6,7 @@ import type { Query } from "../../query.js";
 import { isMentioned, readPage } from "../../lists.js";
 import { type EventRow, type TransactionRow, eventLine, transactionLine } from "../../records.js";
 import type { ViewContext, ViewServer } from "../../view.js";
+import { SEARCHED, recentOf } from "./recent.js";
 import { type AddressDetail, type AddressState, type HistoryLine, manifest } from "./view.js";
 
 interface MentionRow {
@@ -68,6 +69,13 @@ export const view: ViewServer = {
       parameters: { address: ADDRESS },
       list: { filters: ["fleet"] },
       answer: (context, query): Page<HistoryLine> => historyOf(context, query),
+    },
+    {
+      path: "/addresses/:address/recent",
+      about: `Transactions of an address outside the mesh, in at most ${SEARCHED.blocks} of the newest blocks that have any`,
+      parameters: { address: ADDRESS },
+      asksNode: true,
+      answer: (context, query) => recentOf(context, query.hex("address")),
     },
     {
       path: "/addresses/:address/state",

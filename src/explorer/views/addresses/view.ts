@@ -1,8 +1,13 @@
 /** An account or contract: its roles, and everything that it did or was mentioned in. */
-import type { EventLine, TransactionLine } from "../../lines.js";
+import type { EventLine, TransactionLine, UnindexedLine } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 
-export const manifest: Manifest = { name: "addresses", title: "Address", paths: ["/addresses/:address"] };
+export const manifest: Manifest = {
+  name: "addresses",
+  title: "Address",
+  // The last two paths are those of EIP-3091. A token is shown like any other contract.
+  paths: ["/addresses/:address", "/address/:address", "/token/:address"],
+};
 
 export interface AddressDetail {
   readonly address: string;
@@ -21,6 +26,14 @@ export interface AddressState {
   readonly nonce: number;
   /** Length of its code in bytes; 0 for an account. */
   readonly codeLength: number;
+}
+
+/** Transactions outside the mesh that an address sent or received, or that created it. */
+export interface RecentTransactions {
+  /** Oldest block that the search covers. */
+  readonly fromBlock: number;
+  /** Newest first. */
+  readonly transactions: readonly UnindexedLine[];
 }
 
 export type HistoryLine = { readonly order: number } & (

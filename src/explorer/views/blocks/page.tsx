@@ -2,11 +2,11 @@ import type { JSX } from "preact";
 
 import { useData, useTable } from "../../web/data.js";
 import { count, short } from "../../web/format.js";
-import { EVENT_COLUMNS, TRANSACTION_COLUMNS } from "../../web/lines.js";
+import { EVENT_COLUMNS, TRANSACTION_COLUMNS, UNINDEXED_COLUMNS } from "../../web/lines.js";
 import { Card, Digest, Facts, Hex, Link, Loaded, Raw, Time, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
-import type { BlockDetail, BlockLine } from "./view.js";
+import type { BlockDetail, BlockLine, NodeBlock } from "./view.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
   return path === "/blocks" ? <All /> : <One id={parameters["id"] ?? ""} />;
@@ -53,56 +53,100 @@ function All(): JSX.Element {
 }
 
 function One({ id }: { id: string }): JSX.Element {
-  const detail = useData<BlockDetail>(`/blocks/${id}`);
+  const detail = useData<BlockDetail>(`/blocks/${id}`, "blocks");
   return (
     <>
       <Title kind="Block">
         {id.startsWith("0x") ? <span class="mono">{id}</span> : /^\d+$/.test(id) ? count(id) : id}
       </Title>
-      <Loaded of={detail} what="the block">
-        {(block) => (
-          <>
-            <Card title="Block">
-              <Facts
-                list={[
-                  ["Number", count(block.number)],
-                  ["Time", <Time at={block.time} />],
-                  ["Hash", <Hex value={block.hash} />],
-                  ["Parent", <Link kind="block" value={block.parent} label={short(block.parent)} />],
-                  ["Gas", `${count(block.gasUsed)} of ${count(block.gasLimit)}`],
-                  ["Transactions", `${count(block.transactions)}, ${count(block.ours)} of the mesh`],
-                  [
-                    "Neighbours",
-                    <>
-                      {block.number > 0 ? <Link kind="block" value={String(block.number - 1)} /> : null} ·{" "}
-                      <Link kind="block" value={String(block.number + 1)} />
-                    </>,
-                  ],
-                ]}
-              />
-              <Raw path={`/blocks/${id}/raw`} />
-            </Card>
-            <Card title="Transactions of the mesh">
-              <Table
-                label="Transactions"
-                columns={TRANSACTION_COLUMNS}
-                keyOf={({ hash }) => hash}
-                items={block.ourTransactions}
-                empty="This block has no transactions of the mesh."
-              />
-            </Card>
-            <Card title="Events">
-              <Table
-                label="Events"
-                columns={EVENT_COLUMNS}
-                keyOf={({ id: event }) => event}
-                items={block.ourEvents}
-                empty="This block has no events of the mesh."
-              />
-            </Card>
-          </>
-        )}
-      </Loaded>
+      {detail.error?.code === "not-found" ? (
+        <FromNode id={id} />
+      ) : (
+        <Loaded of={detail} what="the block">
+          {(block) => (
+            <>
+              <Header block={block} />
+              {block.transactions > block.ours ? <FromNode id={block.hash} isIndexed /> : null}
+              <Card title="Transactions of the mesh">
+                <Table
+                  label="Transactions"
+                  columns={TRANSACTION_COLUMNS}
+                  keyOf={({ hash }) => hash}
+                  items={block.ourTransactions}
+                  empty="This block has no transactions of the mesh."
+                />
+              </Card>
+              <Card title="Events">
+                <Table
+                  label="Events"
+                  columns={EVENT_COLUMNS}
+                  keyOf={({ id: event }) => event}
+                  items={block.ourEvents}
+                  empty="This block has no events of the mesh."
+                />
+              </Card>
+            </>
+          )}
+        </Loaded>
+      )}
     </>
+  );
+}
+
+function Header({ block }: { block: BlockLine | NodeBlock }): JSX.Element {
+  return (
+    <Card title="Block">
+      <Facts
+        list={[
+          ["Number", count(block.number)],
+          ["Time", <Time at={block.time} />],
+          ["Hash", <Hex value={block.hash} />],
+          BigInt(block.parent) !== 0n && [
+            "Parent",
+            <Link kind="block" value={block.parent} label={short(block.parent)} />,
+          ],
+          ["Gas", `${count(block.gasUsed)} of ${count(block.gasLimit)}`],
+          [
+            "Transactions",
+            `${count(block.transactions)}${"ours" in block ? `, ${count(block.ours)} of the mesh` : ""}`,
+          ],
+          [
+            "Neighbours",
+            <>
+              {block.number > 0 ? <Link kind="block" value={String(block.number - 1)} /> : null} ·{" "}
+              <Link kind="block" value={String(block.number + 1)} />
+            </>,
+          ],
+        ]}
+      />
+      <Raw path={`/blocks/${block.hash}/raw`} />
+    </Card>
+  );
+}
+
+/** The parts of a block that the index lacks: its other transactions, or the whole block. */
+function FromNode({ id, isIndexed = false }: { id: string; isIndexed?: boolean }): JSX.Element {
+  const found = useData<NodeBlock>(`/blocks/${id}/node`, "never");
+  const title = isIndexed ? "Other transactions" : "Transactions";
+  return (
+    <Loaded of={found} what="the block">
+      {(block) => (
+        <>
+          {isIndexed ? null : <Header block={block} />}
+          <Card
+            title={title}
+            aside={block.unindexedCount > block.unindexed.length ? `the first ${block.unindexed.length}` : undefined}
+          >
+            <Table
+              label={`List of ${title.toLowerCase()}`}
+              columns={UNINDEXED_COLUMNS}
+              keyOf={({ hash }) => hash}
+              items={block.unindexed}
+              empty="This block has no transactions."
+            />
+          </Card>
+        </>
+      )}
+    </Loaded>
   );
 }

@@ -1,13 +1,16 @@
 /** Lists blocks, newest first, and shows a single one with its activity of the mesh. */
 import { hexNumber } from "../../../base/ledger/source.js";
+import { Chain } from "../../chain.js";
+import type { Found } from "../../found.js";
 import type { Page } from "../../lines.js";
 import { matching, oneOf } from "../../parameters.js";
 import { notFound } from "../../query.js";
 import { readPage } from "../../lists.js";
 import { type EventRow, type TransactionRow, eventLine, transactionLine } from "../../records.js";
 import { rowNumber } from "../../schema.js";
+import { notOnChain, unindexedIn } from "../../unindexed.js";
 import type { ViewContext, ViewServer } from "../../view.js";
-import { type BlockDetail, type BlockLine, manifest } from "./view.js";
+import { type BlockDetail, type BlockLine, type NodeBlock, manifest } from "./view.js";
 
 /** Maximum number of transactions and events on a block's page. */
 const MOST = 500;
@@ -16,6 +19,12 @@ function find({ database }: ViewContext, id: string): BlockLine | undefined {
   return /^0x[0-9a-f]{64}$/i.test(id)
     ? database.get<BlockLine>("SELECT * FROM blocks WHERE hash = ?", id.toLowerCase())
     : database.get<BlockLine>("SELECT * FROM blocks WHERE number = ?", Number(id));
+}
+
+function resultsFor(block: Pick<BlockLine, "number"> | undefined): Found[] {
+  return block === undefined
+    ? []
+    : [{ kind: "Block", title: `Block ${block.number}`, path: `/blocks/${block.number}` }];
 }
 
 const ID = /^(\d{1,15}|0x[0-9a-fA-F]{64})$/;
@@ -69,6 +78,25 @@ export const view: ViewServer = {
       },
     },
     {
+      path: "/blocks/:id/node",
+      about: "Any block of the chain, with up to 500 of its transactions that the index lacks",
+      missing: "the node does not know the block",
+      parameters: { id: BLOCK },
+      asksNode: true,
+      async answer(context, query): Promise<NodeBlock> {
+        const id = query.hex("id");
+        const block = await new Chain(context.endpoint).block(id);
+        if (block === undefined) throw notOnChain(context, `block ${id}`);
+        const lines = unindexedIn(context.database, block);
+        return {
+          ...block,
+          transactions: block.transactions.length,
+          unindexed: lines.slice(0, MOST),
+          unindexedCount: lines.length,
+        };
+      },
+    },
+    {
       path: "/blocks/:id/raw",
       about: "A block as returned by the node",
       parameters: { id: BLOCK },
@@ -81,10 +109,6 @@ export const view: ViewServer = {
       },
     },
   ],
-  search(context, text) {
-    const block = ID.test(text) ? find(context, text) : undefined;
-    return block === undefined
-      ? []
-      : [{ kind: "Block", title: `Block ${block.number}`, path: `/blocks/${block.number}` }];
-  },
+  search: (context, text) => (ID.test(text) ? resultsFor(find(context, text)) : []),
+  searchNode: async ({ endpoint }, hash) => resultsFor(await new Chain(endpoint).block(hash)),
 };

@@ -1,6 +1,6 @@
 /** Blocks of the chain. */
 import type { ChainBlock } from "../../chain.js";
-import type { TransactionLine, EventLine } from "../../lines.js";
+import type { TransactionLine, EventLine, UnindexedLine } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 
 export const manifest: Manifest = {
@@ -8,7 +8,8 @@ export const manifest: Manifest = {
   title: "Blocks",
   group: "Ledger",
   order: 70,
-  paths: ["/blocks", "/blocks/:id"],
+  // The last path is that of EIP-3091.
+  paths: ["/blocks", "/blocks/:id", "/block/:id"],
 };
 
 export interface BlockLine extends Omit<ChainBlock, "transactions"> {
@@ -16,6 +17,13 @@ export interface BlockLine extends Omit<ChainBlock, "transactions"> {
   readonly transactions: number;
   readonly ours: number;
   readonly events: number;
+}
+
+/** Any block of the chain. */
+export interface NodeBlock extends Omit<BlockLine, "ours" | "events"> {
+  /** The first transactions that the index lacks, of `unindexedCount`. */
+  readonly unindexed: readonly UnindexedLine[];
+  readonly unindexedCount: number;
 }
 
 export interface BlockDetail extends BlockLine {

@@ -1,21 +1,42 @@
 /**
- * Lists the mesh's transactions, newest first, shows a single one with its events, and any other of the chain as raw
- * data.
+ * Lists the mesh's transactions, newest first, shows a single one with its events, and any other of the chain as the
+ * node reports it.
  */
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { revertError } from "../../../base/ledger/reverts.js";
+import { Chain } from "../../chain.js";
+import { shownBytes, shownText } from "../../decoding.js";
 import type { Page, TransactionLine } from "../../lines.js";
 import { TRANSACTION } from "../../parameters.js";
 import { notFound } from "../../query.js";
 import { mentioning, readPage } from "../../lists.js";
 import { type EventRow, type TransactionRow, argsOf, eventLine, transactionLine } from "../../records.js";
+import { notOnChain, plainTransaction } from "../../unindexed.js";
 import type { ViewContext, ViewServer } from "../../view.js";
-import { type TransactionDetail, manifest } from "./view.js";
+import { type NodeTransaction, type TransactionDetail, manifest } from "./view.js";
 
 const MOST = 500;
 
 function rowOf({ database }: ViewContext, hash: string): TransactionRow | undefined {
   return database.get<TransactionRow>("SELECT * FROM transactions WHERE hash = ?", hash);
+}
+
+async function fromNode(context: ViewContext, hash: string): Promise<NodeTransaction> {
+  const chain = new Chain(context.endpoint);
+  const [transaction, inclusion] = await Promise.all([chain.transaction(hash), chain.inclusion(hash)]);
+  if (transaction === undefined) throw notOnChain(context, `transaction ${hash}`);
+  const sent = { ...plainTransaction(transaction), input: shownBytes(transaction.input) };
+  if (inclusion === undefined) return { ...sent, mined: null };
+  const { ok, gasPrice, created = null, logs } = inclusion;
+  const mined = {
+    ...inclusion,
+    gasPrice: gasPrice.toString(),
+    // The receipt of a failed deployment has an address too.
+    created: ok ? created : null,
+    logs: logs.slice(0, MOST).map((log) => ({ ...log, data: shownBytes(log.data) })),
+    logCount: logs.length,
+  };
+  return { ...sent, mined };
 }
 
 /** Determines why a transaction failed: the node repeats its call on the previous block. */
@@ -32,7 +53,7 @@ async function reasonOf({ endpoint }: ViewContext, hash: string): Promise<string
     const { data, message } = error.details as { readonly data?: string; readonly message?: string };
     // Such as a state that the node no longer has, which for geth is after 128 blocks.
     if (data === undefined && !/revert/i.test(String(message))) return `the node cannot repeat it: ${message}`;
-    return revertError(data, "carry out the call").message;
+    return shownText(revertError(data, "carry out the call").message);
   }
 }
 
@@ -71,6 +92,14 @@ export const view: ViewServer = {
       },
     },
     {
+      path: "/transactions/:hash/node",
+      about: "Any transaction of the chain, also a pending one, with its outcome and up to 500 undecoded events",
+      missing: "the node does not know the transaction",
+      parameters: { hash: TRANSACTION },
+      asksNode: true,
+      answer: (context, query) => fromNode(context, query.hex("hash")),
+    },
+    {
       path: "/transactions/:hash/raw",
       about: "Any transaction of the chain and its receipt, as returned by the node",
       missing: "the node does not know the transaction",
@@ -106,5 +135,9 @@ export const view: ViewServer = {
       `${key}g`,
     );
     return rows.map(({ hash }) => ({ kind: "Transaction", title: hash, path: `/transactions/${hash}` }));
+  },
+  async searchNode({ endpoint }, hash) {
+    const found = await new Chain(endpoint).transaction(hash);
+    return found === undefined ? [] : [{ kind: "Transaction", title: hash, path: `/transactions/${hash}` }];
   },
 };

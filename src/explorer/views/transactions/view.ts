@@ -1,5 +1,6 @@
 /** Transactions of the mesh, with a description of each. */
-import type { EventLine, TransactionLine } from "../../lines.js";
+import type { ChainLog } from "../../chain.js";
+import type { EventLine, TransactionLine, PlainTransaction } from "../../lines.js";
 import type { Args } from "../../json.js";
 import type { Manifest } from "../../manifest.js";
 
@@ -8,8 +9,24 @@ export const manifest: Manifest = {
   title: "Transactions",
   group: "Ledger",
   order: 80,
-  paths: ["/transactions", "/transactions/:hash"],
+  // The last path is that of EIP-3091.
+  paths: ["/transactions", "/transactions/:hash", "/tx/:hash"],
 };
+
+/** Any transaction of the chain. Long byte strings are truncated. */
+export interface NodeTransaction extends PlainTransaction {
+  readonly input: string;
+  /** Null while the transaction is pending. */
+  readonly mined: Execution | null;
+}
+
+export interface Execution extends Pick<TransactionLine, "block" | "time" | "ok" | "gasUsed" | "gasPrice"> {
+  /** Address of the contract that the transaction deployed. */
+  readonly created: string | null;
+  /** The first logs of `logCount`. */
+  readonly logs: readonly ChainLog[];
+  readonly logCount: number;
+}
 
 export interface EventWithArgs extends EventLine {
   readonly args: Args;

@@ -1,0 +1,68 @@
+/** The page of a transaction that the index lacks. Without the contract's ABI, input and logs are shown as bytes. */
+import type { JSX } from "preact";
+
+import { useData } from "../../web/data.js";
+import { ether } from "../../web/format.js";
+import { PlainDeed } from "../../web/lines.js";
+import { Badge, Card, Empty, Facts, Hex, Link, Loaded, Raw, Time, Value } from "../../web/parts.js";
+import { Outcome, Reason, costFacts } from "./parts.js";
+import type { Execution, NodeTransaction } from "./view.js";
+
+export function FromNode({ hash }: { hash: string }): JSX.Element {
+  const found = useData<NodeTransaction>(`/transactions/${hash}/node`, "blocks");
+  return (
+    <Loaded of={found} what="the transaction">
+      {({ mined, ...one }) => (
+        <>
+          <Card title="Summary" aside={mined === null ? <Badge tone="note">pending</Badge> : <Outcome ok={mined.ok} />}>
+            <p class="answer">
+              <PlainDeed transaction={one} />.
+            </p>
+            {mined?.ok === false ? <Reason hash={hash} /> : null}
+            <p class="quiet">The mesh's index does not have this transaction. It is shown as the node reports it.</p>
+          </Card>
+          <Card title="Facts">
+            <Facts
+              list={[
+                mined !== null && ["Time", <Time at={mined.time} />],
+                ["Block", mined === null ? "none yet" : <Link kind="block" value={String(mined.block)} />],
+                ["From", <Value value={one.sender} />],
+                one.recipient === null
+                  ? ["New contract", <Value value={mined?.created ?? null} />]
+                  : ["To", <Value value={one.recipient} />],
+                ["Value", ether(one.value)],
+                ...(mined === null ? [] : costFacts(mined)),
+                ["Hash", <Hex value={one.hash} />],
+              ]}
+            />
+          </Card>
+          {mined === null ? null : <Logs {...mined} />}
+          <Card title="Input">
+            {one.input === "0x" ? <Empty>The transaction has no input.</Empty> : <code class="break">{one.input}</code>}
+            <Raw path={`/transactions/${hash}/raw`} />
+          </Card>
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function Logs({ logs, logCount }: Execution): JSX.Element {
+  return (
+    <Card title="Events" aside={logCount > logs.length ? `the first ${logs.length} of ${logCount}` : undefined}>
+      {logCount === 0 ? <Empty>The transaction has no events.</Empty> : null}
+      {logs.map(({ address, topics, data }, i) => (
+        <div key={i}>
+          <h3>Event {i + 1}</h3>
+          <Facts
+            list={[
+              ["Contract", <Value value={address} />],
+              ...topics.map((topic, place) => [`Topic ${place}`, <Value value={topic} />] as const),
+              ["Data", <code class="break">{data}</code>],
+            ]}
+          />
+        </div>
+      ))}
+    </Card>
+  );
+}
