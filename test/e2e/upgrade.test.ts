@@ -7,6 +7,7 @@ import { readFile } from "node:fs/promises";
 
 import { expect } from "chai";
 
+import { packageVersion } from "../../src/base/runtime/version.js";
 import { REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { readDeviceFiles } from "../../src/ca/client/device/store.js";
 import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
@@ -15,10 +16,12 @@ import { CA_PATH } from "../../src/ca/core/paths.js";
 import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
 import { decodeDeviceCertificate } from "../../src/ca/core/x509/x509-leaf.js";
 import { withSender } from "../../src/committee/client/ledger.js";
+import type { MeshStatus } from "../../src/committee/client/mesh/mesh-status.js";
 import { withTool } from "../tools.js";
 import { OfflineVerifier, clientOf, untilRead } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
+import { succeed } from "./processes.js";
 import { isReleaseInHistory, releasedProgram } from "./released-program.js";
 import {
   type AgentDevice,
@@ -143,6 +146,19 @@ function scenario(): void {
     const old = (await Promise.all(commands)).filter((line) => line.includes(String(mesh.released?.["TEST_PROGRAM"])));
     expect(old).to.have.length(MEMBERS - number);
     await expectServed();
+    if (number === MEMBERS / 2) await expectVersions(number);
+  }
+
+  /** This program tells the versions apart, and the released one still reads the status of all members. */
+  async function expectVersions(upgraded: number): Promise<void> {
+    const words = ["mesh", "status", "--mesh", mesh.meshFile];
+    const lines = (await succeed(words)).toLowerCase().split("\n");
+    for (const { place } of mesh.validators) {
+      const line = lines.find((one) => one.startsWith("validator") && one.includes(place.account.toLowerCase()));
+      expect(line).to.contain(` version ${place.number <= upgraded ? packageVersion() : "<=0.3.0"} `);
+    }
+    const { members } = JSON.parse(await succeed([...words, "--json"], mesh.released)) as MeshStatus;
+    expect(members.map(({ answers }) => answers)).to.deep.equal(mesh.validators.map(() => true));
   }
 
   async function listedBy(member: ValidatorProcess): Promise<string[]> {

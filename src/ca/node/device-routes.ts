@@ -6,6 +6,8 @@ import { indexParameter } from "../../base/net/parameters.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { AHEAD, encodeIntroduction, messagesAhead } from "../core/ahead.js";
 import { type CommitmentAnswer, PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
+import { versionHeaders } from "../../committee/core/member-version.js";
+import { packageVersion } from "../../base/runtime/version.js";
 import { CA_PATH } from "../core/paths.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -46,11 +48,14 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
   const health = new HealthStatements(issuing.issued, identity, context.separators.anchor);
   const members = () => term().expectOffice().signing;
   const named = { ...issuing, members, namingOf: (index: number) => est.naming.of(index) };
+  // Read once: an update replaces the package's files while this process still runs the previous version.
+  const statusHeaders = versionHeaders(packageVersion());
   return [
     {
       method: "GET",
       path: PATH.status,
       handle: () => ({
+        headers: statusHeaders,
         body: encodeStatus({
           time: nowSeconds(),
           finalisedBlock: signingStatus.finalised?.number ?? 0,

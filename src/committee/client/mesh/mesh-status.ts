@@ -124,6 +124,8 @@ export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMemb
           /** Undefined if it was not asked. */
           answers: presence.answers,
           problem: presence.problem,
+          /** Version of Swarmkeep by its own report (`reportedVersion`); undefined without an answer. */
+          version: reply === undefined || "failure" in reply ? undefined : reply.version,
           stake,
           endpoint: address,
           scope,
@@ -186,9 +188,10 @@ function describeMember(member: MeshStatus["members"][number]): string {
   const place = seat === undefined ? "no seat" : `seat ${seat}`;
   const condition = problem === undefined ? state : answers === true ? "FAULTY" : "DOWN";
   const rating = `quality ${String(quality).padEnd(2)} reputation ${String(reputation).padEnd(2)}`;
+  const version = `version ${(member.version ?? "unknown").padEnd(7)}`;
   const why = problem === undefined ? "" : ` (${problem})`;
   const operator = operatorName === undefined ? "" : ` operator ${quotedText(operatorName)}`;
-  return `validator    ${account} ${place.padEnd(7)} ${condition.padEnd(8)} ${rating} ${endpoint}${operator}${why}`;
+  return `validator    ${account} ${place.padEnd(7)} ${condition.padEnd(8)} ${rating} ${version} ${endpoint}${operator}${why}`;
 }
 
 export function describeCeremony({ ceremony, moves }: Pick<MeshStatus, "ceremony" | "moves">): string {

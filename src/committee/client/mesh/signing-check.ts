@@ -7,6 +7,7 @@ import { parseEndpoint } from "../../../base/net/endpoint.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import { PATH, type Status, decodeStatus } from "../../core/api.js";
+import { reportedVersion } from "../../core/member-version.js";
 
 const TIMEOUT_MILLISECONDS = 10_000;
 /** Maximum number of validators that are asked, those in office first: an open mesh may have thousands. */
@@ -19,8 +20,8 @@ export interface Registration {
   readonly tlsPin: string;
 }
 
-/** The status of a validator, or why it gave none. */
-export type Reply = Status | { readonly failure: string };
+/** The status and version of a validator, or why it gave none. */
+export type Reply = (Status & { readonly version: string }) | { readonly failure: string };
 
 /** @returns the replies by account */
 export async function askValidators(
@@ -36,7 +37,8 @@ async function replyOf({ endpoint, tlsPin }: Registration): Promise<Reply> {
   try {
     const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin: fromHex0x(tlsPin) } });
     const request = { method: "GET", path: PATH.status, timeoutMilliseconds: TIMEOUT_MILLISECONDS } as const;
-    return decodeStatus((await client.request(request).finally(() => client.close())).body);
+    const { body, headers } = await client.request(request).finally(() => client.close());
+    return { ...decodeStatus(body), version: reportedVersion(headers) };
   } catch (error) {
     return { failure: error instanceof Error ? error.message : String(error) };
   }

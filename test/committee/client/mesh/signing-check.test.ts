@@ -8,9 +8,9 @@ import type { Status } from "../../../../src/committee/core/api.js";
 const term = { generation: 1, epoch: 5, committee: ["a", "b", "c", "d"], headLifetimeSeconds: 300 };
 const DOWN = { failure: "connection refused" };
 
-function status(seat: number, change: Partial<Status> = {}): Status {
+function status(seat: number, change: Partial<Status> = {}): Reply {
   const ledger = { time: 9_000, finalisedBlock: 7, blockTime: 8_990, certificatePeriodSeconds: 60, headNumber: 3 };
-  return { ...ledger, generation: 1, epoch: 5, seat, ...change };
+  return { ...ledger, generation: 1, epoch: 5, seat, version: "0.4.0", ...change };
 }
 
 describe("the check whether a mesh can sign", () => {
