@@ -1,6 +1,6 @@
 /**
- * The installed package, outside the checkout, with the machine's Node (20 in CI) and with the one that a checkout
- * installs. It is built once, from a git address; the tarball for the other tests is the result.
+ * The installed package, outside the checkout, with the machine's Node (20 in CI) and with the one that runs the
+ * tests. It is built from a git address: as a project's dependency, and as the tarball for the other tests.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -87,6 +87,11 @@ describe("the package", function () {
   this.timeout(2_700_000);
   let fromGit: string;
   let tarball: string;
+  let address: string;
+  /** Of the global installation. */
+  let prefix: string;
+  const installGlobally = (what: string): Promise<Outcome> =>
+    outcomeOf(`${INSTALL} --global --prefix ${prefix} ${what}`, prefix, OLDER);
   /** Installed with all optional packages, and with other versions of optional peers. */
   let full: string;
   /** Installed with `--omit=optional`, as on a device. */
@@ -94,10 +99,17 @@ describe("the package", function () {
 
   before(async () => {
     fromGit = await project("from-git");
-    await run(`${INSTALL} git+file://${await repository()}`, fromGit, OLDER);
-    const packed = join(fromGit, "node_modules", "swarmkeep");
-    const [file = ""] = (await run("npm pack --ignore-scripts --silent", packed, OLDER)).split("\n");
-    tarball = join(packed, file);
+    address = `git+file://${await repository()}`;
+    await run(`${INSTALL} ${address}`, fromGit, OLDER);
+
+    // The global installation is made by the commands that the refusal of a git address prints.
+    prefix = await scratchFolder();
+    const { stderr } = await installGlobally(address);
+    const [, pack, install, file = ""] = /(npm pack .*) && (npm install --global (\S+))$/m.exec(stderr) ?? [];
+    expect(pack, stderr).to.be.a("string");
+    await run(`${pack} --prefer-offline`, prefix, NEWER);
+    await run(`${install} --prefer-offline --no-audit --prefix ${prefix}`, prefix, NEWER);
+    tarball = join(prefix, file);
 
     full = await project("full", { scripts: { which: "node -p process.execPath" } });
     const peer = join(full, "libp2p");
@@ -121,6 +133,15 @@ describe("the package", function () {
       }
     });
   }
+
+  it("refuses a global installation from git, and keeps the installed command", async () => {
+    for (const option of ["", "--install-links"]) {
+      const { code, stderr } = await installGlobally(`${option} ${address}`);
+      expect(code, stderr).to.equal(1);
+      expect(stderr).to.contain(`npm pack "${address}#`);
+      expect(await run("bin/swarmkeep --help", prefix, OLDER)).to.match(/^Usage: swarmkeep/);
+    }
+  });
 
   it("does not change the Node that a project's scripts use", async () => {
     const before = await run("node -p process.execPath", full, OLDER);
@@ -193,13 +214,8 @@ describe("the package", function () {
 
   describe("with the mesh of the tutorial", () => {
     let mesh: TutorialMesh;
-    /** Of the global installation. */
-    let prefix: string;
 
     before(async () => {
-      // Installed first, since the mesh takes processor time while it runs.
-      prefix = await scratchFolder();
-      await run(`${INSTALL} --global --prefix ${prefix} ${tarball}`, prefix, NEWER);
       mesh = await startTutorial([programs(full), ...OLDER].join(delimiter));
     });
     after(() => mesh?.close());

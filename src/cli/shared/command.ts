@@ -185,7 +185,8 @@ export async function loaded<T>(name: string, load: () => Promise<T>): Promise<T
     throw new SwarmkeepError(`\`swarmkeep ${name}\` requires packages that are not installed`, {
       kind: "environment",
       code: "package-missing",
-      advice: "Install swarmkeep with its optional packages: without them it contains only the device agent.",
+      advice:
+        "Repeat the installation with --include=optional (docs/install.md): without its optional packages Swarmkeep contains only the device agent.",
       cause,
     });
   }

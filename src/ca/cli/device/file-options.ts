@@ -52,7 +52,8 @@ async function pkcs12(file: string | undefined): Promise<TlsForm> {
     throw new SwarmkeepError("--form pkcs12 requires the package pkijs, which is not installed", {
       kind: "environment",
       code: "package-missing",
-      advice: "Install swarmkeep with its optional packages, or run `npm install pkijs@4` beside it.",
+      advice:
+        "Repeat the installation with --include=optional (docs/install.md), or run `npm install pkijs@4` beside it.",
       cause,
     });
   });
