@@ -8,7 +8,7 @@ import { expect } from "chai";
 // @ts-expect-error scripts have no types
 import { runJobs } from "../scripts/tooling/job-pool.mjs";
 // @ts-expect-error scripts have no types
-import { batchesOf, quickFiles, shardFiles, unexpectedSkips } from "../scripts/tooling/test-plan.mjs";
+import { batchesOf, shardFiles, unexpectedSkips } from "../scripts/tooling/test-plan.mjs";
 // @ts-expect-error scripts have no types
 import { runWatched } from "../scripts/tooling/watched-process.mjs";
 import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
@@ -79,10 +79,6 @@ describe("the plan of a run", () => {
 
   const durations = { "test/a": [90, 2], "test/b": [12, 11], "test/c": [50, 10], "test/e2e/slow.test.ts": [40, 1] };
   const files = [...Object.keys(durations), "test/e2e/up.test.ts", "test/new"];
-
-  it("is quick without the files that take a processor for long, and with one scenario", () => {
-    expect(quickFiles(files, durations)).to.deep.equal(["test/a", "test/c", "test/e2e/up.test.ts", "test/new"]);
-  });
 
   it("gives each file to one shard, and each shard about the same time", () => {
     expect(shardFiles(files, durations, 1, 2)).to.deep.equal(["test/a", "test/b"]);

@@ -1,11 +1,7 @@
-// Chooses the files of a run of tests, and those that share a process. Paths have forward slashes, and `durations` has the recorded seconds of the clock
-// and of processors by path (test/durations.json).
+// Divides the files of a run of tests among shards and processes. Paths have forward slashes, and `durations` has the
+// recorded seconds of the clock and of processors by path (test/durations.json).
 
 const SCENARIOS = "test/e2e/";
-/** The scenario of `npm test`: a mesh from its founding to a device that authenticates. */
-const FIRST_SCENARIO = `${SCENARIOS}up.test.ts`;
-/** `npm test` leaves files to `npm run test:all` that take a processor for longer. */
-const QUICK_SECONDS = 10;
 /**
  * A new process loads the sources and optimises them again, so most files run in few processes. The last ones are short, so
  * that all end at about the same time.
@@ -13,16 +9,8 @@ const QUICK_SECONDS = 10;
 const BATCH_SECONDS = { least: 30, most: 400 };
 /** Assumed for a file that has no record yet. */
 const UNKNOWN = [5, 5];
-/** Characters at the end of the output of a process that has failed without a summary. */
-const SHOWN_OF_CRASH = 4_000;
 
 export const isScenario = (path) => path.startsWith(SCENARIOS);
-
-export function quickFiles(files, durations) {
-  return files.filter((path) =>
-    isScenario(path) ? path === FIRST_SCENARIO : (durations[path] ?? UNKNOWN)[1] <= QUICK_SECONDS,
-  );
-}
 
 /**
  * Divides files among processes, and returns these with the longest first. Neighbours stay together, since they load the
@@ -61,6 +49,3 @@ export function unexpectedSkips(skipped, allowed) {
     allowed.some((entry) => entry.file === file && title.includes(entry.title) && entry.reason?.length > 0);
   return skipped.filter((test) => !isAllowed(test));
 }
-
-/** Returns the part of a failed run's output that says what failed. A run that crashed has no list of failures. */
-export const failureOf = (text) => /^ *[0-9]+ failing\b.*/ms.exec(text)?.[0] ?? text.slice(-SHOWN_OF_CRASH);

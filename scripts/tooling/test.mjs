@@ -1,15 +1,19 @@
 // Runs the tests; CONTRIBUTING.md has the forms of the command.
 //
 // The files run in several processes at a time. Scenarios of real processes mostly wait for blocks and have deadlines,
-// so they have priority on the processor. The output of a process is shown when it ends.
+// so they have priority on the processor. The output of a process is shown when it ends, except in the suite of
+// `npm test`, which prints one screen.
 import { spawn } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { availableParallelism } from "node:os";
-import { posix, resolve, sep } from "node:path";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
+import { join, posix, resolve } from "node:path";
 import { parseArgs } from "node:util";
 
 import { runJobs } from "./job-pool.mjs";
-import { batchesOf, failureOf, isScenario, quickFiles, shardFiles, unexpectedSkips } from "./test-plan.mjs";
+import { batchesOf, isScenario, shardFiles, unexpectedSkips } from "./test-plan.mjs";
+import { sourcesOf, testFiles } from "./test-sources.mjs";
+import { SUITE, bareEnvironment, machineNeeds, suiteFiles } from "./test-suite.mjs";
+import { briefly, failureOf, totalsOf } from "./test-summary.mjs";
 import { runWatched } from "./watched-process.mjs";
 
 /** More than 8 would exhaust the memory of small machines with many cores. */
@@ -37,10 +41,12 @@ const RUNS_DEMONSTRATION = /\bcommand\(\["start"/;
 const MAXIMUM_SHARDS = 64;
 const MOCHA = "scripts/tooling/mocha.mjs";
 const HOOKS = ["test/property-seed.ts", "test/run-report.ts", "test/exit-check.ts"];
+const ONLY_NODE = "test/only-node.ts";
 const DURATIONS = "test/durations.json";
 const ALLOWED_SKIPS = "test/allowed-skips.json";
 /** Files and results of the last run. */
 const RECORD = "cache/tests.json";
+const FAILURES = "cache/test-failures.log";
 const COMPILE_CACHE = "cache/node";
 const OPTIONS = {
   all: { type: "boolean" },
@@ -54,10 +60,7 @@ const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
 const start = (command, args, options) => runWatched(command, args, { silenceSeconds: SILENCE_SECONDS, ...options });
 const contracts = (mode, options) => start("node", ["scripts/tooling/contracts.mjs", mode], options);
 
-const FILES = readdirSync("test", { recursive: true })
-  .map((name) => `test/${name.split(sep).join("/")}`)
-  .filter((path) => path.endsWith(".test.ts"))
-  .toSorted();
+const FILES = testFiles();
 const PARTS = [...new Set(FILES.map((path) => path.split("/")).flatMap((names) => (names[2] ? [names[1]] : [])))];
 
 const { values: options, positionals } = commandLine();
@@ -115,10 +118,18 @@ function plan() {
     }
     return { files: shardFiles(FILES, durations, index, shards), hasSolidity: index === 1, earlier };
   }
-  if (!options.all) return { files: quickFiles(FILES, durations), hasSolidity: false, earlier };
+  if (!options.all) return { files: checkedSuite(), hasSolidity: false, isSuite: true, earlier };
   if (!options.rest) return { files: FILES, hasSolidity: true, earlier };
   const last = lastRun("--rest");
   return { files: FILES.filter((path) => !last.files.includes(path)), hasSolidity: true, earlier: last };
+}
+
+function checkedSuite() {
+  const files = suiteFiles();
+  const [problem] = files.flatMap((path) =>
+    FILES.includes(path) ? machineNeeds(path) : `${path} is not a file of tests`,
+  );
+  return problem === undefined ? files : refuse(`${problem}: change that, or remove the file from ${SUITE}`);
 }
 
 function lastRun(option) {
@@ -135,28 +146,25 @@ function recordDurations() {
 }
 
 /** Returns whether the text of a test, or of a fixture or measurement that it imports, matches. */
-function contains(path, pattern, seen = new Set()) {
-  if (seen.has(path) || !existsSync(path)) return false;
-  seen.add(path);
-  const text = readFileSync(path, "utf8");
-  if (pattern.test(text)) return true;
-  const imported = [...text.matchAll(/from "(\.[^"]+)\.js"/g)];
-  const fixtures = imported.map(([, name]) => posix.join(posix.dirname(path), `${name}.ts`));
-  return fixtures.some((name) => !name.startsWith("src/") && contains(name, pattern, seen));
+function contains(path, pattern) {
+  return [...sourcesOf(path).values()].some((text) => pattern.test(text));
 }
 
 /** Runs some files in one process. */
-async function mocha(files, settings) {
+async function mocha(files, niceness, isSuite) {
   const path = `cache/report-${files[0].replaceAll("/", "-")}.json`;
   rmSync(path, { force: true });
-  const env = { SWARMKEEP_TEST_REPORT: path };
-  const ended = await start(process.execPath, [MOCHA, ...files, ...HOOKS], { ...settings, env });
+  const home = isSuite ? mkdtempSync(join(tmpdir(), "swarmkeep-home-")) : undefined;
+  const env = { ...(isSuite ? bareEnvironment(process.env, home) : process.env), SWARMKEEP_TEST_REPORT: path };
+  const words = [MOCHA, ...(isSuite ? [ONLY_NODE] : []), ...files, ...HOOKS];
+  const ended = await start(process.execPath, words, { niceness, env });
+  if (isSuite) rmSync(home, { recursive: true, force: true });
   // A run that crashed has no report.
   return { ...ended, ...(existsSync(path) && readJson(path)) };
 }
 
 /** Returns the jobs that run `files`. Those that need the bundled program wait for the job `bundler`. */
-function jobsOf(files, bundler) {
+function jobsOf(files, bundler, isSuite) {
   const meshOf = (path) => /\bsharedMesh\([^)]*\)/.exec(readFileSync(path, "utf8"))?.[0];
   return batchesOf(files, readJson(DURATIONS), meshOf, LIMITS.all).map((batch) => {
     const hasPriority = isScenario(batch[0]);
@@ -166,12 +174,12 @@ function jobsOf(files, bundler) {
       isScenario: hasPriority,
       isAlone,
       after: batch.some((path) => contains(path, RUNS_PROGRAM)) ? bundler : undefined,
-      run: () => mocha(batch, { niceness: hasPriority ? 0 : NICENESS }),
+      run: () => mocha(batch, hasPriority ? 0 : NICENESS, isSuite),
     };
   });
 }
 
-async function runFiles(files, hasSolidity) {
+async function runFiles(files, hasSolidity, isSuite) {
   const prepared = await contracts("--tests", { isShown: true });
   if (!prepared.ok) return [prepared];
   const compiler = { name: "the compiler", run: () => contracts("--check") };
@@ -189,7 +197,7 @@ async function runFiles(files, hasSolidity) {
     run: () =>
       start(process.execPath, ["--import", "./scripts/tooling/typescript.mjs", "--input-type=module", "-e", BUNDLE]),
   };
-  const tests = jobsOf(files, bundler);
+  const tests = jobsOf(files, bundler, isSuite);
   const jobs = [
     ...(tests.some(({ after }) => after === bundler) ? [bundler] : []),
     ...(hasSolidity ? [compiler, solidity] : []),
@@ -198,28 +206,30 @@ async function runFiles(files, hasSolidity) {
   let ended = 0;
   return runJobs(jobs, LIMITS, ({ name }, { text, ok }, seconds) => {
     const progress = `[${++ended}/${jobs.length} at ${Math.round(process.uptime())} s]`;
-    console.log(`${text}${progress} ${ok ? "passed" : "FAILED"} in ${Math.round(seconds)} s: ${name}`);
+    if (!isSuite) process.stdout.write(text);
+    console.log(`${progress} ${ok ? "passed" : "FAILED"} in ${Math.round(seconds)} s: ${name}`);
   });
 }
 
-async function runAll({ files, hasSolidity, earlier }) {
+async function runAll({ files, hasSolidity, isSuite = false, earlier }) {
+  if (isSuite)
+    console.log(
+      `Running ${files.length} of ${FILES.length} files of tests, for up to 3 minutes; \`npm run test:all\` runs all.`,
+    );
   // An interrupted run leaves no record.
-  rmSync(RECORD, { force: true });
+  for (const path of [RECORD, FAILURES]) rmSync(path, { force: true });
   mkdirSync(posix.dirname(RECORD), { recursive: true });
   // Saves each program that a test starts a fifth of its start.
   rmSync(COMPILE_CACHE, { recursive: true, force: true });
   process.env.NODE_COMPILE_CACHE = resolve(COMPILE_CACHE);
-  const runs = await runFiles(files, hasSolidity);
+  const runs = await runFiles(files, hasSolidity, isSuite);
 
   const { totals } = earlier;
-  for (const { text, ok } of runs) {
-    const { failing } = totals;
-    count(text, totals);
-    // A run that crashed or was killed has no summary.
-    if (!ok && totals.failing === failing) totals.failing++;
-  }
+  for (const counted of runs.map(totalsOf)) for (const kind of Object.keys(totals)) totals[kind] += counted[kind];
   const skipped = runs.flatMap((run) => run.skipped ?? []);
-  const refused = process.env.SWARMKEEP_SKIPS === "fail" ? unexpectedSkips(skipped, readJson(ALLOWED_SKIPS)) : [];
+  const allowed = isSuite ? [] : readJson(ALLOWED_SKIPS);
+  const refused = isSuite || process.env.SWARMKEEP_SKIPS === "fail" ? unexpectedSkips(skipped, allowed) : [];
+  const rule = isSuite ? `but in ${SUITE}` : `and not in ${ALLOWED_SKIPS}`;
   totals.failing += refused.length;
   totals.pending -= refused.length;
 
@@ -227,20 +237,15 @@ async function runAll({ files, hasSolidity, earlier }) {
   const failures = [
     ...earlier.failures,
     ...runs.filter(({ ok }) => !ok).map(({ text }) => failureOf(text)),
-    ...refused.map(({ file, title }) => `error: skipped, and not in ${ALLOWED_SKIPS}: ${file}: ${title}`),
+    ...refused.map(({ file, title }) => `error: skipped, ${rule}: ${file}: ${title}`),
   ];
-  for (const failure of failures) console.log(failure);
+  if (failures.length > 0) {
+    writeFileSync(FAILURES, `${failures.join("\n")}\n`);
+    console.log((isSuite ? [...briefly(failures), `The details are in ${FAILURES}.`] : failures).join("\n"));
+  }
   const durations = Object.assign(earlier.durations, ...runs.map((run) => run.durations));
   writeFileSync(RECORD, JSON.stringify({ files: [...earlier.files, ...files], totals, failures, durations }));
   if (totals.pending > 0) console.log(`${totals.pending} skipped`);
   console.log(`${totals.passing} passed, ${totals.failing} failed`);
   return failures.length === 0;
-}
-
-/** Adds the last summary of a run, such as `12 passing (12 mocha)`. */
-function count(text, totals) {
-  for (const kind of Object.keys(totals)) {
-    const found = text.match(new RegExp(`^ *[0-9]+ ${kind}\\b`, "gm"))?.at(-1);
-    totals[kind] += found === undefined ? 0 : Number.parseInt(found, 10);
-  }
 }

@@ -1,17 +1,18 @@
 // Runs a command whose output is collected, and which cannot keep its caller waiting for ever.
 import { spawn } from "node:child_process";
-import { setPriority } from "node:os";
+import { getPriority, setPriority } from "node:os";
 
 /** Time for the last output after an exit. A process that the command left behind can keep the pipes open. */
 const DRAIN_MILLISECONDS = 5_000;
 
 /**
  * Resolves with the output, and whether the command succeeded. It is killed after `silenceSeconds` without output.
- * `isShown` passes the output on as it arrives, and `env` has further variables.
+ * `isShown` passes the output on as it arrives, and `env` replaces the environment.
  */
 export function runWatched(command, args, { silenceSeconds, niceness = 0, isShown = false, env }) {
-  const child = spawn(command, args, { stdio: ["ignore", "pipe", "pipe"], env: { ...process.env, ...env } });
-  if (child.pid !== undefined && niceness > 0) setPriority(child.pid, niceness);
+  const child = spawn(command, args, { stdio: ["ignore", "pipe", "pipe"], env });
+  // Only root may raise the priority that the child has inherited.
+  if (child.pid !== undefined && niceness > Math.max(getPriority(), 0)) setPriority(child.pid, niceness);
   const printed = [];
   const print = (bytes, to) => {
     printed.push(bytes);

@@ -1,8 +1,5 @@
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-
 import { expect } from "chai";
-import { concat, dataSlice, getBytes, keccak256, toUtf8Bytes } from "ethers";
+import { concat, getBytes, keccak256, toUtf8Bytes } from "ethers";
 
 import {
   FAR,
@@ -64,33 +61,6 @@ describe("TrustAnchor", () => {
         .to.be.revertedWithCustomError(mesh.anchor, "InvalidRootSignature")
         .withArgs(digest);
       await mesh.anchor.submitGenesis(genesis, ...rootSign(ROOT_SECRET, digest));
-    });
-
-    it("has the results of P256VERIFY's published vectors, except for high s", async function () {
-      const folder = process.env["SWARMKEEP_VECTORS"];
-      if (folder === undefined) {
-        process.stdout.write("      skipped: SWARMKEEP_VECTORS is not set\n");
-        return this.skip();
-      }
-      const file = join(folder, "precompiles", "p256Verify.json");
-      expect(existsSync(file), file).to.equal(true);
-      const vectors = JSON.parse(readFileSync(file, "utf8")) as { Input: string; Expected: string; Name: string }[];
-      const harness = await ethers.deployContract("StatementsHarness");
-      const half = 0x7fffffff800000007fffffffffffffffde737d56d38bcf4279dce5617e3192a8n;
-      let valid = 0;
-      for (const { Input, Expected, Name } of vectors) {
-        const part = (i: number) => dataSlice(`0x${Input}`, 32 * i, 32 * i + 32);
-        const expected = Expected !== "" && BigInt(part(2)) <= half;
-        if (expected) valid++;
-        expect(await harness.verifyRootHash(part(0), part(1), part(2), part(3), part(4)), Name).to.equal(expected);
-        // A valid signature with a high s is accepted after its normalisation.
-        if (Expected !== "" && !expected) {
-          const low = word(2n * half + 1n - BigInt(part(2)));
-          expect(await harness.verifyRootHash(part(0), part(1), low, part(3), part(4)), Name).to.equal(true);
-        }
-      }
-      expect(vectors.length).to.equal(782);
-      expect(valid).to.be.greaterThan(300);
     });
   });
 

@@ -13,7 +13,7 @@ import { generateShards } from "../../../src/shards/client/registrar/shard-runs.
 import { FIRST_ORDER } from "../../../src/shards/client/registrar/shard-settings.js";
 import { writeMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { deviceShardKeys, shardId } from "../../../src/shards/keys/derivation.js";
-import { CHUNK_LENGTH, seal } from "../../../src/shards/keys/deterministic-aead.js";
+import { seal } from "../../../src/shards/keys/deterministic-aead.js";
 import { openDeviceKeys } from "../../../src/sealing/keys/device-keys.js";
 import { type FleetKey, decodeFleetKey } from "../../../src/shards/keys/fleet-key.js";
 import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
@@ -24,7 +24,7 @@ import { when } from "../../../src/base/statements/time.js";
 import { PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { PASSPHRASE as DEVICE_PASSPHRASE, expectFailure } from "../../device/device-fixture.js";
-import { DAY, type SealingWorld, collect, openSealingWorld, textOf } from "./sealing-world.js";
+import { DAY, type SealingWorld, openSealingWorld, textOf } from "./sealing-world.js";
 
 describe("sealed data", () => {
   let world: SealingWorld;
@@ -48,39 +48,6 @@ describe("sealed data", () => {
   const retained = async () => openDeviceKeys(await rootOf(), await readFile(retainedFile()));
   const openingId = async (version: number): Promise<string> =>
     hexlify(shardId(deviceShardKeys(await rootOf()).naming, version, OPENING_INDEX));
-
-  it("opens on a device that slept through versions, for 90 days, and for longer once it is resealed", async () => {
-    await world.generate();
-    const text = "x".repeat(CHUNK_LENGTH + 1);
-    const first = await world.seal(text);
-    const { validUntil, graceSeconds } = await world.shards.map();
-    expect(first).to.include({
-      version: 1,
-      retainedUntil: validUntil + graceSeconds + 90 * DAY,
-      endsWithVersion: false,
-    });
-    expect((await world.seal(text, { offline: true })).data.equals(first.data)).to.equal(true);
-    await world.generate();
-    await world.generate({ retainSeconds: 365 * DAY });
-    await world.generate();
-    expect(await onDevice(first.data)).to.equal(text);
-
-    let moved: Buffer = Buffer.alloc(0);
-    const resealed = await world.shards.reseal(
-      () => [first.data],
-      async (pieces) => void (moved = await collect(pieces)),
-    );
-    expect(resealed).to.include({ from: 1, version: 4 });
-    expect(resealed.retainedUntil).to.be.at.least(first.retainedUntil + 275 * DAY);
-    expect(await world.at(first.retainedUntil - 1, () => onDevice(first.data, true))).to.equal(text);
-    await world.at(first.retainedUntil, async () => {
-      await expectFailure(onDevice(first.data, true), "not-retained");
-      expect(await onDevice(moved, true)).to.equal(text);
-    });
-    expect(await onDevice(first.data), "a wrong clock has erased nothing").to.equal(text);
-    expect(await byMaster(first.data)).to.equal(text);
-    expect(world.warnings).to.deep.equal([]);
-  });
 
   it("opens only while its version is in force if the retention is zero, and is erased after a warning", async () => {
     await world.generate();

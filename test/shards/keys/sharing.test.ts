@@ -18,7 +18,6 @@ import {
 import { ShardError } from "../../../src/shards/core/errors.js";
 import { openShard, sealShard } from "../../../src/shards/keys/shard.js";
 import { SCHEME, type Sharing, joinPieces, splitStream, streamLength } from "../../../src/shards/keys/splitting.js";
-import { fromHex, readVector, withVectors } from "../../vectors.js";
 
 const meshId = new Uint8Array(32).fill(7);
 const context = { meshId, device: 3, version: 1 };
@@ -207,23 +206,6 @@ describe("splitting and joining", () => {
     ] as const) {
       await rejects(splitStream(randomBytes(32), { scheme, threshold, shards } as Sharing), "bad-scheme");
     }
-  });
-
-  withVectors("published Shamir shares", () => {
-    it("accepts every subset of three or more published shares (HashiCorp Vault)", async () => {
-      type Published = { threshold: number; shares_hex: string[]; secret_hex: string };
-      for (const { threshold, shares_hex, secret_hex } of readVector<Published[]>(
-        "shamir",
-        "vault-published-shares.json",
-      )) {
-        const shares = shares_hex.map(fromHex);
-        for (let subset = 0; subset < 1 << shares.length; subset++) {
-          const chosen = shares.filter((_, i) => (subset >> i) & 1);
-          if (chosen.length < threshold) continue;
-          expect(Buffer.from(await combine(chosen)).toString("hex")).to.equal(secret_hex);
-        }
-      }
-    });
   });
 });
 

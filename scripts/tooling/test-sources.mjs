@@ -1,0 +1,30 @@
+// Reads tests together with the fixtures that they use. Paths are relative to the repository, with forward slashes.
+import { readFileSync, readdirSync, statSync } from "node:fs";
+import { posix, sep } from "node:path";
+
+/** A relative path of code: an import of either kind, or a program that a test starts. */
+const REFERENCE = /(?:from |import |(?:import|require|resolve|new URL)\(\s*)"([\w./-]+\.[cm]?[jt]s)"/g;
+const TYPE_IMPORT = /^import type [^;]*;/gm;
+/** The product and generated code, which are no fixtures. */
+const PRODUCT = /^(src|dist|scripts|typechain-types|node_modules)\//;
+
+const isFile = (path) => statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+
+export function testFiles() {
+  return readdirSync("test", { recursive: true })
+    .map((name) => `test/${name.split(sep).join("/")}`)
+    .filter((path) => path.endsWith(".test.ts"))
+    .toSorted();
+}
+
+/** Returns the texts of a test and of all fixtures that it uses, directly or not, by path. */
+export function sourcesOf(path, found = new Map()) {
+  const text = readFileSync(path, "utf8");
+  found.set(path, text);
+  for (const [, name] of text.replace(TYPE_IMPORT, "").matchAll(REFERENCE)) {
+    const named = posix.join(posix.dirname(path), name);
+    const fixture = [named.replace(/\.js$/, ".ts"), named].find(isFile);
+    if (fixture !== undefined && !found.has(fixture) && !PRODUCT.test(fixture)) sourcesOf(fixture, found);
+  }
+  return found;
+}

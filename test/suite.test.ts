@@ -1,0 +1,149 @@
+/** The suite of `npm test` covers every part, stays short, and is the same on every machine. */
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync, readdirSync } from "node:fs";
+import { cp, mkdir, symlink, writeFile } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+
+import { expect } from "chai";
+
+// @ts-expect-error scripts have no types
+import { machineNeeds, suiteFiles } from "../scripts/tooling/test-suite.mjs";
+import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
+
+/** Recorded processor time of the suite's files. With the start of their processes, this fills two cores for 100 s. */
+const BUDGET_SECONDS = 170;
+const SCREEN_LINES = 24;
+
+async function folderWith(files: Record<string, string>): Promise<string> {
+  const folder = await scratchFolder();
+  for (const [name, text] of Object.entries(files)) {
+    await mkdir(dirname(join(folder, name)), { recursive: true });
+    await writeFile(join(folder, name), text);
+  }
+  return folder;
+}
+
+/** Creates a project with the real runner, whose suite is one file with `code`, and returns a function that runs it. */
+async function projectWith(code: string) {
+  const cwd = await folderWith({
+    "package.json": '{ "type": "module" }',
+    "scripts/tooling/contracts.mjs": "",
+    "test/suite.txt": "# A comment\n\ntest/chosen.test.ts\n",
+    "test/chosen.test.ts": code,
+    "test/other.test.ts": 'it("is outside the suite", () => {});',
+    "test/durations.json": "{}",
+    "test/allowed-skips.json": '[{ "file": "test/chosen.test.ts", "title": "", "reason": "only in test:all" }]',
+  });
+  const scripts = readdirSync("scripts/tooling").filter((name) => name.endsWith(".mjs"));
+  const hooks = ["only-node", "property-seed", "run-report", "exit-check"].map((name) => `test/${name}.ts`);
+  for (const path of [...scripts.map((name) => `scripts/tooling/${name}`), ...hooks]) {
+    await cp(path, join(cwd, path), { force: false });
+  }
+  await symlink(resolve("node_modules"), join(cwd, "node_modules"));
+  return (...words: string[]) => {
+    const env = { ...process.env, SWARMKEEP_CONTEXT: "mine", HOME: cwd };
+    const ended = spawnSync(process.execPath, ["scripts/tooling/test.mjs", ...words], { cwd, env, encoding: "utf8" });
+    return { ...ended, cwd, lines: ended.stdout.trimEnd().split("\n") };
+  };
+}
+
+describe("the suite of npm test", () => {
+  after(removeScratchFolders);
+  const files: string[] = suiteFiles();
+
+  it("has tests of the contracts and of every part, and one scenario", () => {
+    // The folder `api` only exports, and the scenario runs the daemon.
+    const parts = readdirSync("src").filter((part) => !["api", "daemon"].includes(part));
+    expect(files.map((path) => path.split("/")[1])).to.include.members(["contracts", ...parts]);
+    expect(files.filter((path) => path.startsWith("test/e2e/"))).to.have.length(1);
+    expect(files).to.deep.equal([...new Set(files)]);
+  });
+
+  it("stays within its budget of recorded processor time", () => {
+    const durations = JSON.parse(readFileSync("test/durations.json", "utf8"));
+    expect(durations, "run `npm test -- --record` after `npm test`").to.include.all.keys(files);
+    expect(files.reduce((sum, path) => sum + durations[path][1], 0)).to.be.at.most(BUDGET_SECONDS);
+  });
+
+  for (const [line, need] of [
+    ['withTool("nginx", "a server", define);', "another program"],
+    ['existsSync("/usr/include/mbedtls");', "another program"],
+    ["await startLocalNode();", "anvil"],
+    ['process.env["SWARMKEEP_VECTORS"];', "published vectors"],
+    ['new URL("../../shared/compat/meshes.tar.xz", base);', "a folder beside the checkout"],
+    ['readdirSync("/proc");', "/proc"],
+    ['server.listen(0, "127.0.0.2");', "a second loopback address"],
+    ['server.listen(0, "::1");', "a second loopback address"],
+    ["process.getuid?.() === 0;", "a certain user"],
+    ['process.platform === "linux";', "a certain platform"],
+    ["this.skip();", "a condition"],
+  ]) {
+    it(`finds ${line} in a fixture of a fixture`, async () => {
+      const folder = await folderWith({
+        "some.test.ts": 'import { some } from "./near.js";\nserver.listen(0, "127.0.0.1");',
+        "near.ts": 'import "./some.test.js";\nawait import("./deep/far.js");',
+        "deep/far.ts": 'fork(new URL("child.mjs", import.meta.url));',
+        "deep/child.mjs": `// ${line}\n${line}`,
+      });
+      const needs = machineNeeds(join(folder, "some.test.ts"));
+      expect(needs).to.have.length(1);
+      expect(needs[0]).to.contain(`depends on ${need}`).and.to.contain("deep/child.mjs:2");
+    });
+  }
+
+  it("is refused before it starts if a file depends on the machine", async () => {
+    const { status, stderr } = (await projectWith('it("reads", () => read("/proc/self/stat"));'))();
+    expect(status).to.equal(2);
+    expect(stderr).to.contain("test/chosen.test.ts depends on /proc");
+  });
+
+  it("runs without the user's programs, settings and home", async () => {
+    const run = await projectWith(`
+      import assert from "node:assert";
+      import { readdirSync, writeFileSync } from "node:fs";
+      import { homedir } from "node:os";
+      it("is alone", () => {
+        assert.deepEqual(readdirSync(process.env.PATH), []);
+        assert.equal(process.env.SWARMKEEP_CONTEXT, undefined);
+        writeFileSync(homedir() + "/written", "");
+      });`);
+    const { status, lines, cwd } = run();
+    expect([status, lines.at(-1)], lines.join("\n")).to.deep.equal([0, "1 passed, 0 failed"]);
+    expect(existsSync(join(cwd, "written"))).to.equal(false);
+  });
+
+  it("fails if a test is skipped", async () => {
+    const { status, lines } = (await projectWith('it("has no body");'))();
+    expect([status, lines.at(-1)]).to.deep.equal([1, "0 passed, 1 failed"]);
+    expect(lines).to.include("error: skipped, but in test/suite.txt: test/chosen.test.ts: has no body");
+  });
+
+  for (const call of ['spawnSync("absent")', 'execFile("absent", () => {})']) {
+    it(`fails if a file looks for a program by ${call}`, async () => {
+      const run = await projectWith(`import { execFile, spawnSync } from "node:child_process"; ${call};`);
+      const { status, stdout } = run();
+      expect(status).to.equal(1);
+      expect(stdout).to.match(/may start absent at .*chosen\.test\.ts/);
+    });
+  }
+
+  it("reports many failures on one screen, and all of them in a file", async () => {
+    const run = await projectWith(
+      'for (let i = 0; i < 30; i++) it("case " + i, () => { throw Error("wrong " + i); });',
+    );
+    const { status, lines, cwd } = run();
+    expect([status, lines.at(-1)]).to.deep.equal([1, "0 passed, 30 failed"]);
+    expect(lines).to.include.members(["failed: case 0", "  Error: wrong 0", "and 26 more"]);
+    expect(lines.length).to.be.at.most(SCREEN_LINES);
+    expect(readFileSync(join(cwd, "cache/test-failures.log"), "utf8")).to.contain("wrong 29");
+  });
+
+  it("does not limit the tests that are named by file or title", async () => {
+    const run = await projectWith('it("fails", () => { throw Error(); });');
+    for (const { status, stdout } of [run("test/other.test.ts"), run("--grep", "outside")]) {
+      expect(status).to.equal(0);
+      expect(stdout).to.contain("1 passing");
+    }
+    expect(run("--grep", "no such title").status).to.equal(1);
+  });
+});
