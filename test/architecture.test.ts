@@ -9,7 +9,7 @@ const REQUIRED_PARTS = ["committee", "ca"];
 const OPTIONAL_PARTS = ["shards", "sealing", "custody", "attestation"];
 const PARTS = [...REQUIRED_PARTS, ...OPTIONAL_PARTS];
 /** Folders that combine parts. */
-const PROGRAMS = ["daemon", "device", "local", "explorer", "cli", "demo", "api"];
+const PROGRAMS = ["daemon", "device", "local", "explorer", "cli", "demo", "testing", "api"];
 const PURE_BASE = ["statements", "crypto", "encoding", "collections"];
 
 interface Source {
@@ -143,6 +143,11 @@ describe("architecture", () => {
       "cli/program.ts -> demo/start.ts",
     ]);
     expect([...loadedWith("cli/program.ts")].filter((path) => path.startsWith("demo/"))).to.deep.equal([]);
+  });
+
+  it("uses the test mesh, which holds a whole group key, only in its own export", () => {
+    const mayUse = ({ top, path }: Source): boolean => top === "testing" || path === "api/testing.ts";
+    expect(violations((from, to) => to.top === "testing" && !mayUse(from))).to.deep.equal([]);
   });
 
   it("loads the custodian, the attestation log and the issuer of anonymous credentials only in daemons that have them", () => {

@@ -1,3 +1,4 @@
+import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 import { concat, getBytes, keccak256, toUtf8Bytes } from "ethers";
 
@@ -57,7 +58,8 @@ describe("TrustAnchor", () => {
       const mesh = await loadFixture(deployed);
       const genesis = await genesisOf(mesh);
       const digest = await genesisDigest(mesh, genesis);
-      await expect(mesh.anchor.submitGenesis(genesis, ...rootSign(ROOT_SECRET, digest, true)))
+      const [r, s] = rootSign(ROOT_SECRET, digest);
+      await expect(mesh.anchor.submitGenesis(genesis, r, word(p256.Point.Fn.ORDER - BigInt(s))))
         .to.be.revertedWithCustomError(mesh.anchor, "InvalidRootSignature")
         .withArgs(digest);
       await mesh.anchor.submitGenesis(genesis, ...rootSign(ROOT_SECRET, digest));

@@ -11,12 +11,7 @@ import { expect } from "chai";
 import { type Contract, type InterfaceAbi, concat, getBytes } from "ethers";
 
 import { certificateArgument, contractAudience, messageArgument } from "../../src/api/contracts.js";
-import {
-  type CertificateFields,
-  certificatePayload,
-  certificateToSign,
-  encodeCertificate,
-} from "../../src/ca/core/certificate.js";
+import type { CertificateFields } from "../../src/ca/core/certificate.js";
 import {
   type MessageRequest,
   decodeSignedMessage,
@@ -25,6 +20,7 @@ import {
 } from "../../src/ca/core/signed-message.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { COSE_ALG } from "../../src/base/statements/cose.js";
+import { blsCertificate } from "../../src/testing/keys.js";
 import { certificateFields, expectRefusal, issue, p256Holder, signedMessage } from "../ca/core/fixtures.js";
 import { GROUP_SECRET, SCOPES, connection, gasOf, officeOf, openMesh, secretOf, word } from "./mesh.js";
 import { FIRST_BATCH, deploySuccessor, nameSuccessor, prepare, use } from "./move-fixture.js";
@@ -103,9 +99,8 @@ describe("the example contract for readings of devices", () => {
     const certify = (changes: Partial<CertificateFields> = {}, secret = GROUP_SECRET): Uint8Array => {
       // No test lasts a day, however slow the machine.
       const terms = { notBefore: now - 600, expires: now + 86_000, key: holder.key, scope: SCOPE, index: 260 };
-      const payload = certificatePayload(certificateFields({ ...terms, ...changes }));
-      const signature = blstBls.sign(secret, certificateToSign(COSE_ALG.bls, externalAad, payload));
-      return encodeCertificate(COSE_ALG.bls, payload, signature);
+      const fields = certificateFields({ ...terms, ...changes });
+      return blsCertificate(fields, externalAad, (message) => blstBls.sign(secret, message));
     };
     const sign = (changes: Partial<MessageRequest> = {}): Promise<Uint8Array> => {
       const claims = { audience, signedAt: now, id: secretOf(9n).slice(16) };

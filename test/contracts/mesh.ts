@@ -3,7 +3,6 @@
  * Signatures are created by @noble/curves, over digests of `src/base/statements`.
  */
 import { bls12_381 } from "@noble/curves/bls12-381.js";
-import { p256 } from "@noble/curves/nist.js";
 import { AbiCoder, type Addressable, ZeroAddress, getBytes, hexlify, keccak256, toBeHex, zeroPadValue } from "ethers";
 import { network } from "hardhat";
 
@@ -16,11 +15,14 @@ import {
   type StatementValues,
 } from "../../src/base/statements/eip712.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
+import { rootPoint, rootSign } from "../../src/testing/keys.js";
 import type { ITrustAnchor } from "../../typechain-types/interfaces/ITrustAnchor.js";
 import { TrustAnchor__factory } from "../../typechain-types/index.js";
 import { setNextTick } from "./ticks.js";
 import { possessionOf } from "./possession.js";
 import { tlsKeyStruct, tlsPinOf } from "./tls-key.js";
+
+export { rootPoint, rootSign };
 
 export type Connection = Awaited<ReturnType<typeof network.create>>;
 export type Signer = Awaited<ReturnType<Connection["ethers"]["getSigners"]>>[number];
@@ -95,18 +97,6 @@ export function blsPublicKey(secret: Uint8Array) {
 
 export function blsSign(secret: Uint8Array, digest: Uint8Array) {
   return g2Struct(g2ForLedger(blstBls.sign(secret, digest)));
-}
-
-/** Returns an ECDSA signature over SHA-256 of the digest, with s in the lower half unless `high`. */
-export function rootSign(secret: Uint8Array, digest: Uint8Array, high = false): [r: string, s: string] {
-  const bytes = p256.sign(digest, secret, { lowS: true });
-  const s = BigInt(hexlify(bytes.subarray(32)));
-  return [hexlify(bytes.subarray(0, 32)), word(high ? p256.Point.CURVE().n - s : s)];
-}
-
-export function rootPoint(secret: Uint8Array): [x: string, y: string] {
-  const { x, y } = p256.Point.fromBytes(p256.getPublicKey(secret)).toAffine();
-  return [word(x), word(y)];
 }
 
 /** Contracts in whose domain statements are signed. */

@@ -9,6 +9,7 @@ import * as contracts from "../../src/api/contracts.js";
 import * as keys from "../../src/api/keys.js";
 import * as sealing from "../../src/api/sealing.js";
 import * as shards from "../../src/api/shards.js";
+import * as testing from "../../src/api/testing.js";
 import { issue, p256Holder, signedMessage } from "../ca/core/fixtures.js";
 import { connection } from "../contracts/mesh.js";
 import { withFleet } from "../contracts/shard-map-fixture.js";
@@ -48,6 +49,10 @@ async function sealingValues(): Promise<Record<string, unknown>> {
   return { registrar: world.registrar, passphrase: PASSPHRASE, context, delegated, sealedByDevice, stop: world.close };
 }
 
+async function testingValues(): Promise<Record<string, unknown>> {
+  return { provider: connection.provider, address: `0x${"12".repeat(20)}` };
+}
+
 async function keysOnChain(): Promise<Record<string, unknown>> {
   const [payer] = await connection.ethers.getSigners();
   return { ...(await keysValues()), payer };
@@ -58,6 +63,7 @@ for (const { name, module, valuesOf } of [
   { name: "./device", module: device, valuesOf: deviceValues },
   { name: "./shards", module: shards, valuesOf: shardsValues },
   { name: "./sealing", module: sealing, valuesOf: sealingValues },
+  { name: "./testing", module: testing, valuesOf: testingValues },
   { name: "./keys", module: keys, valuesOf: keysOnChain },
   { name: "./contracts", module: contracts, valuesOf: contractsValues },
 ]) {

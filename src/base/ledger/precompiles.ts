@@ -64,7 +64,7 @@ const PROBES: readonly Probe[] = [
  * without a precompile succeeds and returns nothing.
  * @throws LedgerError connection errors
  */
-export async function missingPrecompiles(endpoint: Endpoint): Promise<string[]> {
+export async function missingPrecompiles(endpoint: Pick<Endpoint, "send">): Promise<string[]> {
   const missing = await Promise.all(
     PROBES.map(async ({ address, name, input, output, bytes }) => {
       const answer = await endpoint

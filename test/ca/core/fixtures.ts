@@ -1,6 +1,5 @@
 /** A mesh with complete group keys instead of shares, which signs all objects that a verifier reads. */
 import { ed25519 } from "@noble/curves/ed25519.js";
-import { p256 } from "@noble/curves/nist.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 import { expect } from "chai";
@@ -12,7 +11,6 @@ import {
   encodeCertificate,
   type CertificateFields,
 } from "../../../src/ca/core/certificate.js";
-import type { DeviceKey } from "../../../src/base/encoding/cose-key.js";
 import { type DrlHead, drlHeadToSign, drlPosition, encodeDrlProof } from "../../../src/ca/core/drl.js";
 import { DrlTree } from "../../../src/ca/core/drl-tree.js";
 import { type MessageRequest, signMessage } from "../../../src/ca/core/signed-message.js";
@@ -30,6 +28,7 @@ import { nobleBls } from "../../../src/base/crypto/bls.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { COSE_ALG, type GroupAlgorithm, KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { domainSeparator } from "../../../src/base/statements/eip712.js";
+import { type Holder, p256HolderOf } from "../../../src/testing/keys.js";
 
 /** The portable implementations, which `swarmkeep/verify` offers. */
 export const checks: SignatureChecks = { bls: nobleBls, device: nobleSignatures };
@@ -69,10 +68,7 @@ export function signX509(tbs: Uint8Array): Uint8Array {
   return signedBySwarm(tbs, groupSign(COSE_ALG.eddsa, tbs));
 }
 
-export interface Holder {
-  readonly key: DeviceKey;
-  sign(message: Uint8Array): Uint8Array;
-}
+export type { Holder };
 
 export function ed25519Holder(label = "device"): Holder {
   const secret = seed(label);
@@ -83,11 +79,7 @@ export function ed25519Holder(label = "device"): Holder {
 }
 
 export function p256Holder(label = "device"): Holder {
-  const secret = seed(label);
-  return {
-    key: { type: KEY_TYPE.p256, bytes: p256.getPublicKey(secret, true) },
-    sign: (message) => p256.sign(message, secret, { lowS: true }),
-  };
+  return p256HolderOf(seed(label));
 }
 
 export function certificateFields(changes: Partial<CertificateFields> = {}): CertificateFields {

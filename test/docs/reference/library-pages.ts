@@ -44,6 +44,11 @@ export const TASKS: Readonly<Record<string, Readonly<Record<string, string>>>> =
     "pass a device's signed message to a contract": "messageArgument",
     "verify a one-time signature against the ledger": "verifyDeviceSignature",
   },
+  testing: {
+    "deploy a mesh in a Hardhat test": "deployTestMesh",
+    "sign for a contract, and revoke the device": "TestDevice",
+    "add devices": "TestMesh",
+  },
 };
 
 const GENERATED = "<!-- Generated from the declarations in src/api: do not edit. -->";

@@ -14,7 +14,7 @@ const GAS = {
 /** A node takes a transaction only if the account could pay its gas limit at twice the base fee. */
 const RESERVE_GAS = 2_000_000n;
 /** Ids of anvil and Hardhat, and of `geth --dev`. */
-const DEVELOPMENT_CHAINS: readonly bigint[] = [31_337n, 1_337n];
+export const DEVELOPMENT_CHAINS: readonly bigint[] = [31_337n, 1_337n];
 /** Minimum seconds between the turns of two members to post, and the blocks until one sees another's transaction. */
 export const POSTING_TURN = { seconds: 3, blocks: 2 } as const;
 

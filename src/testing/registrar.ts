@@ -1,0 +1,110 @@
+/** Registers, revokes and holds the devices of a test mesh, by the transactions that a real mesh uses. */
+import { randomBytes } from "@noble/hashes/utils.js";
+import { AbiCoder, type Signer, keccak256, toBigInt } from "ethers";
+
+import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
+import { type Batch, batchHash } from "../base/ledger/fleet-hashes.js";
+import { signatureStruct } from "../base/ledger/points.js";
+import { JOIN_METHOD } from "../base/statements/cose.js";
+import { statementDigest } from "../base/statements/eip712.js";
+import { SwarmkeepError } from "../base/statements/errors.js";
+import type { DeviceKey } from "../base/encoding/cose-key.js";
+import { WORD_BITS } from "../ca/core/drl.js";
+import { ManifestTree, manifestLeaf } from "../ca/core/manifest.js";
+import { revocationDigest, revocationEntries } from "../ca/core/revocation.js";
+import type { FoundedMesh } from "./founding.js";
+
+/** The batch of one device, whose index is `base`. */
+export type DeviceBatch = Omit<Batch, "blockNumber">;
+
+export interface DeviceTerms {
+  readonly scope: string;
+  readonly deviceClass: number;
+  readonly lifetimeSeconds: number;
+}
+
+/** The latest expiry that a grant can have. */
+const NEVER = 2 ** 40 - 1;
+
+/** Gives each device its own grant and fleet, so that a test can choose any scope at any time. */
+export function registerDevice(
+  mesh: FoundedMesh,
+  key: DeviceKey,
+  { scope, deviceClass, lifetimeSeconds }: DeviceTerms,
+): Promise<DeviceBatch> {
+  return mesh.asRegistrar(async (registrar) => {
+    await expectDeployed(mesh);
+    const fleets = mesh.contracts.fleets.connect(registrar);
+    const scopes = [scope];
+    const grantId = await giveGrant(mesh, registrar, scopes);
+    const index = Math.ceil(Number(await fleets.nextIndex()) / WORD_BITS) * WORD_BITS;
+    const manifestRoot = toHex0x(
+      new ManifestTree(manifestLeaf({ index, salt: randomBytes(32), key, deviceClass })).root(),
+    );
+    const policy = {
+      scopes,
+      maximumLifetime: lifetimeSeconds,
+      quota: 1,
+      joinMethods: JOIN_METHOD.identityKey,
+      graceSeconds: 0,
+    };
+    await fleets.registerFleet(grantId, scopes, policy, manifestRoot, index, 1);
+    return { fleetId: await fleets.fleetCount(), batch: 0n, manifestRoot, base: BigInt(index), count: 1n };
+  });
+}
+
+/** Returns the number of a new grant for one device. */
+async function giveGrant(
+  { contracts: { fleets }, sign }: FoundedMesh,
+  registrar: Signer,
+  scopes: string[],
+): Promise<bigint> {
+  const account = await registrar.getAddress();
+  const terms = { indexes: 1, candidates: 0, expiry: NEVER, salt: randomBytes(32) };
+  const digest = statementDigest(fromHex0x(await fleets.domainSeparator()), "Grant", {
+    ...terms,
+    registrar: fromHex0x(account),
+    scopesHash: fromHex0x(keccak256(AbiCoder.defaultAbiCoder().encode(["string[]"], [scopes]))),
+  });
+  await fleets.connect(registrar).giveGrant({ ...terms, registrar: account, scopes }, signatureStruct(sign(digest)));
+  return fleets.grantCount();
+}
+
+/** Has no effect on a device that is already revoked. */
+export function revokeDevice(mesh: FoundedMesh, batch: DeviceBatch, reason: number): Promise<void> {
+  return mesh.asRegistrar(async (registrar) => {
+    await expectRegistered(mesh, batch);
+    const revocations = mesh.contracts.revocations.connect(registrar);
+    const { words, masks } = revocationEntries([Number(batch.base)]);
+    const digest = revocationDigest(fromHex0x(await revocations.domainSeparator()), { words, masks }, reason, NEVER);
+    if (await revocations.statementUsed(digest)) return;
+    await revocations.revoke([...words], masks.map(toBigInt), reason, NEVER, signatureStruct(mesh.sign(digest)));
+  });
+}
+
+export function changeHold(mesh: FoundedMesh, batch: DeviceBatch, change: "hold" | "release"): Promise<void> {
+  return mesh.asRegistrar(async (registrar) => {
+    await expectRegistered(mesh, batch);
+    const { words, masks } = revocationEntries([Number(batch.base)]);
+    await mesh.contracts.revocations.connect(registrar)[change](batch, [...words], masks.map(toBigInt));
+  });
+}
+
+/** After a return to a snapshot, another device may have the same index. @throws SwarmkeepError `rolled-back` */
+export async function expectRegistered(mesh: FoundedMesh, batch: DeviceBatch): Promise<void> {
+  await expectDeployed(mesh);
+  const stored = await mesh.contracts.fleets.batchHash(batch.fleetId, batch.batch);
+  if (stored !== batchHash(batch)) throw rolledBack(`device ${batch.base}`);
+}
+
+async function expectDeployed({ chain, addresses }: FoundedMesh): Promise<void> {
+  if ((await chain.send("eth_getCode", [addresses.anchor, "latest"])) === "0x") throw rolledBack("the test mesh");
+}
+
+function rolledBack(subject: string): SwarmkeepError {
+  return new SwarmkeepError(`${subject} no longer exists: the chain has returned to an earlier snapshot`, {
+    kind: "usage",
+    code: "rolled-back",
+    advice: "Create it in the function that you pass to `loadFixture`, or in the test that uses it.",
+  });
+}
