@@ -39,6 +39,7 @@ import {
   completeTlsMaterial,
   partialTlsMaterial,
 } from "./tls-material.js";
+import { whileInUse } from "../base/runtime/windows-files.js";
 
 export const MODES = {
   "tls.key": PRIVATE_FILE,
@@ -199,11 +200,15 @@ async function replaceFiles(
       path = join(folder, name);
       rmSync(path, { force: true });
     }
-    for (const name of changes.keys()) {
-      path = join(folder, name);
-      // Synchronous, so that neither a signal nor other work comes between two files.
-      renameSync(staged(name), path);
-    }
+    const pending = new Set(changes.keys());
+    await whileInUse(async () => {
+      for (const name of pending) {
+        path = join(folder, name);
+        // Synchronous, so that neither a signal nor other work comes between two files.
+        renameSync(staged(name), path);
+        pending.delete(name);
+      }
+    });
     await syncFolder(folder);
   } catch (error) {
     await Promise.allSettled([...changes.keys()].map((name) => rm(staged(name), { force: true })));

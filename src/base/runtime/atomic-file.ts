@@ -4,13 +4,15 @@
  * (`file-missing`, `file-forbidden`, `disk-full`, ...).
  */
 import { randomBytes } from "node:crypto";
-import { type FileHandle, chmod, mkdir, open, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
+import { closeSync, fsyncSync, openSync } from "node:fs";
+import { type FileHandle, chmod, link, mkdir, open, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 import { failpoint } from "./failpoint.js";
+import { flagsForSync, isFolderSyncDeclined, isWindows, whileInUse } from "./windows-files.js";
 
 /** Readable and writable by the owner only. */
 export const PRIVATE_FILE = 0o600;
@@ -76,6 +78,10 @@ async function openToOthers(mode: number, change: () => Promise<void>): Promise<
 
 const TEMPORARY = /^\..+\.[0-9a-f]{12}\.tmp$/;
 
+function temporaryFor(path: string): string {
+  return join(dirname(path), `.${basename(path)}.${bytesToHex(randomBytes(6))}.tmp`);
+}
+
 export type FileContent = Uint8Array | string | AsyncIterable<Uint8Array>;
 
 /**
@@ -83,7 +89,7 @@ export type FileContent = Uint8Array | string | AsyncIterable<Uint8Array>;
  * power failure. @throws SwarmkeepError
  */
 export async function writeAtomically(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<void> {
-  const temporary = join(dirname(path), `.${basename(path)}.${bytesToHex(randomBytes(6))}.tmp`);
+  const temporary = temporaryFor(path);
   let renamed = false;
   try {
     const handle = await open(temporary, "wx", mode);
@@ -97,7 +103,7 @@ export async function writeAtomically(path: string, content: FileContent, mode =
       await handle.close();
     }
     failpoint("atomic-file.before-rename");
-    await rename(temporary, path);
+    await whileInUse(() => rename(temporary, path));
     renamed = true;
     failpoint("atomic-file.after-rename");
     await syncFolder(dirname(path));
@@ -115,6 +121,7 @@ export async function writeAtomically(path: string, content: FileContent, mode =
  * The limits of `eraseFile` apply; after a crash in between, the old content remains in free blocks.
  */
 export async function replaceErasing(path: string, content: Uint8Array): Promise<void> {
+  if (isWindows()) return replaceErasingByLink(path, content);
   const old = await open(path, "r+").catch((error: unknown) => {
     if (systemCode(error) === "ENOENT") return undefined;
     throw fileError(path, error);
@@ -125,6 +132,25 @@ export async function replaceErasing(path: string, content: Uint8Array): Promise
   } finally {
     await old?.close();
   }
+}
+
+/**
+ * Windows replaces no file that is open, so a second name keeps the previous content reachable. After a crash that name
+ * stays until the data folder is next opened.
+ */
+async function replaceErasingByLink(path: string, content: Uint8Array): Promise<void> {
+  const old = temporaryFor(path);
+  await link(path, old).catch((error: unknown) => {
+    if (systemCode(error) !== "ENOENT") throw fileError(path, error);
+  });
+  try {
+    await writeAtomically(path, content);
+  } catch (error) {
+    // Not erased: it may still be the content of `path`.
+    await rm(old, { force: true }).catch(() => undefined);
+    throw error;
+  }
+  await eraseFile(old);
 }
 
 async function overwrite(handle: FileHandle): Promise<void> {
@@ -191,11 +217,27 @@ export const syncFolder = syncPath;
 
 /** Makes the content of a file, or the names in a folder, survive a power failure. */
 export async function syncPath(path: string): Promise<void> {
-  const handle = await open(path, "r");
+  let handle: FileHandle | undefined;
   try {
+    handle = await open(path, flagsForSync());
     await handle.sync();
+  } catch (error) {
+    if (!isFolderSyncDeclined(path, error)) throw error;
   } finally {
-    await handle.close();
+    await handle?.close();
+  }
+}
+
+/** Same as `syncPath`, for callers that cannot await. */
+export function syncPathBlocking(path: string): void {
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(path, flagsForSync());
+    fsyncSync(descriptor);
+  } catch (error) {
+    if (!isFolderSyncDeclined(path, error)) throw error;
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
   }
 }
 

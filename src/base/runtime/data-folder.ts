@@ -2,6 +2,7 @@
  * The data folder of a long-running process. Only one process uses it at a time; `folder.json` has its role and format.
  * A folder is never deleted: it is renamed to make room for a new one.
  */
+import { existsSync } from "node:fs";
 import { access, chmod, rename } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
@@ -132,6 +133,8 @@ export async function setAside(path: string, now: Date = new Date()): Promise<st
   try {
     for (let attempt = 0; ; attempt++) {
       const target = attempt === 0 ? `${root}.${stamp}` : `${root}.${stamp}.${attempt}`;
+      // Windows reports an existing target like a missing permission.
+      if (existsSync(target)) continue;
       try {
         // Fails if the target is a folder that is not empty, so nothing is overwritten.
         await rename(root, target);

@@ -17,6 +17,7 @@ import { PRIVATE_FILE, PRIVATE_FOLDER, makeFolder, syncPath } from "./atomic-fil
 import { fileError } from "./errors.js";
 import { failpoint } from "./failpoint.js";
 import { inParallel } from "./in-parallel.js";
+import { whileInUse } from "./windows-files.js";
 
 /** New content of some files in one folder, which is created if it does not exist. */
 export interface FolderContent {
@@ -71,7 +72,7 @@ export async function replaceTogether(contents: Contents): Promise<void> {
     await syncAll([...pending.keys()]);
     failpoint("file-group.before-rename");
     await inParallel([...pending], IN_PARALLEL, async ([temporary, path]) => {
-      await rename(temporary, path).catch((error: unknown) => {
+      await whileInUse(() => rename(temporary, path)).catch((error: unknown) => {
         throw fileError(path, error);
       });
       pending.delete(temporary);

@@ -6,7 +6,7 @@
  *     record = header | bytes
  *     header = u32 length | SHA-256 of bytes | id 32 | u64 device | the first 8 bytes of the SHA-256 of the preceding fields
  */
-import { type FileHandle, open, readdir, rm, truncate } from "node:fs/promises";
+import { type FileHandle, constants, open, readdir, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 
 import { WorkQueue } from "../../base/runtime/work-queue.js";
@@ -223,7 +223,8 @@ const SCANNED_BYTES = 1 << 16;
  * next valid one is searched.
  */
 async function readPack(path: string): Promise<Pack> {
-  const file = await open(path, "a+", 0o600);
+  // Not for appending: Windows does not truncate through such a handle.
+  const file = await open(path, constants.O_RDWR | constants.O_CREAT, 0o600);
   try {
     return await readOpen(file);
   } finally {

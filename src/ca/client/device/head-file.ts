@@ -6,7 +6,7 @@ import { closeSync, fsyncSync, openSync, renameSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 
 import { HeadMemory, type HeadMark } from "../../core/head-memory.js";
-import { PRIVATE_FILE, readIfPresent } from "../../../base/runtime/atomic-file.js";
+import { PRIVATE_FILE, readIfPresent, syncPathBlocking } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError, fileError } from "../../../base/runtime/errors.js";
 
 /**
@@ -34,12 +34,7 @@ function storeMark(path: string, { number, issued }: HeadMark): void {
       closeSync(file);
     }
     renameSync(temporary, path);
-    const folder = openSync(dirname(path), "r");
-    try {
-      fsyncSync(folder);
-    } finally {
-      closeSync(folder);
-    }
+    syncPathBlocking(dirname(path));
   } catch (error) {
     throw fileError(path, error);
   }

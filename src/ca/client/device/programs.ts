@@ -11,6 +11,8 @@ export interface ProgramOptions {
   readonly cwd?: string;
   /** Its standard input, for secrets: other users can read arguments. */
   readonly input?: Uint8Array | string | undefined;
+  /** Whether the program is a command line for /bin/sh, or for cmd.exe on Windows. */
+  readonly shell?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -19,12 +21,13 @@ export interface ProgramOptions {
  * `execFile`.
  */
 export async function runProgram(file: string, args: readonly string[], options: ProgramOptions): Promise<Buffer> {
-  const { timeout, env, cwd, input, signal } = options;
+  const { timeout, env, cwd, input, signal, shell = false } = options;
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("SWARMKEEP_"));
   const running = promisify(execFile)(file, args, {
     encoding: "buffer",
     env: { ...Object.fromEntries(inherited), ...env },
     timeout,
+    shell,
     ...(cwd !== undefined && { cwd }),
     ...(signal && { signal }),
   });
@@ -35,7 +38,7 @@ export async function runProgram(file: string, args: readonly string[], options:
 
 /** Runs a command of the shell like `runProgram`. */
 export async function runShell(command: string, options: ProgramOptions): Promise<void> {
-  await runProgram("/bin/sh", ["-c", command], options);
+  await runProgram(command, [], { ...options, shell: true });
 }
 
 export interface ProgramFailure {

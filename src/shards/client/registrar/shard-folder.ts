@@ -11,7 +11,7 @@
  * u32 length | entry | zeros up to the record's length.
  */
 import { randomBytes } from "node:crypto";
-import { type FileHandle, open, readdir, rm } from "node:fs/promises";
+import { type FileHandle, open, readdir, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 
 import { makeFolder, readIfPresent, replaceErasing, writeAtomically } from "../../../base/runtime/atomic-file.js";
@@ -196,7 +196,8 @@ export async function openEntryFile(
   await makeFolder(path);
   const file: FileHandle = await open(join(path, ENTRIES_FILE), "a+", 0o600);
   const length = recordLength(shards);
-  await file.truncate(generated * length);
+  // By its path: Windows does not truncate through a handle that appends.
+  await truncate(join(path, ENTRIES_FILE), generated * length);
   return {
     async append(entries) {
       const records = entries.map((entry) => {
