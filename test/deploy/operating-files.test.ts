@@ -1,10 +1,12 @@
 /** Files for operators to copy: systemd units, alerts and the dashboard. */
-import { readFileSync, readdirSync } from "node:fs";
+import { chmodSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
+import { readPassphrase } from "../../src/base/runtime/passphrase.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { run, withTool } from "../tools.js";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -28,6 +30,8 @@ function metricNames(): Set<string> {
 }
 
 describe("files for operators", () => {
+  after(removeScratchFolders);
+
   it("use only existing metrics", () => {
     const known = metricNames();
     for (const file of ["alerts.yml", "dashboard.json"]) {
@@ -41,7 +45,7 @@ describe("files for operators", () => {
     const manual = read(root, "docs", "commands.md");
     const general = manual.slice(0, manual.indexOf("## swarmkeep"));
     for (const file of readdirSync(systemd)) {
-      const started = /^ExecStart=\/usr\/bin\/env (swarmkeep [a-z ]+) (--.+)$/m.exec(read(systemd, file));
+      const started = /^ExecStart=\/usr\/bin\/env (?:\w+=\S+ )?(swarmkeep [a-z ]+) (--.+)$/m.exec(read(systemd, file));
       const [, command = "", options = ""] = started ?? [];
       const section = new RegExp(`^##+ ${command}\n([^#]+)`, "m").exec(manual)?.[1] ?? "";
       expect(section, `${file}: ${command}`).not.to.equal("");
@@ -56,6 +60,30 @@ describe("files for operators", () => {
   it("let the device agent open the TPM, and no other hardware", () => {
     const lines = read(systemd, "swarmkeep-device.service").match(/^(PrivateDevices|Device\w+)=.*/gm);
     expect(lines).to.deep.equal(["DevicePolicy=closed", "DeviceAllow=/dev/tpmrm0 rw"]);
+  });
+
+  it("use only specifiers that systemd 249 has", () => {
+    for (const file of readdirSync(systemd)) {
+      // %d, the folder of credentials, came with 251.
+      expect(["%h", "%S", "%t"], file).to.include.members(read(systemd, file).match(/%./g) ?? []);
+    }
+  });
+
+  it("name the credential on the command line, since systemd expands no variable in Environment=", () => {
+    for (const role of ["device", "holder", "validator"]) {
+      expect(read(systemd, `swarmkeep-${role}.service`))
+        .to.match(/^LoadCredential=passphrase:/m)
+        .and.match(/^ExecStart=\S+ SWARMKEEP_PASSPHRASE_FILE=\$\{CREDENTIALS_DIRECTORY\}\/passphrase /m);
+    }
+  });
+
+  it("give the container's user a secret that the program accepts", async () => {
+    const options = /--secret passphrase(\S*)/.exec(read(root, "deploy", "Containerfile"))?.[1] ?? "";
+    expect(options.split(",")).to.include("uid=1000");
+    const file = join(await scratchFolder(), "passphrase");
+    writeFileSync(file, "a long passphrase\n");
+    chmodSync(file, /mode=(\d+)/.exec(options)?.[1] ?? "0444");
+    expect(await readPassphrase({ environment: { SWARMKEEP_PASSPHRASE_FILE: file } })).to.equal("a long passphrase");
   });
 
   withTool("systemd-analyze", "systemd", () => {
