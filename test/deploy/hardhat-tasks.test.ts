@@ -19,6 +19,7 @@ const SCRIPT = `
   const { ethers } = await network.create();
   const keys = await ethers.getContractAt("GroupKeys", ethers.ZeroAddress);
   console.log("same ABI:", keys.interface.formatJson() === GroupKeys__factory.createInterface().formatJson());`;
+const OWN = `${HEADER}import "./GroupKeys.sol"; contract Own { function fail() public pure { revert("no"); } }`;
 const MODULE = `
   import { buildModule } from "@nomicfoundation/ignition-core";
   export default buildModule("Own", (m) => ({ library: m.library("Ed25519") }));`;
@@ -75,11 +76,14 @@ describe("Hardhat's commands in a fresh checkout", () => {
 
   it("compile an added contract alone, and keep the types that the program imports", async () => {
     await copyCheckout("contracts");
-    write("contracts/Own.sol", `${HEADER}import "./GroupKeys.sol"; contract Own { GroupKeys public keys; }`);
-    expect(await hardhat("run empty.ts")).to.contain("Compiling 1 Solidity file.");
+    write("contracts/Own.sol", OWN);
+    write("script.ts", `${SCRIPT} await (await ethers.deployContract("Own")).fail().catch(console.log);`);
+    expect(await hardhat("run script.ts"))
+      .to.contain("Compiling 1 Solidity file.")
+      .and.contain("at Own.fail (");
     const { buildInfoId } = JSON.parse(read("artifacts/contracts/Own.sol/Own.json"));
     const { output } = JSON.parse(read(`artifacts/build-info/${buildInfoId}.output.json`));
-    expect(output.contracts).to.have.keys("project/contracts/Own.sol");
+    expect(output.contracts["project/contracts/GroupKeys.sol"].GroupKeys.evm.bytecode.object).to.equal("");
 
     await hardhat("compile contracts/Own.sol");
     expect(await node("scripts/tooling/contracts.mjs")).to.equal("");

@@ -9,21 +9,30 @@ const FASTER_CALLS = fileURLToPath(new URL("../solc-calls.cjs", import.meta.url)
 const PROGRESS_SECONDS = 30;
 /** A compilation of more files than this usually includes several of the mesh's large contracts. */
 const FEW_FILES = 5;
+const NO_CODE = { object: "", opcodes: "", sourceMap: "", linkReferences: {}, immutableReferences: {} };
 
 /**
  * Hardhat asks each run of the compiler for the code of all imported files too, and discards it. This hook asks only
- * for the code that becomes an artifact.
+ * for the code that becomes an artifact. Imported contracts get empty code, like abstract ones: Hardhat's network
+ * aborts if the output lacks a contract.
  */
 function onlyRootsOf(jobs: readonly CompilationJob[]): SolidityHooks["invokeSolc"] {
-  return (context, compiler, input, config, next) => {
+  return async (context, compiler, input, config, next) => {
     const roots = jobs
       .filter(({ solcConfig }) => solcConfig === config)
       .flatMap(({ dependencyGraph }) => [...dependencyGraph.getRoots().values()])
       .map(({ inputSourceName }) => inputSourceName);
     const { "*": all = {}, ...named } = input.settings.outputSelection;
-    const outputSelection = { ...named, "*": { "": all[""] ?? [] } };
+    const outputSelection = { ...named, "*": { "": all[""] ?? [], "*": ["abi", "evm.methodIdentifiers"] } };
     for (const root of roots) Object.assign(outputSelection, { [root]: { ...named[root], ...all } });
-    return next(context, compiler, { ...input, settings: { ...input.settings, outputSelection } }, config);
+    const settings = { ...input.settings, outputSelection };
+    const output = await next(context, compiler, { ...input, settings }, config);
+    for (const { evm } of Object.values(output.contracts ?? {}).flatMap((file) => Object.values(file))) {
+      if (evm === undefined) continue;
+      evm.bytecode ??= NO_CODE;
+      evm.deployedBytecode ??= NO_CODE;
+    }
+    return output;
   };
 }
 
