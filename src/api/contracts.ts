@@ -8,5 +8,6 @@ export * from "../base/ledger/contracts.js";
 export * from "../shards/client/one-time-verifier.js";
 export * from "../base/ledger/places.js";
 export * from "../ca/client/contract-arguments.js";
+export { blsPublicKey } from "../base/ledger/points.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
 export * from "./named/contracts.js";

@@ -50,7 +50,7 @@ export interface ExplorerProcess extends DaemonProcess {
 const PATIENCE_MILLISECONDS = 8_000;
 /** As in deploy/systemd/swarmkeep-validator.service. */
 const ONE_ARENA = { MALLOC_ARENA_MAX: "1" } as const;
-const MAIN = fileURLToPath(new URL("../cli/main.js", import.meta.url));
+export const MAIN = fileURLToPath(new URL("../cli/main.js", import.meta.url));
 
 /** Starts the process and resolves once it reports that it is ready. @throws SwarmkeepError with the code `endCode` */
 export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess> {

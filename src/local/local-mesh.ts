@@ -21,7 +21,10 @@ import {
 } from "../committee/client/mesh/operator-folder.js";
 import { LOCAL_PARAMETERS, type MeshParameters } from "../committee/client/mesh/parameters.js";
 import { type Validators, openValidators } from "../committee/client/swarm-signature.js";
-import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../base/ledger/local-node.js";
+import type { DeployModule } from "../committee/client/module-deployer.js";
+import { expectAnvil } from "../base/ledger/anvil-program.js";
+import { Endpoint } from "../base/ledger/endpoint.js";
+import { startLocalNode } from "../base/ledger/local-node.js";
 import { newestCeremony } from "../base/ledger/newest-ceremony.js";
 import { makeFolder, readIfPresent } from "../base/runtime/atomic-file.js";
 import { hasDataFolder } from "../base/runtime/data-folder.js";
@@ -36,6 +39,7 @@ import type { AcmeSettings } from "../ca/node/acme/settings.js";
 import type { Progress } from "../cli/shared/progress.js";
 import { startKeptChain } from "./chain/kept-chain.js";
 import type { DaemonProcess, ExplorerProcess } from "./daemon-process.js";
+import { type RunningChain, attachNode } from "./development-node.js";
 import { startGethNode } from "./geth/geth-node.js";
 import { awaitLostRevocations, expectFinalBlocks } from "./lost-blocks.js";
 import { initialiseAll, validatorFolder, validatorsElsewhere } from "./validator-folders.js";
@@ -51,7 +55,7 @@ const PHASES = ["waiting", "collecting receiving keys", "dealing", "complaining"
 
 /** Running parts, so that they can be stopped in order in any case. */
 export interface Running {
-  node: LocalNode | undefined;
+  node: RunningChain | undefined;
   validators: ValidatorProcess[];
   explorer?: ExplorerProcess | undefined;
   /** A validator on a gateway of the fleet, in addition to the founding ones. */
@@ -63,6 +67,10 @@ export interface Running {
   closers: (() => Promise<void> | void)[];
   /** Aborted for a shutdown: nothing more is started, and processes that are not ready yet are stopped. */
   readonly stop: AbortController;
+}
+
+export function nothingRunning(): Running {
+  return { node: undefined, validators: [], closers: [], stop: new AbortController() };
 }
 
 export interface LocalMesh {
@@ -118,6 +126,7 @@ async function hasGateway(workspace: Workspace, { contracts }: MeshLedger): Prom
 export interface LocalMeshOptions {
   /** Differences from the parameters of local chains. */
   readonly parameters?: Partial<MeshParameters>;
+  readonly deployModule?: DeployModule | undefined;
   /** Called when the validators run, while they generate the group keys. */
   readonly afterStart?: () => Promise<unknown>;
   /** Pins of clients whose keys the validators take into custody. */
@@ -136,6 +145,7 @@ export async function bringUp(
   progress: Progress,
   {
     parameters,
+    deployModule,
     afterStart = async () => undefined,
     customers,
     acme,
@@ -147,10 +157,11 @@ export async function bringUp(
   await makeFolder(folder.file("logs"));
 
   const node = await progress.step("chain", async () => {
-    const started = await startChain(workspace);
+    const started = await startChain(workspace, progress);
     running.node = started;
     const kept = workspace.persist ? "state is kept" : "state is lost on exit";
-    return { detail: `${started.kind} on ${started.url}, a block a second; ${kept}`, value: started };
+    const detail = `${started.kind} on ${started.url}, a block a second`;
+    return { detail: workspace.rpc === undefined ? `${detail}; ${kept}` : detail, value: started };
   });
 
   const operator = await progress.step("root CA", async () => {
@@ -177,7 +188,7 @@ export async function bringUp(
     { ...acme, ...(customers && { customers }), name },
     progress,
   );
-  const mesh = await found(node, operator, [...members.values()], progress);
+  const mesh = await found(node, operator, [...members.values()], deployModule, progress);
   const ledger = await openMeshLedger(mesh);
   running.closers.push(() => ledger.close());
 
@@ -208,15 +219,22 @@ export async function bringUp(
   return { workspace, operator, mesh, ledger, validators, running, elsewhere };
 }
 
-function startChain({ folder, chainPort: port, persist, node }: Workspace): Promise<LocalNode> {
+async function startChain(
+  { folder, chainPort: port, persist, node, rpc }: Workspace,
+  { say }: Progress,
+): Promise<RunningChain> {
+  if (rpc !== undefined) return attachNode(rpc.url, say);
   if (node === "geth") return startGethNode({ folder: folder.file("geth"), port });
-  return persist ? startKeptChain({ folder: folder.path, port }) : startLocalNode({ port, eager: true });
+  if (!persist) return startLocalNode({ port, eager: true });
+  await expectAnvil();
+  return startKeptChain({ folder: folder.path, port });
 }
 
 async function found(
-  node: LocalNode,
+  node: RunningChain,
   operator: OperatorFolder,
   members: readonly GenesisMember[],
+  deployModule: DeployModule | undefined,
   progress: Progress,
 ): Promise<MeshFile> {
   return progress.step("contracts", async () => {
@@ -224,7 +242,8 @@ async function found(
       const mesh = await operator.meshFile();
       return { detail: `as before, trust anchor ${mesh.anchor}`, value: mesh };
     }
-    const endpoint = await firstEndpoint([node.url], LOCAL_CHAIN_ID);
+    const chainId = await Endpoint.chainIdAt(node.url);
+    const endpoint = await firstEndpoint([node.url], chainId);
     try {
       await fundFromNode(endpoint, [operator.address, ...members.map(({ account }) => account)], 100n * ETHER);
     } finally {
@@ -232,11 +251,12 @@ async function found(
     }
     const { mesh } = await foundMesh(operator, {
       rpc: [node.url],
-      chainId: LOCAL_CHAIN_ID,
+      chainId,
       ownNode: true,
       members,
       registrars: [],
       confirmations: 1,
+      deployModule,
     });
     const id = bytesToHex(mesh.meshId).slice(0, 8);
     return { detail: `deployed; genesis of mesh ${id} signed by the root and accepted`, value: mesh };
@@ -347,7 +367,7 @@ async function openWhenReady(running: Running, ledger: MeshLedger, epoch: bigint
 }
 
 /** Waits until the members have read the newest block, since a client may order at once. */
-export async function untilRead({ ledger, running }: LocalMesh): Promise<void> {
+export async function untilRead({ ledger, running }: Pick<LocalMesh, "ledger" | "running">): Promise<void> {
   const block = await ledger.endpoint.provider.getBlockNumber();
   const members = await documentHolders(ledger, "committee");
   await until(running, "the validators read the newest block", 60, async () => {

@@ -55,14 +55,11 @@ export async function newDevice(
   // A name that no batch of many devices has by chance.
   const batch = `single.${name}`;
   const progress = progressOf(globals, process.stderr);
-  const delivery = await withSharedRegistrar(registrar, async (opened) =>
-    join(batchPath(opened, batch), "devices", "0"),
-  );
+  const delivery = await deliveryOf(registrar, batch);
   if (!existsSync(delivery)) {
     if (await hasDataFolder(folder)) throw taken(`${folder} is in use`);
     await progress.step("provision", async () => {
-      const granted = scope ?? (await firstScope(registrar));
-      await perform(registrar, fleetCommands, ["provision", batch, "--identity-keys", "1", "--scope", granted]);
+      const granted = await provisionOne(registrar, batch, scope);
       return { detail: `a key for ${granted}, in the batch ${batch}`, value: undefined };
     });
   }
@@ -85,6 +82,18 @@ export async function newDevice(
     { context: name, folder, fleet: registered["fleet"], index: registered["base"], certificate },
     `device ${String(registered["base"])} is enrolled; next: ${programWords()} device show --context ${name}`,
   );
+}
+
+/** Creates a batch of one device, and returns its scope: by default the first that the registrar was granted. */
+export async function provisionOne(registrar: CommandContext, batch: string, scope?: string): Promise<string> {
+  const granted = scope ?? (await firstScope(registrar));
+  await perform(registrar, fleetCommands, ["provision", batch, "--identity-keys", "1", "--scope", granted]);
+  return granted;
+}
+
+/** Returns the folder with the delivery of a batch's first device. */
+export function deliveryOf(registrar: CommandContext, batch: string): Promise<string> {
+  return withSharedRegistrar(registrar, async (opened) => join(batchPath(opened, batch), "devices", "0"));
 }
 
 /** @throws SwarmkeepError `no-grant` */

@@ -2,6 +2,7 @@
 import { basename, delimiter, dirname } from "node:path";
 
 import { shellWord } from "../base/statements/shell.js";
+import { MAIN } from "./daemon-process.js";
 
 const PACKAGE = "swarmkeep";
 
@@ -15,7 +16,10 @@ export function programWords(
 ): string {
   // Set by npm for its scripts (docs.npmjs.com/cli/using-npm/scripts), and inherited by their child processes.
   const { npm_command: command, npm_package_name: name, PATH = "" } = environment;
-  if (command) return command !== "exec" && name === PACKAGE ? `npm run --silent ${PACKAGE} --` : `npx ${PACKAGE}`;
+  // Another program, such as Hardhat, runs this one as a library.
+  const isLibrary = ![PACKAGE, "main.js"].includes(basename(script));
+  if (command)
+    return (command !== "exec" || isLibrary) && name === PACKAGE ? `npm run --silent ${PACKAGE} --` : `npx ${PACKAGE}`;
   const isCommand = basename(script) === PACKAGE && PATH.split(delimiter).includes(dirname(script));
-  return isCommand ? PACKAGE : `node ${shellWord(script)}`;
+  return isCommand ? PACKAGE : `node ${shellWord(isLibrary ? MAIN : script)}`;
 }

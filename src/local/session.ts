@@ -9,7 +9,7 @@ import { quorumOf } from "../base/statements/quorum.js";
 import { shellWord } from "../base/statements/shell.js";
 import { withLedger } from "../committee/client/ledger.js";
 import type { Progress } from "../cli/shared/progress.js";
-import type { LocalMesh, Running } from "./local-mesh.js";
+import { type LocalMesh, type Running, nothingRunning } from "./local-mesh.js";
 import { programWords } from "./program-words.js";
 import type { Workspace } from "./workspace.js";
 
@@ -25,7 +25,7 @@ export interface Session {
   /** Starts the mesh, and registers in `running` what has to be stopped. */
   begin(running: Running): Promise<LocalMesh>;
   /** Called when everything is running. */
-  begun(local: LocalMesh): void;
+  begun(local: LocalMesh): Promise<void> | void;
 }
 
 /**
@@ -33,7 +33,7 @@ export interface Session {
  * running.
  */
 export async function runSession({ workspace, progress, once = false, begin, begun }: Session): Promise<boolean> {
-  const running: Running = { node: undefined, validators: [], closers: [], stop: new AbortController() };
+  const running = nothingRunning();
   const interrupted = interruption();
   const beginning = begin(running);
   try {
@@ -42,7 +42,7 @@ export async function runSession({ workspace, progress, once = false, begin, beg
       progress.giveUp();
       return false;
     }
-    begun(local);
+    await begun(local);
     if (once) return true;
     reportEndedValidators(local, progress);
     const failure = await Promise.race([interrupted.happened, running.node?.ended]);

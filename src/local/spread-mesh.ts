@@ -2,7 +2,6 @@
  * A mesh of `up` whose validators have moved to other machines. `up` then runs the chain, the explorer and the validators
  * that are left, and approves nothing: the folders for that are elsewhere.
  */
-import { LOCAL_CHAIN_ID } from "../base/ledger/local-node.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { CommandContext } from "../cli/shared/command.js";
 import { publicFolder } from "./local-issuer.js";
@@ -30,11 +29,11 @@ export function reportSpread(context: CommandContext, { workspace, mesh, running
   const validators = running.validators.map(({ ready }) => String(ready["listening"]));
   const files = { meshFile, roots: publicFolder(workspace), passphraseFile: workspace.passphraseFile };
   context.print(
-    { ready: true, rpc, chainId: LOCAL_CHAIN_ID, explorer, ...files, validators, elsewhere },
+    { ready: true, rpc, chainId: mesh.chainId, explorer, ...files, validators, elsewhere },
     [
       "",
       `explorer     ${explorer}`,
-      `chain        ${rpc}, chain id ${LOCAL_CHAIN_ID}`,
+      `chain        ${rpc}, chain id ${mesh.chainId}`,
       `mesh file    ${meshFile}`,
       `validators   ${validators.join(", ") || "none on this machine"}`,
       `elsewhere    ${elsewhere.join(", ")}: their folders are not in ${workspace.folder.file("validators")}`,

@@ -1,38 +1,35 @@
 /** `swarmkeep up`: runs your own mesh on this machine with one command, and continues it at the next start. */
-import { fileURLToPath } from "node:url";
 
 import { type Command, Option } from "commander";
 
-import { LOCAL_CHAIN_ID } from "../base/ledger/local-node.js";
 import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../base/statements/quorum.js";
 import { parseCount, checkedScope, parseDuration } from "../base/runtime/option-values.js";
-import { PACKAGE_FOLDER } from "../base/runtime/package-folder.js";
-import { shellWord } from "../base/statements/shell.js";
 import { type CommandContext, action } from "../cli/shared/command.js";
 import { LOCAL_CONTEXT, OWN_MESH, checkedContextName } from "../cli/shared/contexts.js";
 import { progressOf } from "../cli/shared/progress.js";
+import type { DeployModule } from "../committee/client/module-deployer.js";
+import { checkedNodeUrl } from "./development-node.js";
 import { startExplorerProcess } from "./explorer-process.js";
-import { fromHex0x } from "../base/encoding/hex.js";
 import { checkedNameSpace, rangeOf } from "../base/encoding/x509/name-spaces.js";
 import { type AcmeSettings, parseAcmeSettings } from "../ca/node/acme/settings.js";
-import { memberName, meshLabel } from "../base/encoding/x509/x509-names.js";
 import { firstDeviceSteps } from "./first-device.js";
 import { type FirstKey, firstKeySteps, localCustomer, startCustodian } from "./local-custody.js";
 import { expectGeth } from "./geth/geth-program.js";
-import { keepIssuer, provideIssuer, publicFolder } from "./local-issuer.js";
+import { keepIssuer, provideIssuer } from "./local-issuer.js";
 import { type LocalAcme, provideAcme } from "./local-acme.js";
 import { provideContext } from "./local-context.js";
 import { type LocalMesh, bringUp, holdEpoch, together } from "./local-mesh.js";
 import { LOCALHOST } from "./validator-folders.js";
 import { provideOwnNames } from "./own-names.js";
-import { programWords } from "./program-words.js";
 import { grantsOf } from "../committee/client/mesh/mesh-state.js";
+import { announceReady, clearReady } from "./ready-file.js";
 import { grantRegistrar } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
 import { expectAllHere, reportSpread } from "./spread-mesh.js";
-import { type Workspace, openWorkspace } from "./workspace.js";
+import { reportReady } from "./up-report.js";
+import { type KeptSettings, openWorkspace } from "./workspace.js";
 
 const DEFAULTS = { validators: 4, scopes: ["grp:local"] } as const;
 /** Limit of a grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol). */
@@ -44,7 +41,12 @@ const HIGHEST_PORT = 65_000;
 /** Seconds between two rotations. */
 const EPOCH = { minimum: 60, maximum: 365 * 86_400 } as const;
 
-const TUTORIAL = fileURLToPath(new URL("docs/tutorial.md", PACKAGE_FOLDER));
+/**
+ * A revocation list, and a message that carries a proof from it, last long enough for a person to try the next command.
+ * A revocation does not wait for their end: the committee signs a new list at once. The ledger requires that unbonding
+ * outlasts a list.
+ */
+const LIFETIMES = { headLifetimeSeconds: 3_600, unbondingSeconds: 7_200 } as const;
 
 const CHAIN_PROGRAMS = ["anvil", "geth"] as const;
 type ChainProgram = (typeof CHAIN_PROGRAMS)[number];
@@ -58,6 +60,7 @@ interface UpOptions {
   readonly acmeNetwork?: readonly string[];
   readonly acmeResolver?: readonly string[];
   readonly node?: ChainProgram;
+  readonly rpc?: string;
   readonly rotate?: string;
   readonly acceptLostBlocks?: boolean;
   readonly fresh?: boolean;
@@ -69,7 +72,14 @@ interface GivenSettings {
   readonly port: number | undefined;
   readonly scopes: readonly string[] | undefined;
   readonly node: ChainProgram | undefined;
+  readonly rpc: string | undefined;
   readonly epochSeconds: number | undefined;
+}
+
+/** Steps that a script takes over from the command. */
+interface ScriptSteps {
+  readonly deployModule?: DeployModule | undefined;
+  readonly report?: (local: LocalMesh, contextName: string | undefined) => void;
 }
 
 export function register(group: Command): void {
@@ -102,13 +112,19 @@ export function register(group: Command): void {
         "program of the chain: the embedded anvil (default), or an installed geth",
       ).choices(CHAIN_PROGRAMS),
     )
+    .addOption(
+      new Option(
+        "--rpc <url>",
+        "use a development node that already runs, such as that of `npx hardhat node`, instead of starting a chain",
+      ).conflicts("node"),
+    )
     .option("--rotate <time>", "time between two resharings of the group keys, such as 1d (default: never)")
     .option("--accept-lost-blocks", "continue on a chain that has lost final blocks, and repeat the lost revocations")
     .option("--fresh", "create a new mesh; earlier data is moved aside, not deleted")
-    .action(action(up));
+    .action(action<UpOptions>((context, options) => up(context, options)));
 }
 
-async function up(context: CommandContext, options: UpOptions): Promise<void> {
+export async function up(context: CommandContext, options: UpOptions, script: ScriptSteps = {}): Promise<void> {
   const given = givenSettings(options);
   const domains = [...(options.domain ?? []).map(checkedNameSpace), ...(options.acme ? [LOCALHOST] : [])];
   const acmeSettings = options.acme ? acmeSettingsOf(options, domains) : {};
@@ -123,12 +139,14 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
     port: given.port,
     scopes: given.scopes ?? DEFAULTS.scopes,
     node: given.node === "geth" ? given.node : undefined,
+    rpc: given.rpc,
     epochSeconds: given.epochSeconds,
+    expectAsKept: (kept, path) => expectAsKept(kept, path, given),
   });
-  await expectAsKept(workspace, given);
   const { folder, validatorPorts, continues, setAside, scopes = DEFAULTS.scopes } = workspace;
   progress.say(`Swarmkeep: a mesh of ${validatorPorts.length} validators on this machine, in ${folder.path}`);
   if (continues) progress.say("Continuing the mesh of the last start.");
+  if (workspace.nodeWasReset) progress.say("The node was restarted without its chain, so this is a new mesh.");
   if (setAside !== undefined) progress.say(`The earlier data is in ${setAside}.`);
   progress.say("");
   let next: readonly string[] = [];
@@ -139,6 +157,7 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
     workspace,
     progress,
     async begin(running) {
+      await clearReady(folder.path);
       if (domains.length > 0) await expectAllHere(workspace);
       const customer = await localCustomer(workspace);
       // The steps of a start need one committee, and an epoch may have ended while the mesh was stopped.
@@ -147,7 +166,8 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
       const hasRegistrar = await hasDataFolder(registrarData);
       const explore = () => startExplorerProcess(workspace, running, progress, registrarData);
       const local = await bringUp(workspace, running, progress, {
-        parameters: { epochSeconds: workspace.epochSeconds ?? 0 },
+        parameters: { ...LIFETIMES, epochSeconds: workspace.epochSeconds ?? 0 },
+        deployModule: script.deployModule,
         acceptsLostBlocks: options.acceptLostBlocks === true,
         customers: [customer.pin],
         acme: acmeSettings,
@@ -182,111 +202,15 @@ async function up(context: CommandContext, options: UpOptions): Promise<void> {
       await closeAll(running);
       return local;
     },
-    begun(local) {
+    async begun(local) {
       holdEpoch(local.running, false);
-      if (local.elsewhere.length > 0) reportSpread(context, local);
+      await announceReady(folder.path, String(local.running.explorer?.url));
+      if (script.report !== undefined) script.report(local, contextName);
+      else if (local.elsewhere.length > 0) reportSpread(context, local);
       else reportReady(context, local, next, custody, acme, contextName);
       void keepIssuer(local, progress);
     },
   });
-}
-
-function reportReady(
-  context: CommandContext,
-  { workspace, mesh, running }: LocalMesh,
-  next: readonly string[],
-  custody: FirstKey,
-  acme: LocalAcme | undefined,
-  contextName: string | undefined,
-): void {
-  const rpc = mesh.rpc[0];
-  const meshFile = workspace.folder.file("operator", "mesh.json");
-  const explorer = running.explorer?.url;
-  const inventory = String(running.explorer?.ready["inventoryUrl"]);
-  const validators = running.validators.map(({ ready }) => String(ready["listening"]));
-  const est = running.validators.map(({ ready }) => String(ready["est"]));
-  const estP256 = running.validators.map(({ ready }) => String(ready["estP256"]));
-  // For TLS libraries that verify no IP addresses.
-  const estP256Names = running.validators.map(({ ready }) =>
-    memberName(meshLabel(mesh.meshId), fromHex0x(String(ready["account"]))),
-  );
-  context.print(
-    {
-      ready: true,
-      rpc,
-      chainId: LOCAL_CHAIN_ID,
-      explorer,
-      inventory,
-      meshFile,
-      roots: publicFolder(workspace),
-      passphraseFile: workspace.passphraseFile,
-      validators,
-      est,
-      estP256,
-      estP256Names,
-      context: contextName,
-      next,
-      custody: { ...custody },
-      acme: acme && { ...acme },
-    },
-    [
-      "",
-      `explorer     ${explorer}`,
-      `inventory    ${inventory} (keep this address private)`,
-      `chain        ${rpc}, chain id ${LOCAL_CHAIN_ID}`,
-      `mesh file    ${meshFile}`,
-      `roots        ${publicFolder(workspace)}: root.pem, p256-root.pem (experimental) and their CRLs`,
-      `validators   ${validators.join(", ")}`,
-      `EST          ${est.join(", ")}`,
-      `EST, P-256   ${estP256.join(", ")} (experimental); the first has the name ${estP256Names[0]}`,
-      "",
-      ...(acme === undefined ? [] : acmeLines(acme)),
-      "The mesh runs until Ctrl-C. The following commands are for another terminal.",
-      "",
-      ...(contextName === undefined ? [] : contextLines(contextName)),
-      "A first key in custody:",
-      "",
-      `  ${keySteps(custody, contextName).join(" &&\n    ")}`,
-      "",
-      // A person needs one screen, and has the short command. Scripts and logs keep the steps with all paths.
-      ...(process.stdout.isTTY && contextName !== undefined
-        ? [`The tutorial:     ${TUTORIAL}`]
-        : ["A device step by step, with a proof of its identity:", "", ...next.map((line) => `  ${line}`)]),
-    ].join("\n"),
-  );
-}
-
-function contextLines(name: string): string[] {
-  const chosen = `--context ${name}`;
-  return [
-    `A first device:   ${programWords()} device new lamp${name === LOCAL_CONTEXT ? "" : ` ${chosen}`}`,
-    `Other commands:   ${programWords()} mesh status ${chosen}`,
-    "",
-  ];
-}
-
-/** Prefers the context to SWARMKEEP_DATA, which would switch SWARMKEEP_CONTEXT off in that shell. */
-function keySteps({ next, candidatesFile }: FirstKey, contextName: string | undefined): readonly string[] {
-  if (contextName === undefined) return next;
-  return [
-    `export SWARMKEEP_CONTEXT=${contextName} SWARMKEEP_CANDIDATES=${shellWord(candidatesFile)}`,
-    ...next.slice(1),
-  ];
-}
-
-function acmeLines({ directory, root, p256Directory, p256Root, keyId, hmacKey, names, next }: LocalAcme): string[] {
-  return [
-    `ACME         ${p256Directory} under ${p256Root} (experimental; for browsers)`,
-    `             ${directory} under ${root}`,
-    `names        below ${names.join(", ")}`,
-    `key id       ${keyId}`,
-    `HMAC key     ${hmacKey}`,
-    "",
-    "A first certificate, as a user who can open port 80; then a credential for another server:",
-    "",
-    ...next.map((line) => `  ${line}`),
-    "",
-  ];
 }
 
 /** Validators connect to this machine for challenges, and to the ranges that they certify. @throws SwarmkeepError `bad-network`, `bad-resolver` */
@@ -298,7 +222,7 @@ function acmeSettingsOf({ acmeNetwork = [], acmeResolver }: UpOptions, domains: 
   return settings;
 }
 
-function givenSettings({ validators, port, scope, node, rotate }: UpOptions): GivenSettings {
+function givenSettings({ validators, port, scope, node, rpc, rotate }: UpOptions): GivenSettings {
   const count = validators && parseCount(validators, "--validators", MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE);
   if (scope !== undefined && scope.length > MAXIMUM_SCOPES) {
     throw new SwarmkeepError(`--scope accepts up to ${MAXIMUM_SCOPES} scopes, not ${scope.length}`, {
@@ -312,17 +236,19 @@ function givenSettings({ validators, port, scope, node, rotate }: UpOptions): Gi
     port: port === undefined ? undefined : parseCount(port, "--port", HIGHEST_PORT, LOWEST_PORT),
     scopes: scope?.map(checkedScope),
     node,
+    rpc: rpc === undefined ? undefined : checkedNodeUrl(rpc),
     epochSeconds: rotate === undefined ? undefined : parseDuration(rotate, "--rotate", EPOCH),
   };
 }
 
 /** @throws SwarmkeepError `mesh-differs` if the settings differ from those of the existing mesh */
-async function expectAsKept({ folder, chainPort, ...kept }: Workspace, given: GivenSettings): Promise<void> {
+function expectAsKept(kept: KeptSettings, path: string, given: GivenSettings): void {
   const settings = [
     ["--validators", kept.validatorPorts.length, given.validators],
-    ["--port", chainPort, given.port],
+    ["--port", kept.chainPort, given.port],
     ["--scope", kept.scopes?.join(" "), given.scopes?.join(" ")],
-    ["--node", kept.node ?? "anvil", given.node],
+    ["--node", kept.node ?? (kept.rpc === undefined ? "anvil" : undefined), given.node],
+    ["--rpc", kept.rpc?.url, given.rpc],
     [
       "--rotate",
       kept.epochSeconds === undefined ? "never" : `${kept.epochSeconds}s`,
@@ -331,9 +257,9 @@ async function expectAsKept({ folder, chainPort, ...kept }: Workspace, given: Gi
   ] as const;
   const differing = settings.find(([, found, wanted]) => wanted !== undefined && wanted !== found);
   if (differing === undefined) return;
-  await folder.close();
   const [option, found, wanted] = differing;
-  throw new SwarmkeepError(`the mesh in ${folder.path} was created with ${option} ${found}, not ${wanted}`, {
+  const how = found === undefined ? `without ${option}` : `with ${option} ${found}, not ${wanted}`;
+  throw new SwarmkeepError(`the mesh in ${path} was created ${how}`, {
     kind: "usage",
     code: "mesh-differs",
     advice: `Omit ${option} to continue it; --fresh creates a new mesh, as does another folder with --data.`,

@@ -3,14 +3,16 @@ import { randomBytes } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { expectAnvil } from "../base/ledger/anvil-program.js";
 import { areFree, freePorts } from "../base/net/free-ports.js";
 import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import { type DataFolder, openDataFolder, setAside as setFolderAside } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { isScope } from "../base/statements/scope.js";
+import { type NodeMark, markNode, wasReset } from "./development-node.js";
 
 const STATE_FILE = "start.json";
-const PASSPHRASE_FILE = "passphrase";
+export const PASSPHRASE_FILE = "passphrase";
 
 export interface Workspace {
   readonly folder: DataFolder;
@@ -26,6 +28,10 @@ export interface Workspace {
   readonly scopes?: readonly string[] | undefined;
   /** Set if an installed program runs the chain, instead of the embedded one. */
   readonly node?: "geth" | undefined;
+  /** Set if the chain is that of a development node that the user runs. */
+  readonly rpc?: NodeMark | undefined;
+  /** Whether the earlier data was moved aside because that node had lost its chain. */
+  readonly nodeWasReset?: boolean;
   /** Seconds between two resharings of the group keys, if they were chosen. */
   readonly epochSeconds?: number | undefined;
   /** Protects only this mesh, since it is stored beside the encrypted files. */
@@ -35,9 +41,9 @@ export interface Workspace {
   readonly setAside: string | undefined;
 }
 
-type State = Pick<
+export type KeptSettings = Pick<
   Workspace,
-  "persist" | "chainPort" | "gatewayPort" | "validatorPorts" | "scopes" | "node" | "epochSeconds"
+  "persist" | "chainPort" | "gatewayPort" | "validatorPorts" | "scopes" | "node" | "rpc" | "epochSeconds"
 >;
 
 export interface WorkspaceOptions {
@@ -51,7 +57,11 @@ export interface WorkspaceOptions {
   readonly port?: number | undefined;
   readonly scopes?: readonly string[] | undefined;
   readonly node?: Workspace["node"];
+  /** Address of a development node. */
+  readonly rpc?: string | undefined;
   readonly epochSeconds?: number | undefined;
+  /** Throws if the settings of an existing mesh are not the wanted ones. Called before anything is changed. */
+  readonly expectAsKept?: (kept: KeptSettings, path: string) => void;
 }
 
 /** Opens the folder, or moves an earlier one aside and creates a new one. */
@@ -66,30 +76,38 @@ export async function openWorkspace(path: string, options: WorkspaceOptions): Pr
     return openDataFolder(path, role);
   });
   const content = await readIfPresent(folder.file(STATE_FILE));
-  let state: State | undefined;
+  let next: KeptSettings;
+  let nodeWasReset: boolean;
   try {
     // Data that is moved aside may be damaged.
-    if (!options.fresh) state = parseState(content, folder.file(STATE_FILE));
+    const state = options.fresh ? undefined : parseState(content, folder.file(STATE_FILE));
+    const kept = state?.persist === true && options.persist ? state : undefined;
+    if (kept !== undefined) options.expectAsKept?.(kept, folder.path);
+    nodeWasReset = kept?.rpc !== undefined && (await wasReset(kept.rpc));
+    if (kept !== undefined && !nodeWasReset) {
+      return { folder, ...kept, continues: true, setAside: undefined, ...(await passphraseOf(folder)) };
+    }
+    next = kept?.rpc === undefined ? await firstState(options) : { ...kept, rpc: await markNode(kept.rpc.url) };
   } catch (error) {
     await folder.close();
     throw error;
   }
-  if (state?.persist === true && options.persist) {
-    return { folder, ...state, continues: true, setAside: undefined, ...(await passphraseOf(folder)) };
-  }
-  const [chainPort = 0, gatewayPort = 0, ...validatorPorts] = await portsFor(options).catch(async (error: unknown) => {
-    await folder.close();
-    throw error;
-  });
   if (content !== undefined) {
     setAside = await folder.setAside();
     folder = await openDataFolder(path, role);
   }
-  const { persist, scopes, node, epochSeconds } = options;
-  const next: State = { persist, chainPort, gatewayPort, validatorPorts, scopes, node, epochSeconds };
   const passphrase = await passphraseOf(folder);
   await writeAtomically(folder.file(STATE_FILE), `${JSON.stringify(next)}\n`);
-  return { folder, ...next, continues: false, setAside, ...passphrase };
+  return { folder, ...next, continues: false, nodeWasReset, setAside, ...passphrase };
+}
+
+async function firstState(options: WorkspaceOptions): Promise<KeptSettings> {
+  const { persist, scopes, node, epochSeconds } = options;
+  const rpc = options.rpc === undefined ? undefined : await markNode(options.rpc);
+  // Before the folder is tied to anvil, so that the remedies work without --fresh.
+  if (persist && rpc === undefined && node === undefined) await expectAnvil();
+  const [chainPort = 0, gatewayPort = 0, ...validatorPorts] = await portsFor(options);
+  return { persist, chainPort, gatewayPort, validatorPorts, scopes, node, rpc, epochSeconds };
 }
 
 /** Returns ports for the chain, a gateway, and each validator. @throws SwarmkeepError `port-taken` */
@@ -115,23 +133,26 @@ async function passphraseOf(folder: DataFolder): Promise<{ passphrase: string; p
   return { passphrase, passphraseFile };
 }
 
-function parseState(content: Uint8Array | undefined, path: string): State | undefined {
+function parseState(content: Uint8Array | undefined, path: string): KeptSettings | undefined {
   if (content === undefined) return undefined;
   try {
-    const state = JSON.parse(Buffer.from(content).toString("utf8")) as State;
-    const { persist, chainPort, gatewayPort, validatorPorts, scopes, node, epochSeconds } = state;
+    const state = JSON.parse(Buffer.from(content).toString("utf8")) as KeptSettings;
+    const { persist, chainPort, gatewayPort, validatorPorts, scopes, node, rpc, epochSeconds } = state;
     const ports: readonly unknown[] = [chainPort, gatewayPort, ...validatorPorts];
     const areScopes =
       scopes === undefined || (Array.isArray(scopes) && scopes.every((scope) => isScope(String(scope))));
     const isNode = node === undefined || node === "geth";
+    const isMark =
+      rpc === undefined || (URL.canParse(rpc.url) && Number.isSafeInteger(rpc.number) && typeof rpc.hash === "string");
     if (
       typeof persist === "boolean" &&
       areScopes &&
       isNode &&
+      isMark &&
       Number.isInteger(epochSeconds ?? 0) &&
       ports.every((port) => Number.isInteger(port))
     ) {
-      return { persist, chainPort, gatewayPort, validatorPorts, scopes, node, epochSeconds };
+      return { persist, chainPort, gatewayPort, validatorPorts, scopes, node, rpc, epochSeconds };
     }
     throw new TypeError("a field is missing");
   } catch (cause) {

@@ -1,9 +1,9 @@
 /** A development chain, on which the fixture can send transactions from any address. */
 import { BrowserProvider, JsonRpcSigner, parseEther, toQuantity } from "ethers";
 
+import { expectDevelopmentChain } from "../base/ledger/development-chain.js";
 import { missingPrecompiles } from "../base/ledger/precompiles.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
-import { DEVELOPMENT_CHAINS } from "../committee/client/mesh/running-costs.js";
 
 /** A provider of EIP-1193, such as `provider` of a Hardhat network's connection. */
 export interface TestProvider {
@@ -34,7 +34,7 @@ export class TestChain implements TestProvider {
       });
     }
     const chain = new TestChain(provider, BigInt(String(await provider.request({ method: "eth_chainId" }))));
-    await chain.#expectDevelopment();
+    await expectDevelopmentChain(chain);
     await chain.#expectPrecompiles();
     return chain;
   }
@@ -68,20 +68,6 @@ export class TestChain implements TestProvider {
       await this.send("hardhat_setBalance", [address, "0x0"]);
       await this.send("hardhat_stopImpersonatingAccount", [address]);
     }
-  }
-
-  /** Private networks use the ids of development chains too, so the node also has to answer as a simulator. */
-  async #expectDevelopment(): Promise<void> {
-    const { chainId } = this;
-    const isKnown = DEVELOPMENT_CHAINS.includes(chainId);
-    if (isKnown && typeof (await this.send("hardhat_getAutomine").catch(() => undefined)) === "boolean") return;
-    const problem = isKnown ? "the node is neither Hardhat nor anvil" : `this is chain ${chainId}`;
-    throw new SwarmkeepError(`a test mesh needs a development chain, but ${problem}`, {
-      kind: "usage",
-      code: "not-development-chain",
-      advice: "Run the test on Hardhat's default network. On other chains, use `swarmkeep mesh found`.",
-      details: { chainId },
-    });
   }
 
   async #expectPrecompiles(): Promise<void> {

@@ -13,7 +13,7 @@ function packagedFiles(): string[] {
   const { files: patterns } = JSON.parse(readFileSync("package.json", "utf8")) as { files: string[] };
   const selects = (pattern: string, file: string): boolean =>
     posix.matchesGlob(file, pattern) || file.startsWith(`${pattern}/`);
-  const inFolders = ["contracts", "deploy", "docs", "examples", "native", "src"].flatMap((top) =>
+  const inFolders = ["contracts", "deploy", "docs", "examples", "native", "scripts", "src"].flatMap((top) =>
     readdirSync(top, { recursive: true, encoding: "utf8" }).map((name) => `${top}/${name.replaceAll(sep, "/")}`),
   );
   const relevant = ["README.md", "LICENSE", ...patterns.filter((pattern) => !/^!?dist\//.test(pattern))];

@@ -1,14 +1,14 @@
 /**
- * A local chain in a child process: anvil if installed, which can keep its state across restarts, otherwise Hardhat's
+ * A local chain in a child process: anvil if it runs here, which can keep its state across restarts, otherwise Hardhat's
  * node, which cannot, and which exists only in a checkout. Both listen on 127.0.0.1 only, mine a block a second, and have
  * Osaka's precompiles.
  */
 import { existsSync } from "node:fs";
-import { createRequire } from "node:module";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { httpRequest } from "../net/http-request.js";
+import { anvilProblem, anvilProgram, expectAnvil } from "./anvil-program.js";
 import { LedgerError } from "./errors.js";
 import { startNodeProcess } from "./node-process.js";
 import { PACKAGE_FOLDER } from "../runtime/package-folder.js";
@@ -20,7 +20,7 @@ export const LOCAL_MNEMONIC = "test test test test test test test test test test
 export type LocalNodeKind = "anvil" | "hardhat";
 
 export interface LocalNodeOptions {
-  /** Default: anvil if installed. */
+  /** Default: anvil if it runs on this machine. */
   readonly kind?: LocalNodeKind;
   /** Default 0: any free port. */
   readonly port?: number;
@@ -73,7 +73,7 @@ export function availableKinds(): readonly LocalNodeKind[] {
  * @throws LedgerError `node-ended` if it does not start, with the last lines of its output
  */
 export async function startLocalNode(options: LocalNodeOptions = {}): Promise<LocalNode> {
-  const kind = options.kind ?? availableKinds()[0] ?? "anvil";
+  const kind = options.kind ?? (await defaultKind());
   const program = programOf(kind);
   if (program === undefined) throw new LedgerError("node-ended", `${kind} is not installed here`);
   const { pid, ready, ended, stop } = await startNodeProcess({
@@ -97,6 +97,12 @@ export async function startLocalNode(options: LocalNodeOptions = {}): Promise<Lo
     // find another block in its place after the restart, and stop.
     stop: () => stop(options.stateFile !== undefined ? () => configure(port, "evm_setIntervalMining", 0) : undefined),
   };
+}
+
+async function defaultKind(): Promise<LocalNodeKind> {
+  if (programOf("hardhat") !== undefined) return (await anvilProblem()) === undefined ? "anvil" : "hardhat";
+  await expectAnvil();
+  return "anvil";
 }
 
 function explain(line: string, { stateFile, loadFile, port }: LocalNodeOptions): string | undefined {
@@ -147,12 +153,7 @@ function programOf(kind: LocalNodeKind): string | undefined {
     const path = CHECKOUT === undefined ? undefined : join(binFolder(CHECKOUT), "hardhat");
     return path !== undefined && existsSync(path) ? path : undefined;
   }
-  const machine = `${process.platform}-${process.arch === "x64" ? "amd64" : process.arch}`;
-  try {
-    return createRequire(import.meta.url).resolve(`@foundry-rs/anvil-${machine}/bin/anvil`);
-  } catch {
-    return undefined;
-  }
+  return anvilProgram();
 }
 
 /** Hardhat reads its configuration from the current folder, and needs the Node that is installed in a checkout. */

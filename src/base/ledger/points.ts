@@ -5,7 +5,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { toBeHex } from "ethers";
 
 import { concatBytes } from "../crypto/bytes.js";
-import { g1ForLedger, g2ForLedger, g2FromLedger } from "../crypto/points.js";
+import { g1ForLedger, g1FromEip2537, g2ForLedger, g2FromLedger } from "../crypto/points.js";
 import type { BLS12381 } from "../../../typechain-types/GroupKeys.js";
 import type { TlsKeyStruct } from "../../../typechain-types/ValidatorRegistry.js";
 import { fromHex0x, toHex0x } from "../encoding/hex.js";
@@ -55,6 +55,19 @@ export function tlsKeyStruct(spki: Uint8Array, signature: Uint8Array): TlsKeyStr
 export function g1Bytes(point: { xHi: bigint; xLo: bigint; yHi: bigint; yLo: bigint }): Uint8Array {
   const { xHi, xLo, yHi, yLo } = point;
   return concatBytes(...[xHi, xLo, yHi, yLo].map((word) => fromHex0x(toBeHex(word, 32))));
+}
+
+/**
+ * Converts a BLS key that a contract returns to its compressed form of 48 bytes, which verifiers take.
+ * @throws CryptoError if it is not a point of the group
+ * @example
+ * ```ts
+ * const { groupKeys } = contractsAt(addresses, provider);
+ * blsPublicKey(await groupKeys.blsKey()).length; // => 48
+ * ```
+ */
+export function blsPublicKey(point: { xHi: bigint; xLo: bigint; yHi: bigint; yLo: bigint }): Uint8Array {
+  return g1FromEip2537(g1Bytes(point)).toBytes();
 }
 
 const G2_WORDS = ["x0Hi", "x0Lo", "x1Hi", "x1Lo", "y0Hi", "y0Lo", "y1Hi", "y1Lo"] as const;

@@ -6,6 +6,7 @@ export const EXAMPLES: readonly string[] = [
   "start --once",
   "up",
   "up --rotate 1d",
+  "up --rpc http://127.0.0.1:8545",
   "up --validators 7 --scope grp:plant --acme",
   "explorer run --mesh mesh.json",
 

@@ -38,6 +38,10 @@ export const TASKS: Readonly<Record<string, Readonly<Record<string, string>>>> =
     "verify a one-time signature": "verifyOnce",
     "seal data without randomness": "seal",
   },
+  local: {
+    "run a mesh on a Hardhat node": "runLocalMesh",
+    "register and revoke devices from a script": "openLocalMesh",
+  },
   contracts: {
     "find the contracts of a mesh": "addressesOf",
     "call them with ethers": "contractsAt",

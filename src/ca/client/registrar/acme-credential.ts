@@ -4,9 +4,8 @@ import { randomBytes } from "node:crypto";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import type { Randomness } from "../../../base/crypto/bytes.js";
-import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import type { Account } from "../../../base/ledger/account.js";
-import { g1Bytes } from "../../../base/ledger/points.js";
+import { blsPublicKey } from "../../../base/ledger/points.js";
 import { CREDENTIAL_FORM, bind, encapsulate, encodeAcmeKeyId, publicKeyOf } from "../../core/acme/credential.js";
 import { type EnrolmentCode, encodeCodeList, encodeEnrolmentCodes } from "../../core/est/enrolment-codes.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -45,7 +44,7 @@ export async function makeAcmeCredential(
       advice: "Start the validators and wait until `swarmkeep mesh status` shows a committee in office.",
     });
   }
-  const groupKey = g1FromEip2537(g1Bytes(office.blsKey)).toBytes();
+  const groupKey = blsPublicKey(office.blsKey);
   const { secret, capsule } = drawSecret(groupKey);
   // No characters and no key have these hashes, so it is not a code for EST.
   const code = { codeHash: publicKeyOf(secret), keyHash: new Uint8Array(32) };

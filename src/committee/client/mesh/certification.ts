@@ -17,8 +17,7 @@ import {
 } from "../../../base/encoding/x509/x509-root.js";
 import { type MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { g1FromEip2537 } from "../../../base/crypto/points.js";
-import { g1Bytes } from "../../../base/ledger/points.js";
+import { blsPublicKey } from "../../../base/ledger/points.js";
 import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
 import { endpointHosts } from "../../../base/net/endpoint.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
@@ -46,7 +45,7 @@ export async function groupFacts({ contracts, places, mesh }: MeshLedger): Promi
   const { anchor, registry, revocations } = places.first.addresses;
   return {
     generation: Number(office.generation),
-    keys: { bls: g1FromEip2537(g1Bytes(office.blsKey)).toBytes(), ed25519: fromHex0x(office.edKey) },
+    keys: { bls: blsPublicKey(office.blsKey), ed25519: fromHex0x(office.edKey) },
     meshId: mesh.meshId,
     chainId: mesh.chainId,
     anchor: fromHex0x(anchor),

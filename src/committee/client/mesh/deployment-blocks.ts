@@ -2,11 +2,15 @@
 import type { Endpoint } from "../../../base/ledger/endpoint.js";
 import { timedBlock } from "../../../base/ledger/finality.js";
 import { HeadSignal } from "../../../base/ledger/heads.js";
+import { type Clock, seconds, systemClock } from "../../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
 
 type JsonRpc = Pick<Endpoint, "send" | "label">;
 
 /** More blocks than any development chain has before its first final one. */
 const MOST_MINED = 1_000;
+/** Time without a block after which a development node is taken to have no timer for mining. */
+const IDLE_SECONDS = 30;
 
 /**
  * Returns whether the node is a development node that produces a block for each transaction. Other nodes do not support
@@ -14,6 +18,26 @@ const MOST_MINED = 1_000;
  */
 export async function minesOnDemand(endpoint: JsonRpc): Promise<boolean> {
   return (await endpoint.send("hardhat_getAutomine").catch(() => false)) === true;
+}
+
+/**
+ * Returns a check to repeat during a wait for validators, who do nothing on a chain that mines only for transactions.
+ * The check throws SwarmkeepError `chain-idle`.
+ */
+export function idleChainCheck(endpoint: JsonRpc, clock: Clock = systemClock): () => Promise<void> {
+  let newest = { number: -1, since: 0 };
+  return async () => {
+    const number = Number(await endpoint.send("eth_blockNumber"));
+    if (number !== newest.number) newest = { number, since: seconds(clock) };
+    if (seconds(clock) - newest.since < IDLE_SECONDS || !(await minesOnDemand(endpoint))) return;
+    throw new SwarmkeepError(`${endpoint.label} mines only for transactions, so the key ceremony cannot advance`, {
+      kind: "environment",
+      code: "chain-idle",
+      advice:
+        "Switch on the node's interval mining (evm_setIntervalMining) and run the command again. For a mesh on one machine, `swarmkeep up --rpc` sets up the node itself.",
+      details: { block: number },
+    });
+  };
 }
 
 /**

@@ -14,6 +14,7 @@ import { CONTRACT_NAMES, type MeshAddresses } from "../../../base/ledger/contrac
 import { Endpoint } from "../../../base/ledger/endpoint.js";
 import { type Report, during } from "../../../base/runtime/activity.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { DeployModule, ModuleParameters } from "../module-deployer.js";
 import { ConfirmationWatch, minesOnDemand } from "./deployment-blocks.js";
 import { PACKAGE_FOLDER } from "../../../base/runtime/package-folder.js";
 
@@ -32,11 +33,30 @@ export interface DeploymentRequest {
   readonly journalFolder: string;
   /** Blocks until a transaction counts; 5 by default. One is enough on a local chain. */
   readonly confirmations?: number;
+  /** Replaces the built-in engine, its journal and `wallet`. */
+  readonly deployModule?: DeployModule | undefined;
 }
 
 /** @throws SwarmkeepError `deployment-failed` */
-export function deployContracts(request: DeploymentRequest): Promise<MeshAddresses> {
-  return during("deploying the contracts", (report) => deployAll(request, report));
+export async function deployContracts(request: DeploymentRequest): Promise<MeshAddresses> {
+  const { deployModule } = request;
+  if (deployModule === undefined) return during("deploying the contracts", (report) => deployAll(request, report));
+  const contracts = await deployModule(moduleParameters(request));
+  const missing = CONTRACT_NAMES.filter((name) => !(name in contracts));
+  if (missing.length > 0) {
+    throw new SwarmkeepError(`the deployed Ignition module did not return the contracts ${missing.join(", ")}`, {
+      kind: "usage",
+      code: "module-incomplete",
+      advice: "Return all results of `m.useModule(Mesh)` from your module, beside your own contracts.",
+      details: { missing },
+    });
+  }
+  const addresses = CONTRACT_NAMES.map(async (name) => [name, await contracts[name]?.getAddress()]);
+  return Object.fromEntries(await Promise.all(addresses)) as MeshAddresses;
+}
+
+function moduleParameters({ root, nonce }: Pick<DeploymentRequest, "root" | "nonce">): ModuleParameters {
+  return { rootX: toHex0x(root.x), rootY: toHex0x(root.y), nonce: toHex0x(nonce) };
 }
 
 async function deployAll(request: DeploymentRequest, report: Report): Promise<MeshAddresses> {
@@ -57,9 +77,7 @@ async function deployAll(request: DeploymentRequest, report: Report): Promise<Me
       deploymentDir: join(request.journalFolder, "deployments", `mesh-${chainId}`),
       deploymentParameters: {
         Mesh: {
-          rootX: toHex0x(request.root.x),
-          rootY: toHex0x(request.root.y),
-          nonce: toHex0x(request.nonce),
+          ...moduleParameters(request),
           ...(request.predecessor === undefined ? {} : { predecessor: request.predecessor }),
         },
       },

@@ -5,6 +5,7 @@ import { during } from "../../../base/runtime/activity.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { type MeshLedger, VALIDATOR_STATES } from "../ledger.js";
+import { idleChainCheck } from "./deployment-blocks.js";
 import { operatorName } from "./founders.js";
 import type { GenesisMember } from "./genesis.js";
 import type { KeyHolder } from "./key-holders.js";
@@ -40,13 +41,15 @@ async function missingForKeys(ledger: MeshLedger, members: readonly GenesisMembe
 
 /**
  * Resolves once the group keys are in a final block: the root must not certify keys that a reorganisation can replace.
- * @throws SwarmkeepError `founding-waits` after `seconds`; LedgerError
+ * @throws SwarmkeepError `founding-waits` after `seconds`, `chain-idle`; LedgerError
  */
 export function awaitFirstKeys(ledger: MeshLedger, members: readonly GenesisMember[], seconds: number): Promise<void> {
   return during("waiting for the group keys", (report) => {
+    const expectBlocks = idleChainCheck(ledger.endpoint);
     const look = async (): Promise<void> => {
       const missing = await missingForKeys(ledger, members);
       if (missing === undefined) return;
+      await expectBlocks();
       report(missing);
       throw new SwarmkeepError(`the mesh is deployed, and waits for its group keys: ${missing}`, {
         kind: "refused",

@@ -35,6 +35,7 @@ import {
 } from "./genesis.js";
 import { type GenesisPlan, totalPayment } from "./founders.js";
 import { firstEndpoint, withSender } from "../ledger.js";
+import type { DeployModule } from "../module-deployer.js";
 import { deployCompanions } from "./companions.js";
 import { gasPriceOf } from "./running-costs.js";
 import { type OperatorFolder, parametersPath } from "./operator-folder.js";
@@ -48,6 +49,8 @@ export interface FoundingOptions {
   readonly registrars: readonly GenesisRegistrar[];
   /** Blocks until a deployment counts; 5 by default. */
   readonly confirmations?: number;
+  /** For development chains only: the root CA signs the returned addresses without a check of their code. */
+  readonly deployModule?: DeployModule | undefined;
   /** Called before steps that take minutes. */
   readonly onWait?: (what: string) => void;
   /** Wei for gas that each founder is paid afterwards (`payFounders`): the account needs these funds from the start. */
@@ -95,6 +98,7 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
       root: { x, y },
       nonce: state.nonce,
       journalFolder: operator.folder.file("ignition"),
+      deployModule: options.deployModule,
       ...(options.confirmations === undefined ? {} : { confirmations: options.confirmations }),
     });
     // The journal of a deployment does not show that the chain was reset.

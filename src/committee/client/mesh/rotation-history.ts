@@ -1,7 +1,6 @@
 /** History of a mesh's rotations from the ledger: beacons, weights, and the inputs of the weights at the time. */
-import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
-import { g1Bytes, signatureBytes } from "../../../base/ledger/points.js";
+import { blsPublicKey, signatureBytes } from "../../../base/ledger/points.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import type { BeaconChain, KeyPeriod } from "../../core/beacon-chain.js";
 import type { DrawCandidate, DrawInputs } from "../../core/draw-explanation.js";
@@ -35,7 +34,7 @@ export async function readDraw(ledger: MeshLedger, epoch: bigint): Promise<DrawI
 export function beaconChainOf(ledger: MeshLedger, projection: Projection): BeaconChain {
   const keys: KeyPeriod[] = projection.offices().map(({ epoch, blsKey }) => ({
     fromEpoch: epoch,
-    blsKey: g1FromEip2537(g1Bytes(blsKey)).toBytes(),
+    blsKey: blsPublicKey(blsKey),
   }));
   return {
     chainId: ledger.mesh.chainId,

@@ -1,4 +1,5 @@
 /** Estimates the gas that a running mesh uses, and how long a validator's balance lasts (docs/costs.md). */
+import { DEVELOPMENT_CHAINS } from "../../../base/ledger/development-chain.js";
 import type { Endpoint } from "../../../base/ledger/endpoint.js";
 import { formatEther } from "../../../base/statements/ether.js";
 import { chainOf } from "./chains.js";
@@ -13,8 +14,6 @@ const GAS = {
 } as const;
 /** A node takes a transaction only if the account could pay its gas limit at twice the base fee. */
 const RESERVE_GAS = 2_000_000n;
-/** Ids of anvil and Hardhat, and of `geth --dev`. */
-export const DEVELOPMENT_CHAINS: readonly bigint[] = [31_337n, 1_337n];
 /** Minimum seconds between the turns of two members to post, and the blocks until one sees another's transaction. */
 export const POSTING_TURN = { seconds: 3, blocks: 2 } as const;
 

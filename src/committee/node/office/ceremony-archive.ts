@@ -8,10 +8,9 @@ import { join } from "node:path";
 
 import { ZeroAddress } from "ethers";
 
-import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { CeremonyFeed } from "./ceremony-feed.js";
-import { g1Bytes } from "../../../base/ledger/points.js";
+import { blsPublicKey } from "../../../base/ledger/points.js";
 import type { Office } from "../../../base/ledger/projection.js";
 import type { LedgerSource } from "../../../base/ledger/source.js";
 import { CeremonyMember, type Incumbents } from "../../core/ceremony/engine.js";
@@ -150,7 +149,7 @@ export class CeremonyArchive {
   async #incumbents(id: bigint, office: Office): Promise<Incumbents> {
     const accounts = office.committee.filter((account) => account !== ZeroAddress);
     const keys = {
-      bls: g1FromEip2537(g1Bytes(office.blsKey)).toBytes(),
+      bls: blsPublicKey(office.blsKey),
       ed25519: fromHex0x(office.edKey),
       verificationKeys: [],
     };

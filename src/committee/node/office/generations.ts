@@ -3,8 +3,7 @@
  * valid.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
-import { g1FromEip2537 } from "../../../base/crypto/points.js";
-import { g1Bytes, signatureBytes } from "../../../base/ledger/points.js";
+import { blsPublicKey, signatureBytes } from "../../../base/ledger/points.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import { type FormerKeys, type Succession, isHandover } from "../../core/succession.js";
 
@@ -13,7 +12,7 @@ export function successionsOf({ successions }: Projection): Succession[] {
   return [...successions.values()].map(({ generation, ceremony, blsKey, edKey, since, signature }) => ({
     generation: Number(generation),
     ceremony: Number(ceremony),
-    bls: g1FromEip2537(g1Bytes(blsKey)).toBytes(),
+    bls: blsPublicKey(blsKey),
     ed25519: fromHex0x(edKey),
     since: Number(since),
     signature: signatureBytes(signature),
@@ -25,7 +24,7 @@ export function formerKeys(projection: Projection, generation: number, now: numb
   const link = projection.successions.get(BigInt(generation));
   const before = projection.generation(BigInt(generation) - 1n);
   if (link === undefined || before === undefined) return undefined;
-  const keys = { bls: g1FromEip2537(g1Bytes(before.blsKey)).toBytes(), ed25519: fromHex0x(before.edKey) };
+  const keys = { bls: blsPublicKey(before.blsKey), ed25519: fromHex0x(before.edKey) };
   const former = { generation: generation - 1, keys, since: Number(link.since) };
   return isHandover(former, now) ? former : undefined;
 }

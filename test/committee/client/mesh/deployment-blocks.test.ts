@@ -13,13 +13,19 @@ import {
   startLocalNode,
 } from "../../../../src/base/ledger/local-node.js";
 import { fundFromNode } from "../../../../src/committee/client/dev-account.js";
-import { ConfirmationWatch, awaitFinalBlock } from "../../../../src/committee/client/mesh/deployment-blocks.js";
+import {
+  ConfirmationWatch,
+  awaitFinalBlock,
+  idleChainCheck,
+} from "../../../../src/committee/client/mesh/deployment-blocks.js";
 import { foundMesh } from "../../../../src/committee/client/mesh/founding.js";
 import { createOperatorFolder } from "../../../../src/committee/client/mesh/operator-folder.js";
 import { LOCAL_PARAMETERS, type MeshParameters } from "../../../../src/committee/client/mesh/parameters.js";
 import { observeActivities } from "../../../../src/base/runtime/activity.js";
 import { LIGHT_KDF } from "../../../../src/base/runtime/sealed-file.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { systemClock } from "../../../../src/base/runtime/clock.js";
+import { codeOf } from "../../../errors.js";
 
 const PASSPHRASE = "blocks on demand";
 
@@ -96,5 +102,24 @@ describe("confirmations of concurrent transactions", () => {
     }
     const missing = said.map((what) => /(\d) of 5/.exec(what)?.[1]);
     expect(missing).to.deep.equal(["4", "3", "2"]);
+  });
+});
+
+describe("the wait for validators", () => {
+  it("ends after 30 s without a block, but only on a node that mines for transactions", async () => {
+    let [now, block, automine] = [0, 7, true];
+    const node = { label: "node", send: async (method: string) => (method === "eth_blockNumber" ? block : automine) };
+    const check = idleChainCheck(node, { ...systemClock, now: () => 1000 * now });
+    const results = [];
+    for ([now, block, automine] of [
+      [0, 7, true],
+      [29, 7, true],
+      [30, 8, true],
+      [60, 8, false],
+      [60, 8, true],
+    ] as const) {
+      results.push(await codeOf(check));
+    }
+    expect(results).to.deep.equal(["done", "done", "done", "done", "chain-idle"]);
   });
 });

@@ -1,0 +1,19 @@
+/**
+ * A mesh on this machine, for scripts: the package export `swarmkeep/local`. It is meant for development, since one
+ * folder holds all keys and their passphrase. docs/hardhat.md explains the scripts that use it.
+ *
+ * In the examples, `folder` is the data folder of the mesh.
+ */
+export {
+  type LocalMeshAddresses,
+  type OpenMesh,
+  type RegisteredDevice,
+  type RunLocalMeshOptions,
+  type StartedMesh,
+  exitWithError,
+  openLocalMesh,
+  runLocalMesh,
+} from "../local/library.js";
+export type { DeployModule, ModuleParameters } from "../committee/client/module-deployer.js";
+export { REVOCATION_REASON } from "../base/statements/cose.js";
+export type { RevocationReasonName } from "../base/statements/revocation-reason.js";

@@ -1,0 +1,156 @@
+/** The commands of a local mesh as functions, for scripts. Each function runs the code of its command. */
+import { randomBytes } from "node:crypto";
+import { join, resolve } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+import type { Command } from "commander";
+
+import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
+import { readMeshFile } from "../base/runtime/mesh-file.js";
+import type { RevocationReasonName } from "../base/statements/revocation-reason.js";
+import { shellWord } from "../base/statements/shell.js";
+import { register as deviceCommands } from "../ca/cli/device/device.js";
+import { register as fleetCommands } from "../ca/cli/fleet/fleet.js";
+import { register as revokeCommand } from "../ca/cli/revoke.js";
+import { register as shardCommands } from "../cli/shards.js";
+import { type CommandContext, contextOf, perform, renderError } from "../cli/shared/command.js";
+import { withLedger } from "../committee/client/ledger.js";
+import type { DeployModule } from "../committee/client/module-deployer.js";
+import { nothingRunning, untilRead } from "./local-mesh.js";
+import { deliveryOf, provisionOne } from "./new-device.js";
+import { programWords } from "./program-words.js";
+import { awaitReady } from "./ready-file.js";
+import { up } from "./up.js";
+import { PASSPHRASE_FILE } from "./workspace.js";
+
+export interface LocalMeshAddresses {
+  /** Address of the contract TrustAnchor, from which `addressesOf` finds the others. */
+  readonly anchor: string;
+  /** URL of the explorer, without a final slash. */
+  readonly explorer: string;
+}
+
+export interface StartedMesh extends LocalMeshAddresses {
+  /** A command line that shows the mesh's status. Other commands take the same options. */
+  readonly statusCommand: string;
+}
+
+export interface RunLocalMeshOptions {
+  /** Data folder of the mesh. The next call continues the mesh, unless the node was restarted without its state. */
+  readonly folder: string;
+  /** HTTP address of a running Hardhat node or anvil. Without it, the mesh runs its own chain. */
+  readonly rpc?: string;
+  /** Name by which commands select this mesh with `--context`; `local` by default. */
+  readonly context?: string;
+  /** 4 to 32; 4 by default. */
+  readonly validators?: number;
+  /** Deploys the Ignition module in place of the built-in deployment. Not called for a mesh that exists. */
+  readonly deployModule?: DeployModule;
+  /** Called when devices can enrol. */
+  readonly onReady?: (mesh: StartedMesh) => void;
+}
+
+/** A device that is on the ledger, and has no certificate yet. */
+export interface RegisteredDevice {
+  readonly index: number;
+  readonly fleet: number;
+  /** For `openDevice`, like the passphrase. */
+  readonly folder: string;
+  readonly passphrase: string;
+}
+
+/**
+ * A running local mesh. The methods act as its registrar, the owner of the devices. Each resolves when the validators
+ * have read its transaction.
+ */
+export interface OpenMesh extends LocalMeshAddresses {
+  /** Creates a device with a new key, and registers it as a fleet of its own. */
+  registerDevice(): Promise<RegisteredDevice>;
+  /** Splits a new key for each device of a fleet into shards, and posts their map: `swarmkeep shards generate`. */
+  generateShards(fleet: number): Promise<void>;
+  /** Revokes a device for good. @returns the hash of the transaction; undefined if the device was already revoked */
+  revoke(index: number, reason?: RevocationReasonName): Promise<string | undefined>;
+}
+
+/**
+ * Runs `swarmkeep up` in this process, and prints its steps. Resolves after Ctrl-C, when the mesh has stopped.
+ * @throws SwarmkeepError those of `swarmkeep up`
+ * @example
+ * ```ts
+ * await runLocalMesh({ folder, rpc: "http://127.0.0.1:8545", onReady: ({ explorer }) => console.log(explorer) });
+ * ```
+ */
+export async function runLocalMesh(options: RunLocalMeshOptions): Promise<void> {
+  const { folder, rpc, context, validators, deployModule, onReady } = options;
+  await up(
+    contextOf({ data: folder, ...(context !== undefined && { context }) }),
+    { ...(rpc !== undefined && { rpc }), ...(validators !== undefined && { validators: String(validators) }) },
+    {
+      deployModule,
+      report({ mesh, running, workspace }, name) {
+        const meshFile = shellWord(workspace.folder.file("operator", "mesh.json"));
+        const statusCommand = `${programWords()} mesh status ${name ? `--context ${name}` : `--mesh ${meshFile}`}`;
+        onReady?.({ anchor: mesh.anchor, explorer: String(running.explorer?.url), statusCommand });
+      },
+    },
+  );
+}
+
+/**
+ * Opens the mesh that `runLocalMesh` or `swarmkeep up` runs in a data folder, and waits if it is still starting.
+ * @throws SwarmkeepError `mesh-not-running`
+ * @example
+ * ```ts
+ * const mesh = await openLocalMesh(folder);
+ * const { index } = await mesh.registerDevice();
+ * await mesh.revoke(index, "keyCompromise");
+ * await mesh.revoke(index); // => undefined
+ * ```
+ */
+export async function openLocalMesh(folder: string): Promise<OpenMesh> {
+  const root = resolve(folder);
+  const explorer = await awaitReady(root);
+  const mesh = await readMeshFile(join(root, "operator", "mesh.json"));
+  const commandsOn = (data: string): CommandContext =>
+    contextOf({ data, passphraseFile: join(root, PASSPHRASE_FILE), json: true });
+  const registrar = commandsOn(join(root, "registrar"));
+  const transact = async (group: (group: Command) => void, words: readonly string[]): ReturnType<typeof perform> => {
+    const result = await perform(registrar, group, words);
+    await withLedger(mesh, (ledger) => untilRead({ ledger, running: nothingRunning() }));
+    return result;
+  };
+  return {
+    anchor: mesh.anchor,
+    explorer,
+    async registerDevice() {
+      const name = `script-${bytesToHex(randomBytes(6))}`;
+      await provisionOne(registrar, name);
+      const { base, fleet } = await transact(fleetCommands, ["register", name, "--rebase"]);
+      const path = join(root, "devices", name);
+      const device = commandsOn(path);
+      await perform(device, deviceCommands, ["init", await deliveryOf(registrar, name)]);
+      return { index: Number(base), fleet: Number(fleet), folder: path, passphrase: await device.passphrase(path) };
+    },
+    async generateShards(fleet) {
+      await transact(shardCommands, ["generate", `--fleet=${fleet}`]);
+    },
+    async revoke(index, reason = "unspecified") {
+      const words = [`--device=index:${index}`, `--reason=${reason}`, "--yes"];
+      return (await transact(revokeCommand, words))["transaction"] as string | undefined;
+    },
+  };
+}
+
+/**
+ * Prints a `SwarmkeepError` with its advice and exits, as the commands do; throws any other error again. Hardhat would
+ * print a stack trace, and ask for a bug report.
+ * @example
+ * ```ts
+ * const mesh = await openLocalMesh(folder).catch(exitWithError);
+ * ```
+ */
+export function exitWithError(error: unknown): never {
+  if (!(error instanceof SwarmkeepError)) throw error;
+  process.stderr.write(renderError(error, false));
+  process.exit(exitCode(error));
+}

@@ -1,0 +1,114 @@
+/** The output of `swarmkeep up` once its mesh is running. */
+import { fileURLToPath } from "node:url";
+
+import { fromHex0x } from "../base/encoding/hex.js";
+import { memberName, meshLabel } from "../base/encoding/x509/x509-names.js";
+import { PACKAGE_FOLDER } from "../base/runtime/package-folder.js";
+import { shellWord } from "../base/statements/shell.js";
+import type { CommandContext } from "../cli/shared/command.js";
+import { LOCAL_CONTEXT } from "../cli/shared/contexts.js";
+import type { LocalAcme } from "./local-acme.js";
+import type { FirstKey } from "./local-custody.js";
+import { publicFolder } from "./local-issuer.js";
+import type { LocalMesh } from "./local-mesh.js";
+import { programWords } from "./program-words.js";
+
+const TUTORIAL = fileURLToPath(new URL("docs/tutorial.md", PACKAGE_FOLDER));
+
+export function reportReady(
+  context: CommandContext,
+  { workspace, mesh, running }: LocalMesh,
+  next: readonly string[],
+  custody: FirstKey,
+  acme: LocalAcme | undefined,
+  contextName: string | undefined,
+): void {
+  const rpc = mesh.rpc[0];
+  const meshFile = workspace.folder.file("operator", "mesh.json");
+  const explorer = running.explorer?.url;
+  const inventory = String(running.explorer?.ready["inventoryUrl"]);
+  const validators = running.validators.map(({ ready }) => String(ready["listening"]));
+  const est = running.validators.map(({ ready }) => String(ready["est"]));
+  const estP256 = running.validators.map(({ ready }) => String(ready["estP256"]));
+  // For TLS libraries that verify no IP addresses.
+  const estP256Names = running.validators.map(({ ready }) =>
+    memberName(meshLabel(mesh.meshId), fromHex0x(String(ready["account"]))),
+  );
+  context.print(
+    {
+      ready: true,
+      rpc,
+      chainId: mesh.chainId,
+      explorer,
+      inventory,
+      meshFile,
+      roots: publicFolder(workspace),
+      passphraseFile: workspace.passphraseFile,
+      validators,
+      est,
+      estP256,
+      estP256Names,
+      context: contextName,
+      next,
+      custody: { ...custody },
+      acme: acme && { ...acme },
+    },
+    [
+      "",
+      `explorer     ${explorer}`,
+      `inventory    ${inventory} (keep this address private)`,
+      `chain        ${rpc}, chain id ${mesh.chainId}`,
+      `mesh file    ${meshFile}`,
+      `roots        ${publicFolder(workspace)}: root.pem, p256-root.pem (experimental) and their CRLs`,
+      `validators   ${validators.join(", ")}`,
+      `EST          ${est.join(", ")}`,
+      `EST, P-256   ${estP256.join(", ")} (experimental); the first has the name ${estP256Names[0]}`,
+      "",
+      ...(acme === undefined ? [] : acmeLines(acme)),
+      "The mesh runs until Ctrl-C. The following commands are for another terminal.",
+      "",
+      ...(contextName === undefined ? [] : contextLines(contextName)),
+      "A first key in custody:",
+      "",
+      `  ${keySteps(custody, contextName).join(" &&\n    ")}`,
+      "",
+      // A person needs one screen, and has the short command. Scripts and logs keep the steps with all paths.
+      ...(process.stdout.isTTY && contextName !== undefined
+        ? [`The tutorial:     ${TUTORIAL}`]
+        : ["A device step by step, with a proof of its identity:", "", ...next.map((line) => `  ${line}`)]),
+    ].join("\n"),
+  );
+}
+
+function contextLines(name: string): string[] {
+  const chosen = `--context ${name}`;
+  return [
+    `A first device:   ${programWords()} device new lamp${name === LOCAL_CONTEXT ? "" : ` ${chosen}`}`,
+    `Other commands:   ${programWords()} mesh status ${chosen}`,
+    "",
+  ];
+}
+
+/** Prefers the context to SWARMKEEP_DATA, which would switch SWARMKEEP_CONTEXT off in that shell. */
+function keySteps({ next, candidatesFile }: FirstKey, contextName: string | undefined): readonly string[] {
+  if (contextName === undefined) return next;
+  return [
+    `export SWARMKEEP_CONTEXT=${contextName} SWARMKEEP_CANDIDATES=${shellWord(candidatesFile)}`,
+    ...next.slice(1),
+  ];
+}
+
+function acmeLines({ directory, root, p256Directory, p256Root, keyId, hmacKey, names, next }: LocalAcme): string[] {
+  return [
+    `ACME         ${p256Directory} under ${p256Root} (experimental; for browsers)`,
+    `             ${directory} under ${root}`,
+    `names        below ${names.join(", ")}`,
+    `key id       ${keyId}`,
+    `HMAC key     ${hmacKey}`,
+    "",
+    "A first certificate, as a user who can open port 80; then a credential for another server:",
+    "",
+    ...next.map((line) => `  ${line}`),
+    "",
+  ];
+}
