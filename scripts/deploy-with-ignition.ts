@@ -1,0 +1,22 @@
+// Does the same as deploy.ts, but Hardhat Ignition deploys the contracts from this project's artifacts and first account:
+//   npx hardhat run scripts/deploy-with-ignition.ts --network localhost
+import { network } from "hardhat";
+import { exitWithError, runLocalMesh } from "swarmkeep/local";
+
+import Mesh from "../deploy/modules/Mesh.js";
+
+const { networkConfig, ignition } = await network.create();
+if (networkConfig.type !== "http") {
+  console.error("Validators need a node that they can reach: run `npx hardhat node`, and add --network localhost.");
+  process.exit(2);
+}
+
+await runLocalMesh({
+  rpc: await networkConfig.url.getUrl(),
+  folder: ".swarmkeep.hardhat",
+  context: "hardhat",
+  // Each mesh has its own nonce, and so its own journal in deploy/deployments.
+  deployModule: (parameters) =>
+    ignition.deploy(Mesh, { parameters: { Mesh: parameters }, deploymentId: `mesh-${parameters.nonce.slice(2, 10)}` }),
+  onReady: ({ explorer }) => console.log(`\nexplorer  ${explorer}\n\nThe mesh runs until Ctrl-C.`),
+}).catch(exitWithError);

@@ -1,0 +1,57 @@
+// The life of one device, checked against the contracts. Run it while deploy.ts is running:
+//   npx hardhat run scripts/device-agent.ts --network localhost
+import assert from "node:assert/strict";
+
+import { network } from "hardhat";
+import { addressesOf, blsPublicKey, contractsAt } from "swarmkeep/contracts";
+import { openDevice } from "swarmkeep/device";
+import { exitWithError, openLocalMesh } from "swarmkeep/local";
+import { certificateToSign, nobleBls } from "swarmkeep/verify";
+
+const { ethers, networkConfig } = await network.create();
+if (networkConfig.type !== "http") {
+  console.error("The contracts are on the node that deploy.ts uses: add --network localhost.");
+  process.exit(2);
+}
+
+async function main(): Promise<void> {
+  const mesh = await openLocalMesh(".swarmkeep.hardhat");
+  const addresses = await addressesOf(mesh.anchor, ethers.provider);
+  const { groupKeys, shards, revocations } = contractsAt(addresses, ethers.provider); // typed by TypeChain
+  const show = (step: string, path: string): void => console.log(`${step}\n   ${mesh.explorer}${path}`);
+
+  // The owner registers the device on the chain. The device needs no account: it asks the validators for a certificate.
+  const { index, fleet, folder, passphrase } = await mesh.registerDevice();
+  const { agent } = await openDevice(folder, passphrase);
+  try {
+    const { algorithm, payload, signature, scope } = await agent.enrol();
+    show(`1. Device ${index} is enrolled, with a certificate for ${scope}.`, `/devices/${index}`);
+
+    // The validators' partial signatures combine into one ordinary BLS signature.
+    const committeeKey = blsPublicKey(await groupKeys.blsKey());
+    assert(agent.trust !== undefined);
+    assert(nobleBls.verify(committeeKey, certificateToSign(algorithm, agent.trust.externalAad, payload), signature));
+    show("2. The committee's BLS signature matches the key in GroupKeys.", `/address/${addresses.groupKeys}`);
+
+    // The agent checks each shard against a Merkle root, which has to be the one on the chain. `key` is erased afterwards.
+    await mesh.generateShards(fleet);
+    const deviceShards = await agent.shards();
+    await deviceShards.withSeed(async (key, { terms: { subject, version, root } }) => {
+      const { terms } = await shards.mapOf(fleet, subject, version);
+      assert.equal(ethers.hexlify(root), terms.root);
+      show(
+        `3. The device rebuilt its ${key.length}-byte key from ${terms.threshold} of ${terms.shards} shards that match ShardMap.`,
+        `/shards/${fleet}/${subject}/${version}`,
+      );
+    });
+
+    const transaction = await mesh.revoke(index, "keyCompromise");
+    assert(await revocations.isRevoked(index));
+    await assert.rejects(agent.renew(), { code: "revoked" });
+    show("4. The device is revoked in RevocationList, and the validators refuse to renew it.", `/tx/${transaction}`);
+  } finally {
+    await agent.close();
+  }
+}
+
+await main().catch(exitWithError);
