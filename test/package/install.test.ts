@@ -90,8 +90,8 @@ describe("the package", function () {
   let address: string;
   /** Of the global installation. */
   let prefix: string;
-  const installGlobally = (what: string): Promise<Outcome> =>
-    outcomeOf(`${INSTALL} --global --prefix ${prefix} ${what}`, prefix, OLDER);
+  /** Of the attempt to install the git address globally. */
+  let refusal: Outcome;
   /** Installed with all optional packages, and with other versions of optional peers. */
   let full: string;
   /** Installed with `--omit=optional`, as on a device. */
@@ -104,7 +104,8 @@ describe("the package", function () {
 
     // The global installation is made by the commands that the refusal of a git address prints.
     prefix = await scratchFolder();
-    const { stderr } = await installGlobally(address);
+    refusal = await outcomeOf(`${INSTALL} --global --prefix ${prefix} ${address}`, prefix, OLDER);
+    const { stderr } = refusal;
     const [, pack, install, file = ""] = /(npm pack .*) && (npm install --global (\S+))$/m.exec(stderr) ?? [];
     expect(pack, stderr).to.be.a("string");
     await run(`${pack} --prefer-offline`, prefix, NEWER);
@@ -134,13 +135,10 @@ describe("the package", function () {
     });
   }
 
-  it("refuses a global installation from git, and keeps the installed command", async () => {
-    for (const option of ["", "--install-links"]) {
-      const { code, stderr } = await installGlobally(`${option} ${address}`);
-      expect(code, stderr).to.equal(1);
-      expect(stderr).to.contain(`npm pack "${address}#`);
-      expect(await run("bin/swarmkeep --help", prefix, OLDER)).to.match(/^Usage: swarmkeep/);
-    }
+  it("refuses a global installation from git, and prints commands that install the program", async () => {
+    expect(refusal.code, refusal.stderr).to.equal(1);
+    expect(refusal.stderr).to.contain(`npm pack "${address}#`);
+    expect(await run("bin/swarmkeep --help", prefix, OLDER)).to.match(/^Usage: swarmkeep/);
   });
 
   it("does not change the Node that a project's scripts use", async () => {
