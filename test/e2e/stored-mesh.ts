@@ -22,6 +22,7 @@ const STORED = {
   "start of 0.1.0": ["local-mesh-2da8fb2.tar.xz", "compat"],
   "start of 0.2.0": ["meshes-566d5392.tar.xz", "demo"],
   "up of 0.2.0": ["meshes-566d5392.tar.xz", "up"],
+  "up of 0.3.0": ["meshes-fcb7ac41.tar.xz", "up"],
 } as const;
 /** The gate, which was revoked before the mesh was stored. */
 const REVOKED = 2;

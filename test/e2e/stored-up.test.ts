@@ -1,12 +1,20 @@
-/** Scenario: the mesh that `swarmkeep up` of Swarmkeep 0.2.0 stored continues, and all that it protected opens. */
+/** Scenario: the meshes that `swarmkeep up` of released versions stored continue, and all that they protected opens. */
+import { ECDH, verify } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { fromHex0x } from "../../src/base/encoding/hex.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
+import { httpRequest } from "../../src/base/net/http-request.js";
+import { packageVersion } from "../../src/base/runtime/version.js";
+import type { AcmeCredential } from "../../src/ca/client/registrar/acme-credential.js";
+import type { MeshStatus } from "../../src/committee/client/mesh/mesh-status.js";
 import type { Page } from "../../src/explorer/lines.js";
 import type { KeyLine } from "../../src/explorer/views/keys/view.js";
+import type { LocalAcme } from "../../src/local/local-acme.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { run } from "../tools.js";
 import { expectPages } from "./explorer-beside.js";
@@ -20,17 +28,45 @@ interface ShownKey extends Pick<KeyLine, "customer" | "kind" | "version" | "thre
   readonly custodians: readonly { readonly pin: string; readonly shares: number }[];
 }
 
-describe("the mesh of `swarmkeep up` stored by Swarmkeep 0.2.0", () => {
+const compressed = (point: string): string =>
+  `0x${ECDH.convertKey(point.slice(2), "prime256v1", "hex", "hex", "compressed") as string}`;
+
+function scenario(storedBy: "0.2.0" | "0.3.0"): void {
+  const hasAcme = storedBy === "0.3.0";
+  /** Keys in custody that sign; the two meshes differ in the second. */
+  const signingKeys = ["ed25519-key", storedBy === "0.2.0" ? "bls-key" : "p256-key"];
+  let ready: { readonly acme?: LocalAcme };
+  let storedCredential: AcmeCredential;
   let mesh: StoredMesh;
   let message: string;
   const sample = (name: string): string => mesh.file("..", "samples", name);
   const textOf = async (name: string): Promise<string> => (await readFile(sample(name), "utf8")).trim();
   const keys = (...words: string[]): Promise<string> => mesh.succeed("customer", "keys", ...words);
 
+  async function certify(device: string): Promise<void> {
+    // The stored certificate can be renewed only for a day after its end.
+    const { code } = await mesh.command(`devices/${device}`, "device", "renew").ended;
+    if (code !== 0) await mesh.succeed(`devices/${device}`, "device", "enroll");
+  }
+
+  async function writeTlsFiles(device: string, issuer: string, folder: string): Promise<void> {
+    const { child, ended } = mesh.command(`devices/${device}`, "device", "run", "--out", folder, "--issuer", issuer);
+    try {
+      await eventually("the files are written", async () => existsSync(join(folder, "crl.pem")) || undefined);
+    } finally {
+      child.kill("SIGTERM");
+      await ended;
+    }
+  }
+
   before(async function () {
-    mesh = await StoredMesh.unpack("up of 0.2.0", this);
+    mesh = await StoredMesh.unpack(`up of ${storedBy}`, this);
     message = await textOf("message.txt");
-    expect(JSON.parse(await mesh.serve(".", "up", "--json", "--domain", ...NAMES))).to.include({ ready: true });
+    if (hasAcme)
+      storedCredential = JSON.parse(await readFile(mesh.file("acme-credential.json"), "utf8")) as AcmeCredential;
+    const options = [...(hasAcme ? ["--acme"] : []), "--domain", ...NAMES];
+    ready = JSON.parse(await mesh.serve(".", "up", "--json", ...options)) as typeof ready;
+    expect(ready).to.include({ ready: true });
   });
 
   after(async () => {
@@ -46,13 +82,12 @@ describe("the mesh of `swarmkeep up` stored by Swarmkeep 0.2.0", () => {
   it("permits own names, and grants them to its registrar", async () => {
     const shown = await mesh.succeed("operator", "mesh", "names", "show", "--json");
     const { permitted, grants } = JSON.parse(shown) as { permitted: string[]; grants: { space: string }[] };
-    expect([permitted, grants.map(({ space }) => space)]).to.deep.equal([NAMES, NAMES]);
+    const names = hasAcme ? [...NAMES, "localhost"] : NAMES;
+    expect([permitted.toSorted(), grants.map(({ space }) => space).toSorted()]).to.deep.equal([names, names]);
   });
 
   it("certifies its device, and still refuses the revoked one", async () => {
-    // The stored certificate can be renewed only for a day after its end.
-    const { code } = await mesh.command("devices/lamp", "device", "renew").ended;
-    if (code !== 0) await mesh.succeed("devices/lamp", "device", "enroll");
+    await certify("lamp");
     await mesh.succeed("../revoked", "device", "init", mesh.file("registrar", "batches", "lamps", "devices", "2"));
     expect((await mesh.command("../revoked", "device", "enroll").ended).stderr).to.contain("(revoked)");
   });
@@ -66,13 +101,7 @@ describe("the mesh of `swarmkeep up` stored by Swarmkeep 0.2.0", () => {
       ["p256", "p256-root"],
     ] as const) {
       const out = (name: string): string => mesh.file("tls", issuer, name);
-      const { child, ended } = mesh.command("devices/lamp", "device", "run", "--out", out("."), "--issuer", issuer);
-      try {
-        await eventually("the files are written", async () => existsSync(out("crl.pem")) || undefined);
-      } finally {
-        child.kill("SIGTERM");
-        await ended;
-      }
+      await writeTlsFiles("lamp", issuer, out("."));
       const lists = ["-CRLfile", out("crl.pem"), "-CRLfile", mesh.file("roots", `${root}-crl.pem`)];
       const chain = ["-CAfile", mesh.file("roots", `${root}.pem`), "-untrusted", out("tls.crt"), out("tls.crt")];
       expect(await run("openssl", ["verify", "-crl_check_all", ...lists, ...chain])).to.include({
@@ -85,7 +114,7 @@ describe("the mesh of `swarmkeep up` stored by Swarmkeep 0.2.0", () => {
   it("decrypts, derives and signs with its keys in custody", async () => {
     expect(await keys("decrypt", "x25519-key", sample("message.age"), "--out", "-")).to.equal(message);
     expect(await keys("derive", "prf-key", "tenant-1")).to.equal(await textOf("derived-tenant-1.txt"));
-    for (const name of ["ed25519-key", "bls-key"]) {
+    for (const name of signingKeys) {
       await keys("sign", name, sample("message.txt"), "--out", sample("signature"));
       await keys("verify", name, sample("message.txt"), await readFile(sample("signature"), "hex"));
     }
@@ -95,10 +124,12 @@ describe("the mesh of `swarmkeep up` stored by Swarmkeep 0.2.0", () => {
     await expectPages(mesh.file("operator", "mesh.json"), async (read) => {
       const { items } = await read<Page<KeyLine>>("/keys");
       expect(await read("/key-totals")).to.deep.equal({ keys: items.length, customers: 1 });
-      for (const name of ["ed25519-key", "x25519-key", "bls-key", "prf-key"]) {
+      for (const name of [...signingKeys, "x25519-key", "prf-key"]) {
         const shown = JSON.parse(await keys("show", name, "--json")) as ShownKey;
         const { customer, kind, version, threshold, publicKey, custodians } = shown;
-        const line = items.find((one) => one.publicKey === publicKey);
+        // The directory lists the compressed point of an ECDSA key.
+        const listed = kind === "p256" ? compressed(publicKey) : publicKey;
+        const line = items.find((one) => one.publicKey === listed);
         expect(line, name).to.include({ customer, kind, version, threshold });
         expect(line?.custodians.map(({ pin, shares }) => [pin, shares])).to.have.deep.members(
           custodians.map(({ pin, shares }) => [pin, shares]),
@@ -121,4 +152,65 @@ describe("the mesh of `swarmkeep up` stored by Swarmkeep 0.2.0", () => {
       expect(atob(data?.plaintext ?? "").trim()).to.equal(message);
     }
   });
-});
+
+  it("reports this version for each validator", async () => {
+    const { members } = JSON.parse(await mesh.succeed("operator", "mesh", "status", "--json")) as MeshStatus;
+    expect(members.map(({ version }) => version)).to.deep.equal(Array(4).fill(packageVersion()));
+  });
+
+  // The other tests need what only later versions store.
+  if (storedBy === "0.2.0") return;
+
+  async function expectInventory(registrar: string): Promise<void> {
+    expect(await mesh.succeed(registrar, "fleet", "show", "SN-002"))
+      .to.contain("SN-002")
+      .and.to.contain("meter");
+  }
+
+  async function expectP256Signature(customer: string): Promise<void> {
+    const { pem } = JSON.parse(await textOf("p256-key.json")) as { pem: string };
+    const signature = await mesh.succeed(customer, "keys", "sign", "p256-key", sample("message.txt"));
+    expect(verify("sha256", await readFile(sample("message.txt")), pem, fromHex0x(signature))).to.equal(true);
+  }
+
+  it("finds a device of its inventory by the serial number", () => expectInventory("registrar"));
+
+  it("signs under the stored public key of its P-256 key", () => expectP256Signature("customer"));
+
+  it("serves ACME under the stored P-256 root, with the stored credential", async () => {
+    const { keyId, hmacKey, expiry } = storedCredential;
+    // `up` replaces a credential in its last 30 days.
+    if (expiry > Date.now() / 1_000 + 30 * 86_400) expect(ready.acme).to.include({ keyId, hmacKey });
+    const request = {
+      ca: await readFile(sample("meter-tls/root.pem")),
+      agent: false,
+      maximumBytes: 8_192,
+      milliseconds: 60_000,
+    };
+    expect(await httpRequest(ready.acme?.p256Directory ?? "", request)).to.include({ status: 200 });
+  });
+
+  it("certifies its device of the P-256 issuer under the stored root", async () => {
+    const chain = mesh.file("tls", "meter", "tls.crt");
+    await certify("meter");
+    await writeTlsFiles("meter", "p256", mesh.file("tls", "meter"));
+    const words = ["verify", "-CAfile", sample("meter-tls/root.pem"), "-untrusted", chain, chain];
+    expect(await run("openssl", words)).to.include({ code: 0, stderr: "" });
+  });
+
+  it("restores the registrar's backup, with its inventory", async () => {
+    await mesh.succeed("../restored-registrar", "restore", sample("registrar.backup"));
+    await expectInventory("../restored-registrar");
+  });
+
+  it("restores the customer's backup, whose keys decrypt and sign", async () => {
+    await mesh.succeed("../restored-customer", "restore", sample("customer.backup"));
+    const words = ["keys", "decrypt", "x25519-key", sample("message.age"), "--out", "-"];
+    expect(await mesh.succeed("../restored-customer", ...words)).to.equal(message);
+    await expectP256Signature("../restored-customer");
+  });
+}
+
+for (const version of ["0.2.0", "0.3.0"] as const) {
+  describe(`the mesh of \`swarmkeep up\` stored by Swarmkeep ${version}`, () => scenario(version));
+}
