@@ -121,6 +121,7 @@ for (const kind of ["hardhat", "anvil"] as const) {
         .to.match(/17 bytes .* from block 1 on .* 0x08c379a0 .* 0xc0ffee00 .* Deployment/)
         .and.equal(await textAt(`/token/${contract}`))
         .and.not.contain("Transfer");
+      expect(await accessProblems(watched.page)).to.deep.equal([]);
     });
 
     it("show a block by number and by hash, also one before the index", async () => {
