@@ -141,7 +141,7 @@ export interface Agent {
   prove(challenge: Uint8Array, options?: ProveOptions): Promise<Uint8Array>;
   /**
    * Signs content of at most 1 MiB for `verifyMessage`, or for a contract; text is encoded as UTF-8. Fetches a revocation
-   * proof only if the stored one is in the last quarter of its lifetime.
+   * proof only if the stored one is in the last quarter of its lifetime, or the device has learnt that it is revoked or held.
    */
   signMessage(content: Uint8Array | string, options: MessageOptions): Promise<Uint8Array>;
   /** How this machine shows what it runs. @throws SwarmkeepError `no-evidence` */

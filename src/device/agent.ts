@@ -37,7 +37,7 @@ import { Mesh } from "../ca/client/device/mesh.js";
 import { finalEnrolment } from "../ca/client/device/early-delivery.js";
 import { tooFewAnswers } from "../ca/client/device/refusals.js";
 import { CRL_LIMITS, proofPath, proofWithin, revocationReaders } from "../ca/client/device/revocation-data.js";
-import { LISTING_FILE, clearListing, recordListing } from "../ca/client/device/own-listing.js";
+import { LISTING_FILE, clearListing, readListing, recordListing } from "../ca/client/device/own-listing.js";
 import { revokeSelf } from "../ca/client/device/revocation.js";
 import type { SealingShards } from "../sealing/client/device.js";
 import { type PemFile, damagedFile } from "../ca/client/device/store.js";
@@ -146,6 +146,9 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       ? stored
       : undefined;
   };
+  /** Same as `storedProof`, but a device that has learnt of its revocation or hold has to ask for a new proof. */
+  const reusableProof: typeof storedProof = async (algorithm, margin) =>
+    (await readListing(listingPath)) === undefined ? storedProof(algorithm, margin) : undefined;
   const ownProof = (algorithm: GroupAlgorithm, grace: number | undefined, signal: AbortSignal | undefined) =>
     proofWithin(
       grace,
@@ -363,7 +366,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const { encoded, key, algorithm } = await validCertificate();
       const drlProof = offline
         ? await storedProof(algorithm, () => -graceSeconds)
-        : ((await storedProof(algorithm, quarterOfLifetime)) ?? (await ownProof(algorithm, graceSeconds, signal)));
+        : ((await reusableProof(algorithm, quarterOfLifetime)) ?? (await ownProof(algorithm, graceSeconds, signal)));
       const holder = await keystore.find(key);
       return signMessage({
         content,

@@ -113,6 +113,14 @@ describe("messages of a device's agent", () => {
     await agent.close();
   });
 
+  it("do not reuse a stored proof once the device knows of its revocation", async () => {
+    const { agent, verdict } = await enrolled();
+    expect(verdict(await agent.signMessage("before", { audience }))).to.equal("before");
+    await agent.revoke("keyCompromise");
+    await expectFailure(agent.signMessage("after", { audience }), "revoked");
+    await agent.close();
+  });
+
   it("are signed beside an open agent, without a change of its folder", async () => {
     const { mesh, agent, path, verdict } = await enrolled();
     const state = async (): Promise<unknown[]> =>

@@ -1,4 +1,7 @@
-/** The last sign that this device is on the revocation list, for `device show` without a network. It stops no request. */
+/**
+ * The last sign that this device is on the revocation list. `device show` reports it without a network, and new messages
+ * do not reuse an earlier revocation proof. It stops no request.
+ */
 import { rm } from "node:fs/promises";
 
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
