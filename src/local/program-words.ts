@@ -5,6 +5,8 @@ import { shellWord } from "../base/statements/shell.js";
 import { MAIN } from "./daemon-process.js";
 
 const PACKAGE = "swarmkeep";
+/** Without `--no`, npx would offer the registry's package of this name outside the project, and that one is not ours. */
+const NPX = `npx --no -- ${PACKAGE}`;
 
 /**
  * Returns the command with which this process was called: a script of the checkout, npx, a command of the PATH, or its
@@ -18,8 +20,7 @@ export function programWords(
   const { npm_command: command, npm_package_name: name, PATH = "" } = environment;
   // Another program, such as Hardhat, runs this one as a library.
   const isLibrary = ![PACKAGE, "main.js"].includes(basename(script));
-  if (command)
-    return (command !== "exec" || isLibrary) && name === PACKAGE ? `npm run --silent ${PACKAGE} --` : `npx ${PACKAGE}`;
+  if (command) return (command !== "exec" || isLibrary) && name === PACKAGE ? `npm run --silent ${PACKAGE} --` : NPX;
   const isCommand = basename(script) === PACKAGE && PATH.split(delimiter).includes(dirname(script));
   return isCommand ? PACKAGE : `node ${shellWord(isLibrary ? MAIN : script)}`;
 }

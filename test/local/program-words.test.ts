@@ -10,12 +10,12 @@ describe("the program's name in printed commands", () => {
       "/a/main.js",
       "npm run --silent swarmkeep --",
     ],
-    ["by npx", { npm_command: "exec", npm_package_name: "swarmkeep" }, "/a/swarmkeep", "npx swarmkeep"],
+    ["by npx", { npm_command: "exec", npm_package_name: "swarmkeep" }, "/a/swarmkeep", "npx --no -- swarmkeep"],
     [
       "by a script of a project that uses it",
       { npm_command: "run", npm_package_name: "plant" },
       "/a/swarmkeep",
-      "npx swarmkeep",
+      "npx --no -- swarmkeep",
     ],
     [
       "by Hardhat in the checkout",
