@@ -18,6 +18,8 @@ const BLOCK_MILLISECONDS = 1_000;
 const MAXIMUM_URL_LENGTH = 256;
 /** Failed requests in a row, a second apart, after which the node counts as stopped. */
 const ATTEMPTS = 4;
+/** Time without a block after which the node's timer counts as switched off, as by another mesh that has stopped. */
+const TIMER_PATIENCE_SECONDS = 3;
 const START_AGAIN = "Restart the node and repeat this command, which then founds a new mesh.";
 
 /** Identifies one run of a node: after a restart without its state, the node lacks this block. */
@@ -89,7 +91,7 @@ export async function attachNode(url: string, say: (text: string) => void): Prom
     const first = await mineAtRealTime(endpoint);
     const restore = keepsClock ? undefined : await mineByInterval(endpoint, say);
     const stopped = new AbortController();
-    const ended = watch(endpoint, first, keepsClock, stopped.signal);
+    const ended = watch(endpoint, first, keepsClock ? 1 : TIMER_PATIENCE_SECONDS, stopped.signal);
     return {
       kind: "your development node",
       url,
@@ -112,7 +114,8 @@ export async function attachNode(url: string, say: (text: string) => void): Prom
 async function connect(url: string): Promise<Endpoint> {
   const chainId = await Endpoint.chainIdAt(url).catch((cause: unknown) => {
     if (!(cause instanceof LedgerError) || cause.code !== "refused") throw cause;
-    const advice = "Start a development node in another terminal, for example with `npx hardhat node`.";
+    const advice =
+      "Start a development node in another terminal, for example with `npx hardhat node`. `swarmkeep up --fresh` creates a new mesh with its own chain instead.";
     throw new LedgerError("refused", cause.message, cause.details, cause, advice);
   });
   const endpoint = new Endpoint({ url, chainId });
@@ -177,11 +180,11 @@ function besideOtherMiners<T>(mine: () => Promise<T>): Promise<T> {
 async function mineByInterval(endpoint: Endpoint, say: (text: string) => void): Promise<() => Promise<void>> {
   const hadAutomine = await minesOnDemand(endpoint);
   await endpoint.send("evm_setIntervalMining", [BLOCK_MILLISECONDS]);
-  if (!hadAutomine) return async () => undefined;
   await endpoint.send("evm_setAutomine", [false]);
   say("While the mesh runs, the node mines every second instead of for each transaction, to keep its clock right.");
   say("To have both, set allowBlocksWithSameTimestamp: true in its configuration.\n");
   return async () => {
+    if (!hadAutomine) return;
     await endpoint.send("evm_setAutomine", [true]);
     await endpoint.send("evm_setIntervalMining", [0]);
     // Includes the transactions that still wait for the timer.
@@ -191,21 +194,23 @@ async function mineByInterval(endpoint: Endpoint, say: (text: string) => void): 
 
 /**
  * Follows the chain until `signal` is aborted, or the mesh cannot go on.
- * @param mines whether to mine a block after a second without one
+ * @param patience seconds without a block after which one is mined
  */
 async function watch(
   endpoint: Endpoint,
   first: Block,
-  mines: boolean,
+  patience: number,
   signal: AbortSignal,
 ): Promise<SwarmkeepError | undefined> {
   let last = first;
+  let idle = 0;
   const look = async (): Promise<void> => {
     if ((await blockAt(endpoint, toQuantity(last.number)))?.hash !== last.hash) {
       const message = `the node at ${endpoint.label} was restarted or rewound: it no longer has block ${last.number}`;
       throw new LedgerError("reorganised", message, { block: last.number }, undefined, START_AGAIN);
     }
-    if (mines && (await endpoint.newestBlock()) === last.number) await endpoint.send("evm_mine");
+    idle = (await endpoint.newestBlock()) === last.number ? idle + 1 : 0;
+    if (idle >= patience) await endpoint.send("evm_mine");
     last = await newestBlock(endpoint);
   };
   const delayAfter = (error: unknown): number | undefined => (isPassing(error) ? BLOCK_MILLISECONDS : undefined);

@@ -8,16 +8,17 @@ import { pause } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { lockHolder } from "../base/runtime/lock.js";
 
-const FILE = "explorer-url.txt";
+const FILE = "ready.txt";
 const MAXIMUM_BYTES = 256;
 const POLL_MILLISECONDS = 250;
+/** Time for which the folder may be without a process: `up` takes a moment to load, and to replace an earlier folder. */
+const ABSENT_MILLISECONDS = 3_000;
 
-export function clearReady(folder: string): Promise<void> {
-  return rm(join(folder, FILE), { force: true });
-}
-
-export function announceReady(folder: string, explorer: string): Promise<void> {
-  return writeAtomically(join(folder, FILE), `${explorer}\n`);
+/** @returns a function that withdraws the announcement */
+export async function announceReady(folder: string, explorer: string): Promise<() => Promise<void>> {
+  const path = join(folder, FILE);
+  await writeAtomically(path, `${process.pid} ${explorer}\n`);
+  return () => rm(path, { force: true });
 }
 
 /**
@@ -25,10 +26,13 @@ export function announceReady(folder: string, explorer: string): Promise<void> {
  * @throws SwarmkeepError `mesh-not-running`
  */
 export async function awaitReady(folder: string): Promise<string> {
-  while (existsSync(folder) && (await lockHolder(folder)) !== undefined) {
+  for (let absent = 0; absent < ABSENT_MILLISECONDS; await pause(POLL_MILLISECONDS)) {
+    const holder = existsSync(folder) ? await lockHolder(folder) : undefined;
     const content = await readIfPresent(join(folder, FILE), MAXIMUM_BYTES);
-    if (content !== undefined) return Buffer.from(content).toString("utf8").trim();
-    await pause(POLL_MILLISECONDS);
+    const [pid, explorer] = new TextDecoder().decode(content).trim().split(" ");
+    // A process that was killed leaves its file behind.
+    if (Number(pid) === holder && explorer !== undefined) return explorer;
+    absent = holder === undefined ? absent + POLL_MILLISECONDS : 0;
   }
   throw new SwarmkeepError(`no local mesh is running in ${folder}`, {
     kind: "environment",

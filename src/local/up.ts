@@ -24,12 +24,12 @@ import { type LocalMesh, bringUp, holdEpoch, together } from "./local-mesh.js";
 import { LOCALHOST } from "./validator-folders.js";
 import { provideOwnNames } from "./own-names.js";
 import { grantsOf } from "../committee/client/mesh/mesh-state.js";
-import { announceReady, clearReady } from "./ready-file.js";
+import { announceReady } from "./ready-file.js";
 import { grantRegistrar } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
 import { expectAllHere, reportSpread } from "./spread-mesh.js";
 import { reportReady } from "./up-report.js";
-import { type KeptSettings, openWorkspace } from "./workspace.js";
+import { type Workspace, openWorkspace } from "./workspace.js";
 
 const DEFAULTS = { validators: 4, scopes: ["grp:local"] } as const;
 /** Limit of a grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol). */
@@ -141,8 +141,8 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
     node: given.node === "geth" ? given.node : undefined,
     rpc: given.rpc,
     epochSeconds: given.epochSeconds,
-    expectAsKept: (kept, path) => expectAsKept(kept, path, given),
   });
+  await expectAsKept(workspace, given);
   const { folder, validatorPorts, continues, setAside, scopes = DEFAULTS.scopes } = workspace;
   progress.say(`Swarmkeep: a mesh of ${validatorPorts.length} validators on this machine, in ${folder.path}`);
   if (continues) progress.say("Continuing the mesh of the last start.");
@@ -157,7 +157,6 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
     workspace,
     progress,
     async begin(running) {
-      await clearReady(folder.path);
       if (domains.length > 0) await expectAllHere(workspace);
       const customer = await localCustomer(workspace);
       // The steps of a start need one committee, and an epoch may have ended while the mesh was stopped.
@@ -204,7 +203,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
     },
     async begun(local) {
       holdEpoch(local.running, false);
-      await announceReady(folder.path, String(local.running.explorer?.url));
+      local.running.closers.push(await announceReady(folder.path, String(local.running.explorer?.url)));
       if (script.report !== undefined) script.report(local, contextName);
       else if (local.elsewhere.length > 0) reportSpread(context, local);
       else reportReady(context, local, next, custody, acme, contextName);
@@ -242,10 +241,10 @@ function givenSettings({ validators, port, scope, node, rpc, rotate }: UpOptions
 }
 
 /** @throws SwarmkeepError `mesh-differs` if the settings differ from those of the existing mesh */
-function expectAsKept(kept: KeptSettings, path: string, given: GivenSettings): void {
+async function expectAsKept({ folder, chainPort, ...kept }: Workspace, given: GivenSettings): Promise<void> {
   const settings = [
     ["--validators", kept.validatorPorts.length, given.validators],
-    ["--port", kept.chainPort, given.port],
+    ["--port", chainPort, given.port],
     ["--scope", kept.scopes?.join(" "), given.scopes?.join(" ")],
     ["--node", kept.node ?? (kept.rpc === undefined ? "anvil" : undefined), given.node],
     ["--rpc", kept.rpc?.url, given.rpc],
@@ -257,9 +256,10 @@ function expectAsKept(kept: KeptSettings, path: string, given: GivenSettings): v
   ] as const;
   const differing = settings.find(([, found, wanted]) => wanted !== undefined && wanted !== found);
   if (differing === undefined) return;
+  await folder.close();
   const [option, found, wanted] = differing;
   const how = found === undefined ? `without ${option}` : `with ${option} ${found}, not ${wanted}`;
-  throw new SwarmkeepError(`the mesh in ${path} was created ${how}`, {
+  throw new SwarmkeepError(`the mesh in ${folder.path} was created ${how}`, {
     kind: "usage",
     code: "mesh-differs",
     advice: `Omit ${option} to continue it; --fresh creates a new mesh, as does another folder with --data.`,

@@ -41,7 +41,7 @@ export interface Workspace {
   readonly setAside: string | undefined;
 }
 
-export type KeptSettings = Pick<
+type State = Pick<
   Workspace,
   "persist" | "chainPort" | "gatewayPort" | "validatorPorts" | "scopes" | "node" | "rpc" | "epochSeconds"
 >;
@@ -60,8 +60,6 @@ export interface WorkspaceOptions {
   /** Address of a development node. */
   readonly rpc?: string | undefined;
   readonly epochSeconds?: number | undefined;
-  /** Throws if the settings of an existing mesh are not the wanted ones. Called before anything is changed. */
-  readonly expectAsKept?: (kept: KeptSettings, path: string) => void;
 }
 
 /** Opens the folder, or moves an earlier one aside and creates a new one. */
@@ -76,18 +74,20 @@ export async function openWorkspace(path: string, options: WorkspaceOptions): Pr
     return openDataFolder(path, role);
   });
   const content = await readIfPresent(folder.file(STATE_FILE));
-  let next: KeptSettings;
+  let next: State;
   let nodeWasReset: boolean;
   try {
     // Data that is moved aside may be damaged.
     const state = options.fresh ? undefined : parseState(content, folder.file(STATE_FILE));
     const kept = state?.persist === true && options.persist ? state : undefined;
-    if (kept !== undefined) options.expectAsKept?.(kept, folder.path);
-    nodeWasReset = kept?.rpc !== undefined && (await wasReset(kept.rpc));
+    const rpc = options.rpc ?? kept?.rpc?.url;
+    // Another node says nothing about the mesh's chain.
+    nodeWasReset =
+      kept?.rpc !== undefined && kept.rpc.url === rpc && options.node === undefined && (await wasReset(kept.rpc));
     if (kept !== undefined && !nodeWasReset) {
       return { folder, ...kept, continues: true, setAside: undefined, ...(await passphraseOf(folder)) };
     }
-    next = kept?.rpc === undefined ? await firstState(options) : { ...kept, rpc: await markNode(kept.rpc.url) };
+    next = await firstState({ ...options, rpc });
   } catch (error) {
     await folder.close();
     throw error;
@@ -101,7 +101,7 @@ export async function openWorkspace(path: string, options: WorkspaceOptions): Pr
   return { folder, ...next, continues: false, nodeWasReset, setAside, ...passphrase };
 }
 
-async function firstState(options: WorkspaceOptions): Promise<KeptSettings> {
+async function firstState(options: WorkspaceOptions): Promise<State> {
   const { persist, scopes, node, epochSeconds } = options;
   const rpc = options.rpc === undefined ? undefined : await markNode(options.rpc);
   // Before the folder is tied to anvil, so that the remedies work without --fresh.
@@ -133,10 +133,10 @@ async function passphraseOf(folder: DataFolder): Promise<{ passphrase: string; p
   return { passphrase, passphraseFile };
 }
 
-function parseState(content: Uint8Array | undefined, path: string): KeptSettings | undefined {
+function parseState(content: Uint8Array | undefined, path: string): State | undefined {
   if (content === undefined) return undefined;
   try {
-    const state = JSON.parse(Buffer.from(content).toString("utf8")) as KeptSettings;
+    const state = JSON.parse(Buffer.from(content).toString("utf8")) as State;
     const { persist, chainPort, gatewayPort, validatorPorts, scopes, node, rpc, epochSeconds } = state;
     const ports: readonly unknown[] = [chainPort, gatewayPort, ...validatorPorts];
     const areScopes =

@@ -81,6 +81,13 @@ describe("a development node under a local mesh", () => {
     });
   }
 
+  it("gets blocks after another program has switched its timer off", async () => {
+    const node = await hardhat();
+    await attach(node.url);
+    await node.rpc("evm_setIntervalMining", 0);
+    await node.blocks(2);
+  });
+
   it("gets the real time if its clock is behind", async () => {
     const node = await hardhat({ initialDate: "2020-01-01" });
     await attach(node.url);
@@ -126,7 +133,8 @@ describe("a development node under a local mesh", () => {
     // The new chain is longer than the old one, so only the hash of the mark differs.
     await (await hardhat({}, Number(new URL(node.url).port))).transfer(2);
     const next = await open(4);
-    expect(next).to.deep.include({ continues: false, nodeWasReset: true, validatorPorts: first.validatorPorts });
+    expect(next).to.deep.include({ continues: false, nodeWasReset: true });
+    expect(next.validatorPorts).to.have.length(4);
     expect(readFileSync(join(next.setAside as string, "passphrase"), "utf8").trim()).to.equal(first.passphrase);
     expect((await open(4)).continues).to.equal(true);
   });

@@ -40,6 +40,6 @@ export async function expectAnvil(program = anvilProgram()): Promise<void> {
   const problem = await anvilProblem(program);
   if (problem === undefined) return;
   const advice =
-    "Run `npx hardhat node` in a Hardhat project, and then `swarmkeep up --rpc http://127.0.0.1:8545`. For a chain that is kept, install geth and use `swarmkeep up --node geth`. Add --fresh if the folder already has a mesh.";
+    "Run `npx hardhat node` in a Hardhat project, and then `swarmkeep up --rpc http://127.0.0.1:8545`. For a chain that is kept, install geth and use `swarmkeep up --node geth`. Both create a new mesh: if the folder already has one, choose another folder with --data.";
   throw new LedgerError("node-ended", `the embedded chain, anvil, cannot run here: ${problem}`, {}, undefined, advice);
 }
