@@ -4,6 +4,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
+import { network } from "hardhat";
 
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { EXIT } from "../cli/command-line.js";
@@ -14,14 +15,24 @@ import { eventually } from "./waiting.js";
 const SCOPE = ["--scope", "grp:local"];
 
 describe("a mesh of four validators", () => {
+  let chain: Awaited<ReturnType<typeof network.createServer>>;
+  let rpc: string;
+
+  // The network of `npx hardhat node`, which also runs where anvil does not: on musl and on glibc before 2.35.
+  before(async () => {
+    chain = await network.createServer("node", "127.0.0.1", 0);
+    rpc = `http://127.0.0.1:${(await chain.listen()).port}`;
+  });
+
   after(async () => {
     await stopEveryUp();
+    await chain.close();
     await removeScratchFolders();
   });
 
   it("is founded, certifies two devices, and refuses only the one that is revoked", async () => {
     const [folder, devices] = [join(await scratchFolder(), "mesh"), await scratchFolder()];
-    const mesh = await up(["--data", folder, "--json"]);
+    const mesh = await up(["--data", folder, "--rpc", rpc, "--json"]);
     const { explorer, passphraseFile } = JSON.parse(mesh.printed.split("\n").at(-1) as string);
     const environment = { SWARMKEEP_PASSPHRASE: (await readFile(passphraseFile, "utf8")).trim() };
     const [registrar, lamp, gate] = [join(folder, "registrar"), join(devices, "lamp"), join(devices, "gate")];
