@@ -10,8 +10,8 @@ import { expect } from "chai";
 import { machineNeeds, suiteFiles } from "../scripts/tooling/test-suite.mjs";
 import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
 
-/** Recorded processor time of the suite's files. With the start of their processes, this fills two cores for 100 s. */
-const BUDGET_SECONDS = 170;
+/** Recorded processor time of the suite's files. With the start of their processes, this fills two cores for about 100 s. */
+const BUDGET_SECONDS = 160;
 const SCREEN_LINES = 24;
 
 async function folderWith(files: Record<string, string>): Promise<string> {
