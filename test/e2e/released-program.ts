@@ -4,7 +4,7 @@
  */
 import { execFile, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, rename, rm, symlink } from "node:fs/promises";
+import { mkdir, mkdtemp, readFile, rename, rm, symlink } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -32,19 +32,35 @@ export async function releasedProgram(): Promise<string> {
   return join(folder, "dist", "src", "cli", "main.js");
 }
 
+/** npm reports success if it cannot fetch an optional package, and the cache would keep that program for ever. */
+async function expectPackages(folder: string): Promise<void> {
+  const { packages } = JSON.parse(await readFile(join(folder, "package-lock.json"), "utf8")) as {
+    packages: Record<string, { dev?: boolean; os?: string[] }>;
+  };
+  for (const [path, { dev, os }] of Object.entries(packages)) {
+    if (!dev && !os && !existsSync(join(folder, path)))
+      throw new Error(`npm has not installed ${path} of Swarmkeep 0.2.0`);
+  }
+}
+
 /** The folder gets its name when the program is complete. From there, it finds no package of this checkout. */
 async function buildInto(folder: string): Promise<void> {
   await mkdir(CACHE, { recursive: true });
   const draft = await mkdtemp(`${folder}-`);
   const cwd = join(draft, "release");
   // Without the variables with which npm and the test runner refer to this checkout.
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(npm_|INIT_CWD|NODE_)/.test(name)));
+  const env = Object.fromEntries(
+    Object.entries(process.env).filter(
+      ([name]) => !/^(npm_|INIT_CWD|NODE_(ENV|OPTIONS|PATH|COMPILE_CACHE)$)/.test(name),
+    ),
+  );
   const run = (file: string, ...words: string[]): Promise<unknown> => promisify(execFile)(file, words, { cwd, env });
   try {
     await mkdir(cwd);
     await run("git", "-C", ROOT, "archive", `--output=${join(draft, "release.tar")}`, RELEASE);
     await run("tar", "-xf", join(draft, "release.tar"));
     await run("npm", "ci", "--omit=dev", "--ignore-scripts", "--prefer-offline");
+    await expectPackages(cwd);
     await symlink(TOOLS, join(draft, "node_modules"));
     const links = NAMED_TOOLS.filter((name) => !existsSync(join(cwd, "node_modules", name, "package.json")));
     for (const name of links) {
