@@ -10,7 +10,8 @@ const LEFT_OUT = /^(node_modules|artifacts|cache|compiled|deployments)$|\.(png|b
 /** Commands and dependencies that ask a registry for the name, which is not this project's there. */
 const FROM_REGISTRY = [
   /\b(npm|pnpm|yarn|bun)( +(-\S+|global))* +(i|install|add|update|pack)( +[^\s`#&;|]+)*? +swarmkeep(?![\w/-])/,
-  /\b(npx|bunx|npm +(exec|x)|dlx)( +-\S+)*[ =]+swarmkeep(?![\w/-])/,
+  // With `--no`, npx installs nothing.
+  /\b(npx(?! --no -- )|bunx|npm +(exec|x)|dlx)( +-\S+)*[ =]+(swarmkeep|\$\{PACKAGE\})(?![\w/-])/,
   /"swarmkeep": *"([\d^~*>"]|latest)|\bnpm:swarmkeep/,
 ];
 

@@ -16,7 +16,6 @@ import { CA_PATH } from "../../src/ca/core/paths.js";
 import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
 import { decodeDeviceCertificate } from "../../src/ca/core/x509/x509-leaf.js";
 import { withSender } from "../../src/committee/client/ledger.js";
-import type { MeshStatus } from "../../src/committee/client/mesh/mesh-status.js";
 import { withTool } from "../tools.js";
 import { OfflineVerifier, clientOf, untilRead } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
@@ -149,7 +148,6 @@ function scenario(): void {
     if (number === MEMBERS / 2) await expectVersions(number);
   }
 
-  /** This program tells the versions apart, and the released one still reads the status of all members. */
   async function expectVersions(upgraded: number): Promise<void> {
     const words = ["mesh", "status", "--mesh", mesh.meshFile];
     const lines = (await succeed(words)).toLowerCase().split("\n");
@@ -157,8 +155,6 @@ function scenario(): void {
       const line = lines.find((one) => one.startsWith("validator") && one.includes(place.account.toLowerCase()));
       expect(line).to.contain(` version ${place.number <= upgraded ? packageVersion() : "<=0.3.0"} `);
     }
-    const { members } = JSON.parse(await succeed([...words, "--json"], mesh.released)) as MeshStatus;
-    expect(members.map(({ answers }) => answers)).to.deep.equal(mesh.validators.map(() => true));
   }
 
   async function listedBy(member: ValidatorProcess): Promise<string[]> {

@@ -1,6 +1,7 @@
 /** The versions that `mesh status` reads from the answers of validators. */
 import { expect } from "chai";
 
+import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { toHex0x } from "../../../../src/base/encoding/hex.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
 import { startServer } from "../../../../src/base/net/server.js";
@@ -27,6 +28,10 @@ describe("the version of a validator", () => {
     for (const version of [packageVersion(), "1.12.0-rc.1+site"]) {
       expect(await replyWith(versionHeaders(version))).to.deep.equal({ ...STATUS, version });
     }
+  });
+
+  it("is not in the body of the status, whose eight numbers released clients decode", () => {
+    expect(encodeStatus(STATUS)).to.deep.equal(encodeCbor([9_000, 7, 8_990, 60, 1, 5, 2, 3]));
   });
 
   it("is at most 0.3.0 if it reports none", async () => {
