@@ -2,24 +2,20 @@
  * Founds a mesh with the released contracts, their Ignition module and a signed genesis. Only the key ceremony is left out:
  * the chain lets the fixture send the ceremony's last call, with a key that this process holds whole.
  */
-import { readFile } from "node:fs/promises";
-
 import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { ed25519 } from "@noble/curves/ed25519.js";
 import { p256 } from "@noble/curves/nist.js";
 import { randomBytes } from "@noble/hashes/utils.js";
-import type { Artifact } from "@nomicfoundation/ignition-core";
 import { type Signer, ZeroHash, getAddress, id } from "ethers";
 
 import { nobleBls } from "../base/crypto/bls.js";
 import { toHex0x } from "../base/encoding/hex.js";
-import { CONTRACT_NAMES, type MeshAddresses, type MeshContracts, contractsAt } from "../base/ledger/contracts.js";
+import { type MeshAddresses, type MeshContracts, contractsAt } from "../base/ledger/contracts.js";
 import { publicKeyStruct } from "../base/ledger/points.js";
-import { PACKAGE_FOLDER } from "../base/runtime/package-folder.js";
 import { WorkQueue } from "../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import { genesisDigest, genesisStruct } from "../committee/client/mesh/genesis.js";
-import { deploy, module } from "../committee/client/mesh/ignition.js";
+import { runMeshModule } from "../committee/client/mesh/mesh-module.js";
 import { PUBLIC_PARAMETERS } from "../committee/client/mesh/parameters.js";
 import { rootPoint, rootSign } from "./keys.js";
 import type { TestChain } from "./test-chain.js";
@@ -75,17 +71,12 @@ export async function foundTestMesh(chain: TestChain): Promise<FoundedMesh> {
 async function deployModule(chain: TestChain, account: string, rootSecret: Uint8Array): Promise<MeshAddresses> {
   const [rootX, rootY] = rootPoint(rootSecret);
   try {
-    const result = await deploy({
+    return await runMeshModule({
       provider: chain,
       accounts: [account],
-      artifactResolver: { loadArtifact, getBuildInfo: async () => undefined },
-      ignitionModule: module,
       deploymentParameters: { Mesh: { rootX, rootY, nonce: toHex0x(randomBytes(32)) } },
       config: { requiredConfirmations: 1, blockPollingInterval: 10 },
     });
-    if (!("contracts" in result)) throw new Error(JSON.stringify("failed" in result ? result.failed : result));
-    const addresses = CONTRACT_NAMES.map((name) => [name, result.contracts[module.results[name].id]?.address]);
-    return Object.fromEntries(addresses) as MeshAddresses;
   } catch (cause) {
     throw new SwarmkeepError(`the test mesh could not be deployed: ${String(cause).slice(0, 400)}`, {
       kind: "network",
@@ -94,10 +85,6 @@ async function deployModule(chain: TestChain, account: string, rootSecret: Uint8
       cause,
     });
   }
-}
-
-async function loadArtifact(name: string): Promise<Artifact> {
-  return JSON.parse(await readFile(new URL(`deploy/compiled/${name}.json`, PACKAGE_FOLDER), "utf8")) as Artifact;
 }
 
 function randomAddress(): string {

@@ -2,10 +2,9 @@
  * Deploys the contracts of a mesh from `deploy/compiled`. Hardhat Ignition's engine keeps a journal, so that an
  * interrupted deployment can be continued. Hardhat itself is not needed.
  */
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { Artifact, DeploymentResult, EIP1193Provider } from "@nomicfoundation/ignition-core";
+import type { EIP1193Provider } from "@nomicfoundation/ignition-core";
 import { type TransactionRequest } from "ethers";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
@@ -16,7 +15,6 @@ import { type Report, during } from "../../../base/runtime/activity.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { DeployModule, ModuleParameters } from "../module-deployer.js";
 import { ConfirmationWatch, minesOnDemand } from "./deployment-blocks.js";
-import { PACKAGE_FOLDER } from "../../../base/runtime/package-folder.js";
 
 export interface DeploymentRequest {
   readonly rpc: string;
@@ -62,18 +60,15 @@ function moduleParameters({ root, nonce }: Pick<DeploymentRequest, "root" | "non
 async function deployAll(request: DeploymentRequest, report: Report): Promise<MeshAddresses> {
   const { chainId, wallet, rpc: url, confirmations = 5 } = request;
   // Loaded on demand: it is as large as the rest of the program.
-  const { deploy, module } = await import("./ignition.js");
+  const { CREATIONS, runMeshModule } = await import("./mesh-module.js");
   const endpoint = new Endpoint({ url, chainId });
   try {
     // A chain that produces blocks on demand adds none after that of the transaction.
     const required = (await minesOnDemand(endpoint)) ? 1 : confirmations;
-    const creations = [...module.futures].filter(({ type }) => type.endsWith("_DEPLOYMENT")).length;
-    const watch = new ConfirmationWatch(required, (missing, mined) => report(missing, mined / creations));
-    const result = await deploy({
+    const watch = new ConfirmationWatch(required, (missing, mined) => report(missing, mined / CREATIONS));
+    return await runMeshModule({
       provider: signingProvider(endpoint, wallet, watch),
       accounts: [wallet.address],
-      artifactResolver: { loadArtifact, getBuildInfo: () => Promise.resolve(undefined) },
-      ignitionModule: module,
       deploymentDir: join(request.journalFolder, "deployments", `mesh-${chainId}`),
       deploymentParameters: {
         Mesh: {
@@ -88,10 +83,6 @@ async function deployAll(request: DeploymentRequest, report: Report): Promise<Me
         retryInterval: 500,
       },
     });
-    if (!("contracts" in result)) throw new Error(problemsOf(result));
-    const { contracts } = result;
-    const addresses = CONTRACT_NAMES.map((name) => [name, contracts[module.results[name].id]?.address]);
-    return Object.fromEntries(addresses) as MeshAddresses;
   } catch (cause) {
     const said = (cause instanceof Error ? cause.message : String(cause)).replace(/\s+/g, " ").slice(0, 400);
     throw new SwarmkeepError(`the contracts could not be deployed: ${said}`, {
@@ -104,13 +95,6 @@ async function deployAll(request: DeploymentRequest, report: Report): Promise<Me
   } finally {
     endpoint.close();
   }
-}
-
-/** Reads an artifact in the repository's format; the engine uses no other fields. */
-async function loadArtifact(name: string): Promise<Artifact> {
-  const folder = new URL("deploy/compiled/", PACKAGE_FOLDER);
-  const compiled = JSON.parse(await readFile(new URL(`${name}.json`, folder), "utf8")) as Artifact;
-  return { ...compiled, _format: "hh3-artifact-1", deployedBytecode: "0x", deployedLinkReferences: {} };
 }
 
 /** Signs transactions with the wallet, since the engine leaves that to the node. */
@@ -127,11 +111,4 @@ function signingProvider(endpoint: Endpoint, wallet: Account, watch: Confirmatio
       return endpoint.send("eth_sendRawTransaction", [await wallet.signTransaction(transaction)]);
     },
   };
-}
-
-/** Returns the engine's error for each contract that was not deployed. */
-function problemsOf(result: Exclude<DeploymentResult, { readonly contracts: unknown }>): string {
-  if ("errors" in result) return Object.values(result.errors).flat().join("; ");
-  const failed = result.failed.map(({ futureId, error }) => `${futureId}: ${error}`);
-  return [...failed, ...result.timedOut.map(({ futureId }) => `${futureId} timed out`)].join("; ");
 }
