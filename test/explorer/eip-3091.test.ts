@@ -126,7 +126,7 @@ for (const kind of ["hardhat", "anvil"] as const) {
 
     it("show a block by number and by hash, also one before the index", async () => {
       for (const id of [own.call.blockNumber, own.call.blockHash]) {
-        expect(await textAt(`/block/${id}`, "own-block")).to.match(/1, 0 of the mesh .* function 0xc0ffee00/);
+        expect(await textAt(`/block/${id}`, "own-block")).to.match(/1 \(0 of the mesh\) .* function 0xc0ffee00/);
       }
       const { hash } = await rpc("eth_getBlockByNumber", "0x0", false);
       for (const id of [0, hash]) expect(await textAt(`/block/${id}`)).to.contain(`Hash ${hash}`);

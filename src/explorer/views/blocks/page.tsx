@@ -108,7 +108,7 @@ function Header({ block }: { block: BlockLine | NodeBlock }): JSX.Element {
           ["Gas", `${count(block.gasUsed)} of ${count(block.gasLimit)}`],
           [
             "Transactions",
-            `${count(block.transactions)}${"ours" in block ? `, ${count(block.ours)} of the mesh` : ""}`,
+            `${count(block.transactions)}${"ours" in block ? ` (${count(block.ours)} of the mesh)` : ""}`,
           ],
           [
             "Neighbours",
