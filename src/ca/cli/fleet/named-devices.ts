@@ -103,7 +103,8 @@ export async function confirmDevices(
   });
   if (devices.length > LISTED) lines.push(`  and ${devices.length - LISTED} more`);
   lines.unshift(`about to ${change}:`);
-  if (terminal.ask !== undefined) return confirmPermanent(isAgreed, () => lines, terminal);
+  const isScript = terminal.ask === undefined || (isAgreed && globals.json === true);
+  if (!isScript) return confirmPermanent(isAgreed, () => lines, terminal);
   const { labels } = labelsOf(devices);
   if (labels === undefined) return;
   terminal.write(`${globals.json === true ? safeJson({ about: change, labels }) : lines.join("\n")}\n`);

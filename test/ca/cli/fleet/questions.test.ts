@@ -183,6 +183,7 @@ describe("a device on the command line", () => {
     expect(await confirm("SN-0417", "", { isAgreed: true })).to.deep.equal(["done", shown]);
     expect(await confirm("0")).to.deep.equal(["done", shown]);
     expect(await confirm("512")).to.deep.equal(["done", ""]);
+    expect(await confirm("512", "", { isAgreed: true, json: true })).to.deep.equal(["done", ""]);
     const [code, question] = await confirm("512", "n");
     expect(code).to.equal("not-confirmed");
     expect(question).to.contain("about to revoke:\n  device 512");
