@@ -1,4 +1,4 @@
-// Does the same as deploy.ts, but Hardhat Ignition deploys the contracts from this project's artifacts and first account:
+// Does the same as deploy.ts, but Hardhat Ignition deploys the contracts from this checkout's artifacts:
 //   npx hardhat run scripts/deploy-with-ignition.ts --network localhost
 import { network } from "hardhat";
 import { exitWithError, runLocalMesh } from "swarmkeep/local";
@@ -16,7 +16,10 @@ await runLocalMesh({
   folder: ".swarmkeep.hardhat",
   context: "hardhat",
   // Each mesh has its own nonce, and so its own journal in deploy/deployments.
-  deployModule: (parameters) =>
-    ignition.deploy(Mesh, { parameters: { Mesh: parameters }, deploymentId: `mesh-${parameters.nonce.slice(2, 10)}` }),
+  deployModule: (parameters) => {
+    const deploymentId = `mesh-${parameters.nonce.slice(2, 10)}`;
+    console.log(`  For the addresses: npx hardhat ignition status ${deploymentId}`);
+    return ignition.deploy(Mesh, { parameters: { Mesh: parameters }, deploymentId });
+  },
   onReady: ({ explorer }) => console.log(`\nexplorer  ${explorer}\n\nThe mesh runs until Ctrl-C.`),
 }).catch(exitWithError);

@@ -31,7 +31,8 @@ async function main(): Promise<void> {
     const committeeKey = blsPublicKey(await groupKeys.blsKey());
     assert(agent.trust !== undefined);
     assert(nobleBls.verify(committeeKey, certificateToSign(algorithm, agent.trust.externalAad, payload), signature));
-    show("2. The committee's BLS signature matches the key in GroupKeys.", `/address/${addresses.groupKeys}`);
+    const keyText = ethers.hexlify(committeeKey).slice(0, 10);
+    show(`2. The committee's BLS signature matches the key in GroupKeys, ${keyText}...`, "/certificates");
 
     // The agent checks each shard against a Merkle root, which has to be the one on the chain. `key` is erased afterwards.
     await mesh.generateShards(fleet);

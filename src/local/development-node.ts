@@ -182,7 +182,7 @@ async function mineByInterval(endpoint: Endpoint, say: (text: string) => void): 
   await endpoint.send("evm_setIntervalMining", [BLOCK_MILLISECONDS]);
   await endpoint.send("evm_setAutomine", [false]);
   say("While the mesh runs, the node mines every second instead of for each transaction, to keep its clock right.");
-  say("To have both, set allowBlocksWithSameTimestamp: true in its configuration.\n");
+  say("To have both, set allowBlocksWithSameTimestamp: true under networks.node in its Hardhat configuration.\n");
   return async () => {
     if (!hadAutomine) return;
     await endpoint.send("evm_setAutomine", [true]);

@@ -240,6 +240,8 @@ async function found(
   return progress.step("contracts", async () => {
     if ((await readIfPresent(operator.folder.file("mesh.json"))) !== undefined) {
       const mesh = await operator.meshFile();
+      if (deployModule !== undefined)
+        progress.say("  The Ignition module runs only for a new mesh: restart the node to deploy it.");
       return { detail: `as before, trust anchor ${mesh.anchor}`, value: mesh };
     }
     const chainId = await Endpoint.chainIdAt(node.url);

@@ -65,11 +65,11 @@ describe("the Hardhat workflow", function () {
     expect(output).to.match(/1\. Device 0 is enrolled[^]*2\..*BLS[^]*3\..*3 of 5 shards[^]*4\..*revoked/);
     expect(output).not.to.match(/compil/i);
     const pages = (output.match(/http:\S+/g) ?? []).map((text) => new URL(text));
-    const shown = ['"revoked":true', "groupKeys", '"threshold":3', "Revoked"];
+    const shown = ['"revoked":true', /GroupKeys, 0x(\w+)/.exec(output)?.[1] ?? "no key", '"threshold":3', "Revoked"];
     expect(pages).to.have.length(shown.length);
     for (const [i, page] of pages.entries()) {
       expect((await fetch(page)).status, page.href).to.equal(200);
-      const path = page.pathname.replace("/tx/", "/transactions/").replace("/address/", "/addresses/");
+      const path = page.pathname.replace("/tx/", "/transactions/");
       await eventually(`the explorer has ${path}`, async () =>
         expect(await (await fetch(`${page.origin}/api${path}`)).text()).to.contain(shown[i]),
       );

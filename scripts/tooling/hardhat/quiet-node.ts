@@ -10,6 +10,13 @@ import { override } from "./override.js";
 
 const SENDS = new Set(["eth_sendTransaction", "eth_sendRawTransaction"]);
 
+/** A transaction that has reverted is in a block, and the explorer finds it by its hash. */
+function failureOf(error: { readonly message: string; readonly data?: unknown }): string {
+  // An error with a stack trace has the hash itself, and only the returned bytes as its data.
+  const { transactionHash: hash } = (error.data instanceof Object ? error.data : error) as { transactionHash?: string };
+  return `Transaction failed: ${error.message}${hash ? ` (${hash})` : ""}`;
+}
+
 const node: TaskOverrideActionFunction = (args, hre, runSuper) => {
   let isStarting = true;
   const onRequest: NetworkHooks["onRequest"] = async (context, connection, request, next) => {
@@ -21,10 +28,10 @@ const node: TaskOverrideActionFunction = (args, hre, runSuper) => {
     if (!SENDS.has(request.method)) return next(context, connection, request);
     try {
       const answer = await next(context, connection, request);
-      console.log("error" in answer ? `Transaction failed: ${answer.error.message}` : `Transaction ${answer.result}`);
+      console.log("error" in answer ? failureOf(answer.error) : `Transaction ${answer.result}`);
       return answer;
     } catch (error) {
-      if (error instanceof Error) console.log(`Transaction failed: ${error.message}`);
+      if (error instanceof Error) console.log(failureOf(error));
       throw error;
     }
   };
