@@ -8,13 +8,14 @@ import { equalBytes } from "../base/crypto/bytes.js";
 import { SILENCE } from "../custody/core/mandate.js";
 import type { Custodian } from "../custody/core/plan.js";
 import type { KeyRecord } from "../custody/core/record.js";
+import { CustodianClient } from "../custody/client/custodian-client.js";
 import { createKey, keepUp, usableRecord } from "../custody/client/custody-keys.js";
 import { contactsOf } from "../committee/client/swarm-signature.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { type OpenAccess, openAccess } from "../custody/client/access.js";
 import type { Progress } from "../cli/shared/progress.js";
 import { decryptByAge, signBySsh } from "./custody-tools.js";
-import { type DamagedCustodian, startDamagedCustodian } from "./damaged-custodian.js";
+import { type DamagedCustodian, PreferringTrustBook, startDamagedCustodian } from "./damaged-custodian.js";
 import { createCustomer, customerFolder } from "../local/local-custody.js";
 import { type LocalMesh, together, until } from "../local/local-mesh.js";
 
@@ -111,10 +112,12 @@ function tellRepair(
     const before = await usableRecord(folder, SIGNING);
     await damaged.damage(before.plan.keyId);
     // The damaged custodian is found out only when it is among those that sign.
+    const trust = new PreferringTrustBook(folder.trust, folder.identity.pin, damaged.target.pin);
+    const client = new CustodianClient(folder.identity, trust);
     await until(running, "the other custodians replace the damaged one", REPAIR_SECONDS, async () => {
-      await expectSigns(access, before);
+      await expectSigns({ custodians: client }, before);
       return (await custodians.successor(before)) !== undefined;
-    });
+    }).finally(() => client.close());
     await keepUp(access);
     const after = await usableRecord(folder, SIGNING);
     if (!equalBytes(after.keys.ed25519, before.keys.ed25519)) throw new Error("the public key has changed");
@@ -126,7 +129,7 @@ function tellRepair(
   });
 }
 
-async function expectSigns({ custodians }: OpenAccess, record: KeyRecord): Promise<void> {
+async function expectSigns({ custodians }: Pick<OpenAccess, "custodians">, record: KeyRecord): Promise<void> {
   const signature = await custodians.sign(record, RELEASE);
   if (nativeSignatures.verifyEd25519(record.keys.ed25519, RELEASE, signature)) return;
   throw new Error("a signature by a key in custody does not verify");

@@ -1,6 +1,9 @@
 /** A custodian in this process whose shares can be damaged, so that it signs wrong parts. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { equalBytes } from "../base/crypto/bytes.js";
+import { TrustBook } from "../custody/client/trust-book.js";
+import type { Standing } from "../custody/core/selection.js";
 import { custodyRoutes } from "../custody/node/custody-routes.js";
 import { openCustodian } from "../custody/node/open-custodian.js";
 import { ShareVault } from "../custody/node/share-vault.js";
@@ -17,6 +20,28 @@ export interface DamagedCustodian {
   /** Replaces its shares of a key by others. */
   damage(keyId: Uint8Array): Promise<void>;
   stop(): Promise<void>;
+}
+
+/**
+ * Makes a client ask one custodian first, as long as it trusts that custodian. An ordinary client asks only the fastest
+ * ones, so it would never notice a damaged custodian whose first answer happened to be slow.
+ */
+export class PreferringTrustBook extends TrustBook {
+  readonly #preferred: Uint8Array;
+
+  constructor(path: string, self: Uint8Array, preferred: Uint8Array) {
+    super(path, self);
+    this.#preferred = preferred;
+  }
+
+  override async standings(custodians: readonly Uint8Array[]): Promise<readonly Standing[]> {
+    const position = custodians.findIndex((pin) => equalBytes(pin, this.#preferred));
+    // Latencies of seconds, since the client's patience follows from them.
+    return (await super.standings(custodians)).map(({ trust }, i) => ({
+      trust,
+      latency: i === position ? 1_000 : 2_000,
+    }));
+  }
 }
 
 /** @param customer pin of the client that may create keys there, in hexadecimal */
