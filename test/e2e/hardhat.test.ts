@@ -69,7 +69,7 @@ describe("the Hardhat workflow", function () {
     expect(pages).to.have.length(shown.length);
     for (const [i, page] of pages.entries()) {
       expect((await fetch(page)).status, page.href).to.equal(200);
-      const path = page.pathname.replace("/tx/", "/transactions/");
+      const path = page.pathname.replace("/tx/", "/transactions/").replace("/certificates", "/trust");
       await eventually(`the explorer has ${path}`, async () =>
         expect(await (await fetch(`${page.origin}/api${path}`)).text()).to.contain(shown[i]),
       );
