@@ -18,7 +18,7 @@ import { genesisDigest, genesisStruct } from "../committee/client/mesh/genesis.j
 import { runMeshModule } from "../committee/client/mesh/mesh-module.js";
 import { PUBLIC_PARAMETERS } from "../committee/client/mesh/parameters.js";
 import { rootPoint, rootSign } from "./keys.js";
-import type { TestChain } from "./test-chain.js";
+import type { TestChain } from "./chain.js";
 
 /** Generation of the group keys, which a test mesh never replaces. */
 export const GENERATION = 1;

@@ -156,7 +156,11 @@ describe("the package", function () {
   it("contains the files in use, and the documents that messages refer to", () => {
     const folder = join(full, "node_modules", "swarmkeep");
     const files = readdirSync(folder, { recursive: true }).map(String);
-    expect(files.filter((name) => /harness|stand-?in(?!g)|\btest\b|\.t\.sol$/i.test(name))).to.deep.equal([]);
+    // The only test in the package is that of the example project, which users copy.
+    expect(files.filter((name) => /harness|stand-?in(?!g)|\btest\b|\.t\.sol$/i.test(name))).to.have.members([
+      "examples/hardhat/test",
+      "examples/hardhat/test/Alarms.ts",
+    ]);
     const programs = files
       .filter((name) => name.endsWith(".js"))
       .map((name) => readFileSync(join(folder, name), "utf8"));

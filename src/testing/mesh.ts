@@ -1,8 +1,8 @@
 /** The fixture for contract developers: a mesh and its first device. */
 import type { MeshAddresses, MeshContracts } from "../base/ledger/contracts.js";
 import { foundTestMesh } from "./founding.js";
-import { TestChain, type TestProvider } from "./test-chain.js";
-import { type TestDevice, type TestDeviceOptions, enrolDevice, termsOf } from "./test-device.js";
+import { TestChain, type TestProvider } from "./chain.js";
+import { type TestDevice, type TestDeviceOptions, enrolDevice, termsOf } from "./device.js";
 
 /** A mesh whose group key is in the memory of the test. It needs no closing. */
 export interface TestMesh {
