@@ -58,7 +58,9 @@ export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMemb
     generation: Number(office.generation),
     epoch: Number(office.epoch),
     committee: [...office.committee],
+    headSeconds: Number(parameters.headSeconds),
     headLifetimeSeconds: Number(parameters.headLifetimeSeconds),
+    finalityBlocks: Number(parameters.finalityBlocks),
   };
   const expected = entries.filter(({ account, state }) => state === "active" || term.committee.includes(account));
   const replies = await askValidators(expected, term.committee);

@@ -12,6 +12,8 @@ import { reportedVersion } from "../../core/member-version.js";
 const TIMEOUT_MILLISECONDS = 10_000;
 /** Maximum number of validators that are asked, those in office first: an open mesh may have thousands. */
 const MOST_ASKED = 64;
+/** Scheduled heads that a validator may miss on a chain whose blocks are final at once. */
+const MISSED_HEADS = 4;
 
 /** A registered validator, as the ledger has it. */
 export interface Registration {
@@ -50,7 +52,9 @@ export interface Term {
   readonly epoch: number;
   /** By seat; the zero address for an empty one. */
   readonly committee: readonly string[];
+  readonly headSeconds: number;
   readonly headLifetimeSeconds: number;
+  readonly finalityBlocks: number;
 }
 
 export interface Presence {
@@ -66,9 +70,13 @@ export interface Signing {
   readonly needed: number;
 }
 
-/** Validators refuse to sign by a final block of this age (`ledger-watch.ts`). */
-function isBehind({ time, blockTime }: Status, { headLifetimeSeconds }: Term): boolean {
-  return time - blockTime > headLifetimeSeconds + CLOCK_SKEW_SECONDS;
+/**
+ * Validators sign nothing once their final block is older than a head's lifetime (`ledger-watch.ts`). Where the next block
+ * makes a block final, slow finality explains no delay, so a few missed heads already show that revocations do not arrive.
+ */
+function isBehind({ time, blockTime }: Status, { headSeconds, headLifetimeSeconds, finalityBlocks }: Term): boolean {
+  const stalledAfter = finalityBlocks === 1 ? MISSED_HEADS * headSeconds : Infinity;
+  return time - blockTime > Math.min(headLifetimeSeconds, stalledAfter) + CLOCK_SKEW_SECONDS;
 }
 
 export function presenceOf(account: string, reply: Reply, term: Term): Presence {

@@ -5,7 +5,14 @@ import { ZeroAddress } from "ethers";
 import { type Reply, presenceOf, signingOf } from "../../../../src/committee/client/mesh/signing-check.js";
 import type { Status } from "../../../../src/committee/core/api.js";
 
-const term = { generation: 1, epoch: 5, committee: ["a", "b", "c", "d"], headLifetimeSeconds: 300 };
+const term = {
+  generation: 1,
+  epoch: 5,
+  committee: ["a", "b", "c", "d"],
+  headSeconds: 10,
+  headLifetimeSeconds: 300,
+  finalityBlocks: 0,
+};
 const DOWN = { failure: "connection refused" };
 
 function status(seat: number, change: Partial<Status> = {}): Reply {
@@ -21,6 +28,19 @@ describe("the check whether a mesh can sign", () => {
     for (const third of [DOWN, status(0), status(2), status(3, { blockTime: 8_000 }), status(3, { epoch: 4 })]) {
       expect(withThird(third)).to.deep.equal({ canSign: false, ready: 2, needed: 3 });
     }
+  });
+
+  it("fails after four missed heads where blocks are final at once, however long a head lasts", () => {
+    const canSign = (age: number, finalityBlocks: number): boolean => {
+      const replies = [1, 2, 3].map((seat) => status(seat, { blockTime: 9_000 - age }));
+      return signingOf(replies, { ...term, headLifetimeSeconds: 3_600, finalityBlocks }).canSign;
+    };
+    expect([canSign(100, 1), canSign(101, 1), canSign(101, 0), canSign(101, 64)]).to.deep.equal([
+      true,
+      false,
+      true,
+      true,
+    ]);
   });
 
   it("accepts the previous committee while the handover is not final", () => {
