@@ -17,7 +17,13 @@ export {
 } from "./network/caller.js";
 export { type MemberChannel, type Peers, registeredPeers } from "./network/peers.js";
 export { pollMembers } from "./network/polling.js";
-export { type SignerCheck, expectOfRegistrar, recover, signerCheck } from "./network/registrar-message.js";
+export {
+  type SignerCheck,
+  canonicalSignature,
+  expectOfRegistrar,
+  recover,
+  signerCheck,
+} from "./network/registrar-message.js";
 export { type Committee, officeName, seatOf } from "./office/committee.js";
 export { formerKeys, successionsOf } from "./office/generations.js";
 export { notInOffice } from "./office/not-in-office.js";

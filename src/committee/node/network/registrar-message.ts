@@ -3,10 +3,10 @@
  * devices of that fleet.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
-import { recoverAddress } from "ethers";
+import { Signature, recoverAddress } from "ethers";
 
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
-import { toHex0x } from "../../../base/encoding/hex.js";
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 
@@ -59,17 +59,43 @@ export function signerCheck({ fleetId, digest, signature }: Omit<RegistrarMessag
   return ({ fleets }) => {
     const registrar = fleets.get(BigInt(fleetId))?.registrar.toLowerCase();
     // Nothing is issued in a fleet that this validator has not read yet, so its messages need not be dropped.
-    return registrar === undefined || registrar === (signer ??= recover(digest, kept));
+    return registrar === undefined || registrar === (signer ??= recover(digest, canonicalSignature(kept)));
   };
+}
+
+/**
+ * Returns a stored signature in the encoding that `recover` accepts. Validators before Swarmkeep 0.4.0 stored messages with
+ * any v that ethers can read. Bytes that are not a signature are returned unchanged.
+ */
+export function canonicalSignature(signature: Uint8Array): Uint8Array {
+  try {
+    return fromHex0x(Signature.from(toHex0x(signature)).serialized);
+  } catch {
+    return signature;
+  }
+}
+
+/** Anybody can derive other encodings from a signature: v as 0, 1 or as in EIP-155, the 64 bytes of EIP-2098, and n - s. */
+function isCanonical(signature: Uint8Array): boolean {
+  const parsed = Signature.from(toHex0x(signature));
+  return parsed.isValid() && parsed.serialized === toHex0x(signature);
 }
 
 /** Recovering takes milliseconds, and an ACME client sends its credential with every request. */
 const signers = new BoundedMap<string, string>(4_096);
 
-/** Returns the account that signed a digest of 32 bytes, in lower case. */
+/**
+ * Returns the account that signed a digest of 32 bytes, in lower case. Only one encoding of a signature is accepted, so that
+ * nobody but the signer can make a second message with the same content.
+ * @param signature 65 bytes: r, s in the lower half, and v as 27 or 28
+ * @throws SwarmkeepError `bad-signature`
+ */
 export function recover(digest: Uint8Array, signature: Uint8Array): string {
   try {
-    const signer = (): string => recoverAddress(digest, toHex0x(signature)).toLowerCase();
+    const signer = (): string => {
+      if (!isCanonical(signature)) throw new RangeError("the signature is not in its canonical encoding");
+      return recoverAddress(digest, toHex0x(signature)).toLowerCase();
+    };
     return signers.remember(bytesToHex(digest) + bytesToHex(signature), signer);
   } catch (cause) {
     throw new SwarmkeepError("the signature is not a valid signature of an account", {
