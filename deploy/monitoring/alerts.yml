@@ -40,6 +40,13 @@ groups:
         annotations:
           summary: The account of {{ $labels.instance }} has funds for {{ $value | printf "%.1f" }} days
           description: Send ether to it now. A validator that cannot pay misses the next handover, and is slashed.
+      - alert: SwarmkeepTransactionsWithheld
+        expr: swarmkeep_withheld_purposes_count > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has not sent a transaction that was due"
+          description: The field `spendingWarning` of /health has the limit that stopped it, and the remedy.
       - alert: SwarmkeepErrors
         expr: >-
           sum by (instance) (rate(swarmkeep_http_answers_total{status=~"5.."}[10m]))

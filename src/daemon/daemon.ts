@@ -6,12 +6,14 @@
 import type { Bls } from "../base/crypto/bls.js";
 import { toHex0x } from "../base/encoding/hex.js";
 import { contractsAt } from "../base/ledger/contracts.js";
+import type { Endpoint } from "../base/ledger/endpoint.js";
 import type { FollowerHealth } from "../base/ledger/follower.js";
-import type { Place } from "../base/ledger/places.js";
+import type { Place, Places } from "../base/ledger/places.js";
 import { Projection } from "../base/ledger/projection.js";
 import { TransactionSender } from "../base/ledger/sender.js";
 import { SNAPSHOT_FILE } from "../base/ledger/snapshot.js";
 import type { LedgerSource } from "../base/ledger/source.js";
+import { Allowance } from "../base/ledger/spending/allowance.js";
 import { StateFollower } from "../base/ledger/state-follower.js";
 import type { ServerLimits } from "../base/net/server.js";
 import type { Health } from "../base/net/side-server.js";
@@ -30,6 +32,7 @@ import { LedgerWatch } from "../committee/node/chain/ledger-watch.js";
 import { openEndpoints, openFollowedMesh } from "../committee/node/chain/mesh-source.js";
 import { EntryWatch, ensureRegistered } from "../committee/node/office/membership.js";
 import { MoveWatch } from "../committee/node/office/move-watch.js";
+import { stakeLimit } from "../committee/node/office/stake-limit.js";
 import { meshContext } from "../committee/node/mesh-context.js";
 import { announceValidator } from "./announcing.js";
 import { validatorAt } from "../ca/node/callers.js";
@@ -87,6 +90,7 @@ class Validator implements RunningValidator {
   #stopped: Promise<void> | undefined;
   #entry: EntryWatch | undefined;
   #reach: ReachWatch | undefined;
+  #allowance: Allowance | undefined;
   /** Warnings of the ledger's watch that were already logged. */
   #logged = new Set<string>();
   #cleanUp: (() => Promise<void> | void)[] = [];
@@ -133,11 +137,9 @@ class Validator implements RunningValidator {
       metrics,
       signal,
       onShown: (credentials) => this.#listening?.renew(credentials),
-      async reachLedger(onWait) {
+      reachLedger: async (onWait) => {
         const followed = await openFollowedMesh(mesh, endpoints, mark, { signal, log, onWait });
-        const { maximumFeeGwei } = settings;
-        const maximumFeePerGas = maximumFeeGwei === undefined ? undefined : BigInt(maximumFeeGwei) * 10n ** 9n;
-        const own = new TransactionSender({ endpoint, wallet: keys.wallet, maximumFeePerGas });
+        const own = this.#limitedSender(endpoint, followed.places);
         atEnd(() => own.close());
         const { places: all } = followed;
         const domains = meshContext(mesh.meshId, mesh.chainId, all.first.addresses, all, mesh.attestationLog);
@@ -216,6 +218,24 @@ class Validator implements RunningValidator {
     this.#ended.catch(() => undefined);
   }
 
+  /** Returns the validator's only sender, which has the limits of its settings. */
+  #limitedSender(endpoint: Endpoint, places: Places): TransactionSender {
+    const { folder, keys, settings, log } = this.#options;
+    const { maximumFeeGwei, dailyFeesWei, monthlyStakes } = settings;
+    const { projection } = this.#signingStatus;
+    this.#allowance = new Allowance({
+      daemon: "validator run",
+      folder: folder.file("spending"),
+      dailyFees: dailyFeesWei === undefined ? undefined : BigInt(dailyFeesWei),
+      stake: () => stakeLimit({ settings, account: this.account, places, projection, provider: endpoint.provider }),
+      monthlyStakes,
+      clock: this.#clock,
+      log,
+    });
+    const maximumFeePerGas = maximumFeeGwei === undefined ? undefined : BigInt(maximumFeeGwei) * 10n ** 9n;
+    return new TransactionSender({ endpoint, wallet: keys.wallet, maximumFeePerGas, allowance: this.#allowance });
+  }
+
   /** Stops once, however often it is called: a signal may arrive during the shutdown. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stopOnce();
@@ -251,6 +271,10 @@ class Validator implements RunningValidator {
       "Seconds by which this machine's clock is ahead of the newest block's time; the age of the block if the clock is correct",
     );
     const finalisedBlock = metrics.gauge("swarmkeep_finalised_block_number", "The last finalised block that was read");
+    const withheld = metrics.gauge(
+      "swarmkeep_withheld_purposes_count",
+      "Purposes for which a limit or a lack of funds has stopped a transaction within the last hour",
+    );
     const memory = new MemoryRelease(this.#clock);
     const youngGeneration = new YoungGeneration();
     const adaptHeapGrowth = limitHeapGrowth();
@@ -262,6 +286,7 @@ class Validator implements RunningValidator {
       await this.#compareClock(source);
       entry.advance();
       void funds.advance();
+      withheld.set(this.#allowance?.warnings.length ?? 0);
       reach.advance(this.#signingStatus.silence === undefined && this.#signingStatus.doubts() === undefined);
       move.advance(finalised);
       clockAhead.set(this.#watch.clockAhead ?? 0);
@@ -357,6 +382,7 @@ class Validator implements RunningValidator {
       clockWarning: clockWarning ?? null,
       finalityWarning: finalityWarning ?? null,
       entryWarning: this.#entry?.warning ?? null,
+      spendingWarning: this.#allowance?.warnings.join(" ") || null,
       reachable: this.#reach?.isReached ?? null,
       reachWarning: this.#reach?.warning ?? null,
       finalisedBlock: finalised?.number ?? null,

@@ -52,6 +52,10 @@ export interface ValidatorSettings extends EntrySettings, CustodySettings, AcmeS
   readonly postEvery?: PostEvery;
   /** Maximum fee of its transactions in gwei for each unit of gas; 500 by default. */
   readonly maximumFeeGwei?: number;
+  /** Limit of its fees in any 24 hours, in wei as decimal digits; 2 ether by default. */
+  readonly dailyFeesWei?: string;
+  /** Limit of the stakes that it pays in any 30 days; 3 by default. */
+  readonly monthlyStakes?: number;
 }
 
 /** Data of a validator for the genesis document. */
@@ -191,6 +195,7 @@ export async function readSettings(path: string): Promise<ValidatorSettings> {
     "postEvery",
     "shardQuotaBytes",
     "maximumFeeGwei",
+    "monthlyStakes",
   ) as unknown as ValidatorSettings;
   checkSettings(settings);
   return settings;
@@ -199,7 +204,7 @@ export async function readSettings(path: string): Promise<ValidatorSettings> {
 /** @throws SwarmkeepError `settings-damaged`, `bad-endpoint`, `bad-scope`, `bad-customer`, and those of IPFS and ACME */
 export function checkSettings(settings: ValidatorSettings): void {
   const { listen, endpoint, scope, stakeWei, sidePort, crlListen, estListen, p256Listen } = settings;
-  const { postEvery, shardQuotaBytes, maximumFeeGwei } = settings;
+  const { postEvery, shardQuotaBytes, maximumFeeGwei, dailyFeesWei, monthlyStakes } = settings;
   parseEndpoint(String(endpoint));
   if (settings.ipfs !== undefined) checkIpfsSettings(settings.ipfs);
   checkInterfaces(settings.announce ?? []);
@@ -221,17 +226,18 @@ export function checkSettings(settings: ValidatorSettings): void {
     [port, 65_535],
     [sidePort, 65_535],
     [postEvery === "auto" ? undefined : postEvery, 1_000_000],
+    [monthlyStakes, 100],
     [shardQuotaBytes, Number.MAX_SAFE_INTEGER],
   ] as const;
   const isFee = maximumFeeGwei === undefined || (isNumber(maximumFeeGwei, 1_000_000) && maximumFeeGwei > 0);
-  const isStake = stakeWei === undefined || /^[0-9]{1,29}$/.test(stakeWei);
-  if (!isStake || !isFee || !numbers.every(([value, maximum]) => isNumber(value, maximum))) {
+  const areAmounts = [stakeWei, dailyFeesWei].every((wei) => wei === undefined || /^[0-9]{1,29}$/.test(wei));
+  if (!areAmounts || !isFee || !numbers.every(([value, maximum]) => isNumber(value, maximum))) {
     throw new SwarmkeepError(`the settings of the validator have a number that is out of range`, {
       kind: "usage",
       code: "settings-damaged",
       advice:
-        "Ports are at most 65535; postEvery is auto, 0 or a number of heads; the stake is in wei; the maximum fee is in gwei and at least 1.",
-      details: { listen, sidePort, postEvery, stakeWei, maximumFeeGwei },
+        "Ports are at most 65535; postEvery is auto, 0 or a number of heads; the stake and the daily fees are in wei; monthlyStakes is at most 100; the maximum fee is in gwei and at least 1.",
+      details: { listen, sidePort, postEvery, stakeWei, maximumFeeGwei, dailyFeesWei, monthlyStakes },
     });
   }
 }

@@ -57,6 +57,8 @@ const CODES = {
   reverted: ["refused", "See the documentation of the error in the contract's interface (contracts/interfaces)."],
   /** a transaction exceeds the limit for fee or gas, or the account lacks funds */
   unsendable: ["environment", "Fund the account, or raise the limit."],
+  /** a daemon's transaction exceeds what its operator has allowed */
+  "spending-limit": ["environment", "Find the cause, and raise the limit if it is legitimate: see docs/spending.md."],
   /** the local node exited, or did not start */
   "node-ended": [
     "environment",

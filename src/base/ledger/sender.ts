@@ -12,6 +12,7 @@ import { LedgerError, isPassing } from "./errors.js";
 import { HeadSignal } from "./heads.js";
 import { revertError } from "./reverts.js";
 import { hexNumber } from "./source.js";
+import type { Allowance } from "./spending/allowance.js";
 
 /** EIP-7825: gas limit of a transaction, unless new state is counted separately. */
 const MAXIMUM_GAS = 1n << 24n;
@@ -22,6 +23,8 @@ const bumped = (fee: bigint): bigint => fee + fee / 8n + 1n;
 export interface SenderOptions {
   readonly endpoint: Endpoint;
   readonly wallet: Account;
+  /** The limits of a daemon. A command has none: its user has asked for each transaction. */
+  readonly allowance?: Allowance | undefined;
   /** Maximum fee per gas in wei, default 500 gwei. */
   readonly maximumFeePerGas?: bigint | undefined;
   /** Milliseconds after which a transaction that is not mined is replaced with a higher fee, default 30 000. */
@@ -64,6 +67,7 @@ export class TransactionSender {
   readonly address: string;
   readonly #endpoint: Endpoint;
   readonly #wallet: Account;
+  readonly #allowance: Allowance | undefined;
   readonly #maximumFee: bigint;
   readonly #replaceAfterMs: number;
   readonly #heads: HeadSignal;
@@ -81,6 +85,7 @@ export class TransactionSender {
   constructor(options: SenderOptions) {
     this.#endpoint = options.endpoint;
     this.#wallet = options.wallet;
+    this.#allowance = options.allowance;
     this.address = options.wallet.address;
     this.#maximumFee = options.maximumFeePerGas ?? 500_000_000_000n;
     this.#replaceAfterMs = options.replaceAfterMs ?? 30_000;
@@ -90,11 +95,16 @@ export class TransactionSender {
 
   /**
    * Sends a call and resolves once it is mined.
-   * @throws LedgerError `reverted` if the contract refuses it (before sending, or in the block), `unsendable`, or
-   * errors of the endpoint, after which it may or may not be pending
+   * @throws LedgerError `reverted` if the contract refuses it (before sending, or in the block), `unsendable`,
+   * `spending-limit`, or errors of the endpoint, after which it may or may not be pending
    */
   async send(call: Call): Promise<Receipt> {
-    const first = await this.#broadcasts.run(() => this.#broadcastFirst(call));
+    const first = await this.#broadcasts
+      .run(() => this.#broadcastFirst(call))
+      .catch((error: unknown) => {
+        this.#allowance?.report(call.data, error);
+        throw error;
+      });
     try {
       return await during(`waiting for the transaction to ${call.action}`, () => this.#settle(call, first));
     } finally {
@@ -115,8 +125,14 @@ export class TransactionSender {
 
   async #broadcastFirst(call: Call): Promise<Sent> {
     const { to = null, data, value = 0n } = call;
+    await this.#allowance?.expectAllowed(call, this.#endpoint);
     const gasLimit = await this.#estimate(call);
     const fees = await this.#fees();
+    // Attempts that the account cannot pay would use up the allowed number of stakes.
+    if (this.#allowance !== undefined && value > 0n) {
+      const balance = BigInt(String(await this.#endpoint.send("eth_getBalance", [this.address, "latest"])));
+      if (balance < value + gasLimit * fees.maxFeePerGas) throw this.#noFunds(call.action, undefined);
+    }
     for (;;) {
       const pending = Number(await this.#endpoint.send("eth_getTransactionCount", [this.address, "pending"]));
       // A nonce that no call waits for and that the node does not know is free, also below others: its transaction was
@@ -215,10 +231,11 @@ export class TransactionSender {
     } catch (error) {
       // Mined in the meantime, or the node is unreachable: the next attempt will show.
       if (!(error instanceof LedgerError)) throw error;
+      this.#allowance?.report("0x", error);
     }
   }
 
-  /** Repeats the transaction with the same nonce and a higher fee; unchanged once the fee reaches its limit. */
+  /** Repeats the transaction with the same nonce and a higher fee; unchanged once the fee reaches a limit. */
   async #replace(sent: Sent, action: string): Promise<Sent> {
     const current = await this.#fees().catch(() => sent.fees);
     const maxFeePerGas = larger(bumped(sent.fees.maxFeePerGas), current.maxFeePerGas);
@@ -227,18 +244,26 @@ export class TransactionSender {
       maxFeePerGas > this.#maximumFee
         ? sent
         : { request: sent.request, hashes: sent.hashes, fees: { maxFeePerGas, maxPriorityFeePerGas } };
-    try {
-      await this.#broadcast(next, action);
-    } catch (error) {
-      // Mined in the meantime, already known, or the node is unreachable: the next attempt will show.
-      if (!(error instanceof LedgerError)) throw error;
+    for (const version of new Set([next, sent])) {
+      try {
+        await this.#broadcast(version, action, true);
+      } catch (error) {
+        this.#allowance?.report(sent.request.data ?? "0x", error);
+        // Mined in the meantime, already known, or the node is unreachable: the next attempt will show.
+        if (!(error instanceof LedgerError)) throw error;
+        if (error.code === "spending-limit") continue;
+      }
+      return version;
     }
-    return next;
+    return sent;
   }
 
-  async #broadcast(sent: Sent, action: string): Promise<void> {
+  /** Every transaction leaves the process here. */
+  async #broadcast(sent: Sent, action: string, isReplacement = false): Promise<void> {
     const raw = await this.#wallet.signTransaction({ ...sent.request, ...sent.fees });
-    const hash = Transaction.from(raw).hash ?? "";
+    const transaction = Transaction.from(raw);
+    await this.#allowance?.charge(transaction, action, isReplacement);
+    const hash = transaction.hash ?? "";
     try {
       await this.#endpoint.send("eth_sendRawTransaction", [raw]);
     } catch (error) {
@@ -325,7 +350,8 @@ export class TransactionSender {
     const baseFee = BigInt(baseFeePerGas);
     if (baseFee > this.#maximumFee) {
       const message = `the ledger's base fee of ${baseFee} wei per gas is above the limit of ${this.#maximumFee}`;
-      throw new LedgerError("unsendable", message, { baseFee, limit: this.#maximumFee });
+      const advice = "Wait until the fee falls. `swarmkeep validator init --max-fee` raises the limit of a validator.";
+      throw new LedgerError("unsendable", message, { baseFee, limit: this.#maximumFee }, undefined, advice);
     }
     const tip = BigInt(String(suggested));
     const maxFeePerGas = smaller(2n * baseFee + tip, this.#maximumFee);

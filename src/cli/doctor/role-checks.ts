@@ -30,6 +30,7 @@ const WARNINGS: readonly (readonly [field: string, check: Check, remedy: string]
   ["clockWarning", "clock", SYNCHRONISE],
   ["finalityWarning", "node", "Check the chain. If it stays that slow, exit before the next handover."],
   ["entryWarning", "registration", "Restart it with funds in its account, so that it changes its entry."],
+  ["spendingWarning", "balance", "See docs/spending.md for the limits of a validator."],
   ["reachWarning", "reachability", "Open or forward the port of its registered address for the other validators."],
 ];
 

@@ -17,6 +17,7 @@ import { type Places, placesOf } from "../../base/ledger/places.js";
 import { RELEASES, type Release, releaseOf } from "../../base/ledger/release.js";
 import { TransactionSender } from "../../base/ledger/sender.js";
 import { SharedSender } from "../../base/ledger/shared-sender.js";
+import type { Allowance } from "../../base/ledger/spending/allowance.js";
 import { hexNumber } from "../../base/ledger/source.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -209,12 +210,13 @@ export async function withSender<T>(
   endpoint: Endpoint,
   account: string | Account | SharedAccount,
   work: (sender: TransactionSender) => Promise<T>,
+  allowance?: Allowance,
 ): Promise<T> {
   const given = typeof account === "string" ? new Wallet(account) : account;
   const sender =
     "turns" in given
-      ? new SharedSender({ endpoint, wallet: given.wallet, turns: given.turns, pollMs: 250 })
-      : new TransactionSender({ endpoint, wallet: given, pollMs: 250 });
+      ? new SharedSender({ endpoint, wallet: given.wallet, turns: given.turns, pollMs: 250, allowance })
+      : new TransactionSender({ endpoint, wallet: given, pollMs: 250, allowance });
   try {
     return await work(sender);
   } finally {

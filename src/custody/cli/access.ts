@@ -7,9 +7,13 @@ import { WholeKey } from "../client/whole-key/whole-key.js";
 import { type CommandContext, readInput } from "../../cli/shared/command.js";
 
 /** For commands that only read the folder: they work beside an agent, and beside one another. */
-export async function using(context: CommandContext, work: (access: KeyAccess) => Promise<void>): Promise<void> {
+export async function using(
+  context: CommandContext,
+  work: (access: KeyAccess) => Promise<void>,
+  limits?: Parameters<typeof openAccess>[2],
+): Promise<void> {
   const path = context.dataFolder(KEYS_ROLE);
-  const access = await openAccess(path, await context.passphrase(path));
+  const access = await openAccess(path, await context.passphrase(path), limits);
   try {
     await work(access);
   } finally {

@@ -13,13 +13,14 @@ import { type Logger, createLogger } from "../../base/runtime/log.js";
 import { stopOnSignal } from "../../base/runtime/signals.js";
 import { when } from "../../base/statements/time.js";
 import { action } from "../../cli/shared/command.js";
+import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../../cli/shared/daily-fees.js";
 import { using } from "./access.js";
 import { type TransitOptions, serveTransit, withTransitOptions } from "./transit.js";
 
 /** Deletions and changes take effect after an hour at the earliest. */
 const LOOK_MILLISECONDS = 1_800_000;
 
-interface AgentOptions extends TransitOptions {
+interface AgentOptions extends TransitOptions, DailyFeesOptions {
   readonly socket?: string;
   readonly sshKey?: readonly string[];
   readonly certificate?: readonly string[];
@@ -37,10 +38,11 @@ export function registerAgent(group: Command): void {
     .option(
       "--certificate <file...>",
       "SSH certificates of these keys to offer; the files are read again for each login",
-    );
+    )
+    .addOption(dailyFeesOption());
   withTransitOptions(command).action(
     action<AgentOptions>(async (context, options) => {
-      await using(context, async (access) => {
+      const serve = async (access: KeyAccess): Promise<void> => {
         const { folder } = access;
         const log = createLogger({ name: "keys-agent" });
         const offered = await offeredKeys(access, { names: options.sshKey, certificates: options.certificate, log });
@@ -59,7 +61,8 @@ export function registerAgent(group: Command): void {
         } finally {
           for (const stop of stops) await stop();
         }
-      });
+      };
+      await using(context, serve, { dailyFees: dailyFeesOf(options) });
     }),
   );
 }

@@ -1,4 +1,6 @@
 /** The folder of a custody client with its connections to custodians and, if it has a mesh, to the ledger. */
+import { join } from "node:path";
+
 import { currentVersion, precedesListed } from "./catching-up.js";
 import { CustodianClient } from "./custodian-client.js";
 import type { KeyAccess } from "./custody-keys.js";
@@ -13,8 +15,15 @@ export interface OpenAccess extends KeyAccess {
   close(): Promise<void>;
 }
 
-/** @throws SwarmkeepError as `openKeys` */
-export async function openAccess(path: string, passphrase: string): Promise<OpenAccess> {
+/**
+ * @param limits those of a daemon; a single command has none
+ * @throws SwarmkeepError as `openKeys`
+ */
+export async function openAccess(
+  path: string,
+  passphrase: string,
+  limits?: { readonly dailyFees: bigint | undefined },
+): Promise<OpenAccess> {
   const folder = await openKeys(path, passphrase);
   const { identity, ledger, directories } = folder;
   const trust = new TrustBook(folder.trust, identity.pin);
@@ -28,6 +37,7 @@ export async function openAccess(path: string, passphrase: string): Promise<Open
     ...ledger,
     identity,
     folder: directories,
+    spending: limits && { ...limits, folder: join(folder.path, "spending") },
     copies: copiesAt({ folder, custodians }),
   });
   return {

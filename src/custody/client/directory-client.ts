@@ -1,6 +1,7 @@
 /** Has new versions of a customer's keys listed in the directory on the ledger (docs/protocol.md, section 21.6). */
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
+import { Allowance } from "../../base/ledger/spending/allowance.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { retry } from "../../base/runtime/retry.js";
 import { type AuditAnchor, anchorDigest, anchorId, changeOfAnchors, encodeAnchorUpdate } from "../core/audit-anchor.js";
@@ -49,6 +50,8 @@ export interface DirectoryOptions {
   readonly maximumUpdates?: number;
   /** Custodians that keep a copy of the directory. */
   readonly copies?: DirectoryCopies;
+  /** Limit of a daemon's fees in wei, and the folder in which they are counted. */
+  readonly spending?: { readonly folder: string; readonly dailyFees: bigint | undefined } | undefined;
   /** Has the committee sign an encoded update. */
   readonly signBySwarm?: (update: Uint8Array, digest: Uint8Array, path: string) => Promise<Uint8Array>;
 }
@@ -230,7 +233,8 @@ export class DirectoryClient {
     path: string,
     encode: (signed: Pick<DirectoryUpdate, "directory" | "customerKey" | "signature">) => Uint8Array,
   ): Promise<void> {
-    const { mesh, identity, privateKey } = this.#options;
+    const { mesh, identity, privateKey, spending } = this.#options;
+    const allowance = spending && new Allowance({ ...spending, daemon: "keys run" });
     const { meshId, chainId, keyDirectory } = mesh;
     const directory = fromHex0x(keyDirectory);
     const digest = directoryDigest(domainSeparator({ chainId, meshId, verifyingContract: directory }), change);
@@ -239,7 +243,12 @@ export class DirectoryClient {
     const call = { to: keyDirectory, data: updateCall(change, await this.#signBySwarm(update, digest, path)) };
     const endpoint = await firstEndpoint(mesh.rpc, chainId);
     try {
-      await withSender(endpoint, privateKey, (sender) => sender.send({ ...call, action: "update the key directory" }));
+      await withSender(
+        endpoint,
+        privateKey,
+        (sender) => sender.send({ ...call, action: "update the key directory" }),
+        allowance,
+      );
     } finally {
       endpoint.close();
     }

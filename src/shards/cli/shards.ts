@@ -32,6 +32,7 @@ import { when } from "../../base/statements/time.js";
 import { parseCount, parseDuration, checkedScope } from "../../base/runtime/option-values.js";
 import { parseRetention, warnOfEnding } from "./retention.js";
 import { type CommandContext, action, asSwarmkeepError, parseHex, renderError } from "../../cli/shared/command.js";
+import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../../cli/shared/daily-fees.js";
 import { type TokenOptions, choose, parseKeyType, tokenPlace, withTokenOptions } from "../../cli/shared/options.js";
 import { withRegistrar, withSharedRegistrar } from "../../cli/shared/sessions.js";
 import { YES } from "../../cli/shared/terminal.js";
@@ -66,6 +67,7 @@ export function registerGeneratorCommands(group: Command): void {
     group.command("run").description("rotate a fleet's shards on schedule and monitor their holders, until stopped"),
   )
     .option("--interval <time>", "interval between checks", "30s")
+    .addOption(dailyFeesOption())
     .action(action(serve));
   group
     .command("check")
@@ -153,6 +155,7 @@ async function withTurns(
   context: CommandContext,
   fleetId: number,
   work: (turn: GeneratorTurn) => Promise<void>,
+  limits?: { readonly dailyFees: bigint | undefined },
 ): Promise<void> {
   await withSharedRegistrar(context, async (registrar) => {
     const source = await openMaster(registrar);
@@ -161,7 +164,7 @@ async function withTurns(
         during(`shards of fleet ${fleetId}`, (report) => {
           const onProgress: Generator["onProgress"] = (done, total, what) =>
             report(`${what}, ${done.toLocaleString("en-US")} of ${total.toLocaleString("en-US")}`, done / total);
-          return generatorTurns(registrar, source, fleetId, onProgress)(step, signal);
+          return generatorTurns(registrar, source, fleetId, onProgress, limits)(step, signal);
         }),
       );
     } finally {
@@ -247,7 +250,10 @@ async function generate(context: CommandContext, options: OrderOptions): Promise
   });
 }
 
-async function serve(context: CommandContext, options: OrderOptions & { readonly interval: string }): Promise<void> {
+async function serve(
+  context: CommandContext,
+  options: OrderOptions & DailyFeesOptions & { readonly interval: string },
+): Promise<void> {
   const changes = changesOf(options);
   const intervalSeconds = parseDuration(options.interval, "--interval");
   const controller = new AbortController();
@@ -255,7 +261,7 @@ async function serve(context: CommandContext, options: OrderOptions & { readonly
   process.once("SIGINT", stop).once("SIGTERM", stop);
   try {
     const { fleetId } = changes;
-    await withTurns(context, fleetId, (turn) => {
+    const keep = (turn: GeneratorTurn): Promise<void> => {
       context.print(
         { event: "started", fleetId, intervalSeconds },
         `started      checks the shards of fleet ${fleetId} and their holders every ${intervalSeconds} s, and reports changes; Ctrl-C stops it`,
@@ -264,7 +270,8 @@ async function serve(context: CommandContext, options: OrderOptions & { readonly
         { turn, changes, clock: systemClock, intervalSeconds, onEvent: (event) => tell(context, event) },
         controller.signal,
       );
-    });
+    };
+    await withTurns(context, fleetId, keep, { dailyFees: dailyFeesOf(options) });
   } finally {
     process.off("SIGINT", stop).off("SIGTERM", stop);
   }

@@ -508,4 +508,17 @@ describe("the ledger's directory of custody keys", () => {
       expect((await client.folder.read("alone")).unfinished).to.equal(undefined);
     });
   });
+
+  it("is updated by a daemon only within its daily fees", async () => {
+    const { identity, directories: folder } = client.folder;
+    const createWithin = (dailyFees: bigint) => {
+      const spending = { folder: join(path, "spending"), dailyFees };
+      const directory = new DirectoryClient({ mesh, identity, privateKey, folder, patience: 0, signBySwarm, spending });
+      return createKey({ ...client, directory }, "limited", newKey(servers.slice(0, 3), 2, identity.pin)).finally(() =>
+        directory.close(),
+      );
+    };
+    expect(await codeOf(createWithin(1n))).to.equal("spending-limit");
+    expect(await access.directory.reader.listingOf(await createWithin(10n ** 18n))).to.equal("current");
+  });
 });

@@ -47,7 +47,13 @@ export const VALIDATOR = {
   listen: [ADDRESS, REQUIRED, "address for other validators and for devices"],
   endpoint: [ADDRESS, REQUIRED, "public address of `listen`, which is written to the ledger"],
   scope: ["scope", REQUIRED, "location, such as `geo:u33` or `grp:city/north`"],
-  stakeWei: ["digits as text", "the mesh's minimum", "stake of its registration"],
+  stakeWei: [
+    "digits as text",
+    "the mesh's minimum",
+    "stake of each registration; it [pays no more](../spending.md#stake)",
+  ],
+  monthlyStakes: ["number", 3, "stakes that it pays in any 30 days, 0 to 100"],
+  dailyFeesWei: ["digits as text", "2 ether", "[limit of its fees](../spending.md#fees) in any 24 hours"],
   maximumFeeGwei: ["number", 500, "highest price for a unit of gas, 1 to 1,000,000"],
   postEvery: [
     "number or `auto`",

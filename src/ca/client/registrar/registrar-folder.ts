@@ -234,7 +234,7 @@ export async function openSharedRegistrar(
 }
 
 function isUnderFolderLock([first, second = ""]: readonly string[]): boolean {
-  if (first !== "shards") return first !== "locks";
+  if (first !== "shards") return first !== "locks" && first !== "spending";
   return second !== "locks" && fleetOfFile(second) === undefined;
 }
 

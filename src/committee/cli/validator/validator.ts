@@ -37,12 +37,13 @@ import {
   withIpfsOptions,
 } from "../../../cli/shared/options.js";
 import { registerApply } from "./apply.js";
+import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../../../cli/shared/daily-fees.js";
 import { registerApprove } from "./approve.js";
 import { registerDeclare } from "./declare.js";
 import { registerRewards } from "./rewards.js";
 import { registerStake } from "./stake.js";
 
-interface InitOptions extends KeystoreOptions, IpfsOptions {
+interface InitOptions extends KeystoreOptions, IpfsOptions, DailyFeesOptions {
   readonly operator?: string;
   readonly listen?: string;
   readonly endpoint?: string;
@@ -61,6 +62,7 @@ interface InitOptions extends KeystoreOptions, IpfsOptions {
   readonly crlListen?: string;
   readonly postEvery?: string;
   readonly maxFee?: string;
+  readonly monthlyStakes?: string;
   readonly customer?: readonly string[];
 }
 
@@ -91,7 +93,11 @@ export function register(group: Command): void {
         "--scope <scope>",
         "location of the validator, such as geo:u33 or grp:city/north; required in the first run",
       )
-      .option("--stake <amount>", "stake for the registration, such as 2.5ETH (default: the mesh's minimum)")
+      .option(
+        "--stake <amount>",
+        "stake for each registration, such as 2.5ETH (default: the mesh's minimum, unless a move raises it)",
+      )
+      .option("--monthly-stakes <number>", "limit for the number of stakes that it pays in any 30 days (default: 3)")
       .option("--est-listen <host:port>", "address for EST (RFC 7030) and ACME (RFC 8555); by default both are off")
       .option("--p256-listen <host:port>", "the same with the P-256 issuer (experimental); by default off")
       .option("--est-endpoint <host:port>", "public address of --est-listen behind a proxy or a forwarded port")
@@ -116,6 +122,7 @@ export function register(group: Command): void {
         "post every n-th scheduled revocation head to the ledger, or 0 for none; a new validator has auto: at a change, and before the posted one expires",
       )
       .option("--max-fee <gwei>", "highest price per gas for its transactions (default: 500)")
+      .addOption(dailyFeesOption())
       .addOption(customerOption()),
   )
     .addOption(fastKeystore())
@@ -207,6 +214,8 @@ function settingsOf(options: InitOptions, before: ValidatorSettings | undefined)
   const isAuto = options.postEvery === undefined ? before === undefined : options.postEvery === "auto";
   const postEvery = isAuto ? "auto" : number(options.postEvery);
   const maximumFeeGwei = number(options.maxFee);
+  const dailyFeesWei = dailyFeesOf(options)?.toString();
+  const monthlyStakes = number(options.monthlyStakes);
   return {
     ...before,
     ...addresses,
@@ -225,6 +234,8 @@ function settingsOf(options: InitOptions, before: ValidatorSettings | undefined)
     ...(options.crlListen === undefined ? {} : { crlListen: options.crlListen }),
     ...(postEvery === undefined ? {} : { postEvery }),
     ...(maximumFeeGwei === undefined ? {} : { maximumFeeGwei }),
+    ...(dailyFeesWei === undefined ? {} : { dailyFeesWei }),
+    ...(monthlyStakes === undefined ? {} : { monthlyStakes }),
     ...ipfsSettings(options, before?.ipfs),
     ...customersOf(options.customer),
   };

@@ -22,7 +22,7 @@ export interface EntrySettings {
   readonly endpoint: string;
   /** Its location. */
   readonly scope: string;
-  /** Wei that it stakes on registration, in decimal digits; by default the mesh's minimum. */
+  /** Wei that it stakes on registration, in decimal digits; it never pays more. For the default see `stakeLimit`. */
   readonly stakeWei?: string;
 }
 
@@ -77,7 +77,7 @@ export async function ensureRegistered(options: MembershipOptions): Promise<void
 
 /**
  * Creates this validator's entry in a registry that has admitted it, with a stake of `minimum` wei unless its settings
- * specify one.
+ * specify more. The sender's allowance refuses a minimum above `stakeLimit`.
  */
 export async function register(
   options: Omit<MembershipOptions, "projection" | "registry">,
@@ -85,7 +85,8 @@ export async function register(
   minimum: bigint,
 ): Promise<void> {
   const { sender, settings } = options;
-  const value = settings.stakeWei === undefined ? minimum : BigInt(settings.stakeWei);
+  const chosen = BigInt(settings.stakeWei ?? 0);
+  const value = chosen > minimum ? chosen : minimum;
   const data = INTERFACES.registry.encodeFunctionData("register", [registration(options)]);
   await sender.send({ to: registry, data, value, action: "register the validator" });
 }

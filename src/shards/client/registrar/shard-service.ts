@@ -4,6 +4,7 @@
  * in a row.
  */
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
+import { Allowance } from "../../../base/ledger/spending/allowance.js";
 import { type Holder, decodeHolders } from "../../core/shard-map.js";
 import { type Clock, pause, seconds, systemClock } from "../../../base/runtime/clock.js";
 import type { KeySource } from "../../keys/derivation.js";
@@ -32,24 +33,30 @@ const FAILURES = 2;
 /** Runs `work` with a generator that has the fleet's lock. @param signal ends the wait for the lock */
 export type GeneratorTurn = <T>(work: (generator: Generator) => Promise<T>, signal?: AbortSignal) => Promise<T>;
 
-/** Each turn opens the ledger again, since the mesh may have moved to other contracts, or an endpoint failed. */
+/**
+ * Each turn opens the ledger again, since the mesh may have moved to other contracts, or an endpoint failed.
+ * @param limits those of `shards run`; a single command has none
+ */
 export function generatorTurns(
   registrar: RegistrarFolder,
   source: KeySource,
   fleetId: number,
   onProgress: NonNullable<Generator["onProgress"]> = () => undefined,
+  limits?: { readonly dailyFees: bigint | undefined },
 ): GeneratorTurn {
   const { mesh, wallet, sealer } = registrar;
   const folder = registrar.folder.file("shards");
   const nowSeconds = (): number => seconds(systemClock);
   const own = { wallet, sealer, folder, batches: batchesFolder(registrar), source, nowSeconds, onProgress };
+  const spending = registrar.folder.file("spending", String(fleetId));
+  const allowance = limits && new Allowance({ ...limits, daemon: "shards run", folder: spending });
   return (work, signal) =>
     withFleetLock(
       folder,
       fleetId,
       () =>
         withLedger(mesh, (ledger) =>
-          withSender(ledger.endpoint, registrar, (sender) => work({ ...own, ledger, sender })),
+          withSender(ledger.endpoint, registrar, (sender) => work({ ...own, ledger, sender }), allowance),
         ),
       signal,
     );

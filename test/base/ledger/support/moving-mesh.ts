@@ -22,11 +22,15 @@ export interface MovingMesh {
 }
 
 /** @param next by default the contracts of this source */
-export async function movingMesh(former: Deployer, next?: Deployer): Promise<MovingMesh> {
+export async function movingMesh(
+  former: Deployer,
+  next?: Deployer,
+  parameters?: Parameters<typeof begin>[1],
+): Promise<MovingMesh> {
   const connection = await network.create();
   const from = await use(await openMesh(connection, 1n, { deploy: former(connection) }));
   const successor = await deployMesh(connection, 1n, { from, ...(next && { deploy: next(connection) }) });
-  await begin(successor);
+  await begin(successor, parameters);
   await nameSuccessor(from, successor);
   const snapshot = await connection.networkHelpers.takeSnapshot();
   const served = await serve(connection.provider);

@@ -60,6 +60,10 @@ describe("a validator's commands", () => {
     expect(apart).to.include({ endpoint: "gate.example:7002", scope: "geo:u33d", sidePort: 7003 });
     // One setting is changed, and the others are kept.
     expect(await init("--side-port", "7005")).to.deep.equal({ ...apart, sidePort: 7005 });
+    expect(await init("--daily-fees", "5gwei", "--monthly-stakes", "1")).to.include({
+      dailyFeesWei: "5000000000",
+      monthlyStakes: 1,
+    });
     expect(apart).not.to.have.property("announce");
     expect(await init("--announce", "eth0,wlan0")).to.have.deep.property("announce", ["eth0", "wlan0"]);
     expect(await init("--no-announce")).to.have.deep.property("announce", []);

@@ -1,6 +1,6 @@
 /** A validator's part in a move to other contracts, with the contracts in this process. */
 import { expect } from "chai";
-import { getBytes } from "ethers";
+import { getBytes, parseEther } from "ethers";
 
 import type { CeremonyKind } from "../../../../src/base/crypto/transcript.js";
 import type { Endpoint } from "../../../../src/base/ledger/endpoint.js";
@@ -10,6 +10,7 @@ import { Places, placesOf } from "../../../../src/base/ledger/places.js";
 import { Projection } from "../../../../src/base/ledger/projection.js";
 import { TransactionSender } from "../../../../src/base/ledger/sender.js";
 import { LedgerSource } from "../../../../src/base/ledger/source.js";
+import { Allowance } from "../../../../src/base/ledger/spending/allowance.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { systemClock } from "../../../../src/base/runtime/clock.js";
@@ -18,9 +19,11 @@ import type { RepeatedCall, RepeatedSender } from "../../../../src/committee/nod
 import type { Replayed } from "../../../../src/committee/node/office/ceremony-archive.js";
 import { type CeremonyOptions, CeremonyRunner } from "../../../../src/committee/node/office/ceremony.js";
 import { COPY_TURN_SECONDS, LateCopying } from "../../../../src/committee/node/office/late-copying.js";
+import { ensureRegistered } from "../../../../src/committee/node/office/membership.js";
 import { PAUSE_SECONDS } from "../../../../src/committee/node/office/move-pause.js";
 import { MoveWatch, type MoveWatchOptions } from "../../../../src/committee/node/office/move-watch.js";
 import { RotationRunner } from "../../../../src/committee/node/office/rotation.js";
+import { stakeLimit } from "../../../../src/committee/node/office/stake-limit.js";
 import { type MeshContext, meshContext } from "../../../../src/committee/node/mesh-context.js";
 import { type FinalisedBlock, SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { DAY, type Mesh, secretOf, word } from "../../../contracts/mesh.js";
@@ -37,6 +40,8 @@ import { type Deployer, release1, release2 } from "../../../contracts/releases.j
 import { HOLDERS, mapOf } from "../../../contracts/shard-map-fixture.js";
 import { endpointOf } from "../../../base/ledger/support/chain.js";
 import { type MovingMesh, movingMesh, walletOf } from "../../../base/ledger/support/moving-mesh.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { codeOf } from "../../../errors.js";
 import { ShardBook } from "../../../../src/shards/ledger/shard-book.js";
 import { proveShardMaps } from "../../../../src/shards/ledger/map-proof.js";
 
@@ -56,12 +61,13 @@ let senders: TransactionSender[];
 let warnings: unknown[];
 
 /** Gives each test of the suite the mesh with all records copied, and a reader that has seen no block yet. */
-function withMove(former: Deployer, successor?: Deployer): void {
+function withMove(former: Deployer, successor?: Deployer, parameters?: { minimumStake: bigint }): void {
   before(async () => {
-    moving = await movingMesh(former, successor);
+    moving = await movingMesh(former, successor, parameters);
     ({ from, next } = moving);
   });
   after(() => moving.close());
+  after(removeScratchFolders);
   beforeEach(async () => {
     await moving.reset();
     await adoptAll(from, next);
@@ -88,13 +94,20 @@ async function follow(): Promise<FinalisedBlock> {
   return block;
 }
 
-async function optionsOf(i: number): Promise<MoveWatchOptions> {
-  const sender = new TransactionSender({ endpoint, wallet: walletOf(i), pollMs: 20 });
+async function optionsOf(i: number, ether?: string): Promise<MoveWatchOptions> {
+  const { provider } = endpoint;
+  const settings = {
+    endpoint: "validator.example:8443",
+    scope: "geo:u33dc",
+    ...(ether && { stakeWei: String(parseEther(ether)) }),
+  };
+  const stake = () =>
+    stakeLimit({ settings, account: walletOf(i).address, places: context.places, projection, provider });
+  const allowance = new Allowance({ daemon: "validator run", folder: await scratchFolder(), stake });
+  const sender = new TransactionSender({ endpoint, wallet: walletOf(i), pollMs: 20, allowance });
   senders.push(sender);
   const keys = { blsSecret: secretOf(200n + BigInt(i)), tls: await tlsIdentity(await generateTlsKey()) };
-  const settings = { endpoint: "validator.example:8443", scope: "geo:u33dc" };
   const log = { info: () => undefined, warn: (text: unknown) => warnings.push(text) } as unknown as Logger;
-  const { provider } = endpoint;
   return { context, projection, provider, sender, keys, settings, bls: blstBls, log } as unknown as MoveWatchOptions;
 }
 
@@ -106,6 +119,31 @@ async function takeOver(): Promise<void> {
   for (const i of [0, 1, 2]) if ((await stateOf(i)) === 1n) await register(next, i);
   await next.groupKeys.takeOver();
 }
+
+describe("a validator whose next contracts require a stake of 9,000 ether instead of 1", () => {
+  const minimumStake = parseEther("9000");
+  withMove(release2, undefined, { minimumStake });
+  const step = async (i: number, ether?: string) => new MoveWatch(await optionsOf(i, ether)).step(await follow());
+  const paid = () => from.on.ethers.provider.getBalance(next.registry);
+
+  it("pays nothing, with or without a seat, unless its operator has set as much", async () => {
+    for (const i of [0, 5])
+      for (const ether of [undefined, "8999"]) expect(await codeOf(step(i, ether))).to.equal("spending-limit");
+    expect(await paid()).to.equal(0n);
+    await step(0, "9001");
+    expect(await paid()).to.equal(parseEther("9001"));
+  });
+
+  it("pays nothing after the move either, while the new minimum is the limit of those that have paid it", async () => {
+    for (const i of [0, 1, 2]) await step(i, "9000");
+    await takeOver();
+    await follow();
+    const late = { ...(await optionsOf(5)), registry: next.registry };
+    expect(await codeOf(ensureRegistered(late))).to.equal("spending-limit");
+    expect(await paid()).to.equal(3n * minimumStake);
+    expect(await stakeLimit({ ...late, places: context.places, account: walletOf(0).address })).to.equal(minimumStake);
+  });
+});
 
 describe("a validator of a mesh that moves", () => {
   withMove(release2);

@@ -93,6 +93,13 @@ describe("the daemon of a fleet's shards", () => {
     });
   });
 
+  it("reports a version that exceeds its daily fees, and publishes it under a higher limit", async () => {
+    const refusal = await serve(await world.turns(1, world.path, 1n), 1, SMALL).catch((error) => error);
+    expect(refusal.advice).to.include("`swarmkeep shards run` with `--daily-fees");
+    expect(await shards().latestVersion(1, 0)).to.equal(0n);
+    expect(namesOf(await serve(await world.turns(1, world.path, 10n ** 18n), 1, SMALL))).to.deep.equal(["rotated"]);
+  });
+
   it("recovers the version in force in an old backup, checks its holders, and continues with its settings", async () => {
     await world.generate(SMALL);
     const old = await backup();

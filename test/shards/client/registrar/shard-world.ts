@@ -54,7 +54,7 @@ export interface ShardWorld {
   /** Awaited before a holder accepts a delivery. */
   onDelivery: (fleetId: number) => Promise<void> | void;
   /** Opens a registrar's folder as a daemon does, until the world is closed. */
-  turns(fleetId: number, path?: string): Promise<GeneratorTurn>;
+  turns(fleetId: number, path?: string, dailyFees?: bigint): Promise<GeneratorTurn>;
   /** Creates the next version, as `shards generate` does. */
   generate(changes: OrderChanges): Promise<Run>;
   close(): Promise<void>;
@@ -80,10 +80,11 @@ export async function openShardWorld(): Promise<ShardWorld> {
     path,
     stores: [new Map(), new Map(), new Map()],
     onDelivery: () => undefined,
-    async turns(fleetId, at = path) {
+    async turns(fleetId, at = path, dailyFees) {
       const registrar = await openSharedRegistrar(at, PASSPHRASE);
       opened.push(registrar);
-      return generatorTurns(registrar, await openMaster(registrar), fleetId);
+      const limits = dailyFees === undefined ? undefined : { dailyFees };
+      return generatorTurns(registrar, await openMaster(registrar), fleetId, undefined, limits);
     },
     async generate(changes) {
       const turn = await world.turns(changes.fleetId);

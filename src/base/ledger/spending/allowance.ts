@@ -1,0 +1,202 @@
+/**
+ * The limits of a daemon's spending (docs/spending.md). A transaction counts with the highest cost that its signature
+ * permits, and before it leaves the process: estimates, prices and receipts come from a node, which may lie.
+ */
+import { type Transaction, formatEther } from "ethers";
+
+import { type Clock, systemClock } from "../../runtime/clock.js";
+import type { Logger } from "../../runtime/log.js";
+import { SwarmkeepError } from "../../statements/errors.js";
+import { DEVELOPMENT_CHAINS } from "../development-chain.js";
+import type { Endpoint } from "../endpoint.js";
+import { LedgerError } from "../errors.js";
+import { type Spent, changeSpent, readSpent } from "./spent.js";
+import { type Daemon, type Purpose, purposesOf } from "./unasked.js";
+
+const DEFAULT_DAILY_FEES = 2n * 10n ** 18n;
+/** The first registration, a move, and one repetition of either. */
+const DEFAULT_MONTHLY_STAKES = 3;
+const HOUR = 3_600_000;
+const HOURS = { fees: 24, stakes: 30 * 24 } as const;
+/** A replacement for an older nonce counts in full. */
+const KEPT_NONCES = 64;
+
+export interface AllowanceOptions {
+  readonly daemon: Daemon;
+  /** For the record of what was spent. */
+  readonly folder: string;
+  /** Wei in any 24 hours. By default `DEFAULT_DAILY_FEES`, and no limit on a development chain. */
+  readonly dailyFees?: bigint | undefined;
+  /** Returns the highest stake in wei; by default no stake is paid. */
+  readonly stake?: () => Promise<bigint>;
+  /** Payments of a stake in any 30 days. */
+  readonly monthlyStakes?: number | undefined;
+  readonly clock?: Pick<Clock, "now">;
+  readonly log?: Pick<Logger, "error">;
+}
+
+interface Intent {
+  readonly to?: string;
+  readonly data: string;
+  readonly value?: bigint;
+  readonly action: string;
+}
+
+interface FeeTerms {
+  readonly action: string;
+  readonly hour: number;
+  readonly dailyFees: bigint;
+  readonly isReplacement: boolean;
+}
+
+export class Allowance {
+  readonly #options: AllowanceOptions;
+  readonly #clock: Pick<Clock, "now">;
+  readonly #purposes: ReadonlyMap<string, Purpose>;
+  /** The last refusal for each purpose, with its time and that of the last line in the log. */
+  readonly #refusals = new Map<Purpose | undefined, { text: string; at: number; logged: number }>();
+
+  constructor(options: AllowanceOptions) {
+    this.#options = options;
+    this.#clock = options.clock ?? systemClock;
+    this.#purposes = purposesOf(options.daemon);
+  }
+
+  /** The refusals of the last hour with their remedies, one for each purpose. */
+  get warnings(): string[] {
+    const recent = [...this.#refusals.values()].filter(({ at }) => this.#clock.now() - at < HOUR);
+    return recent.map(({ text }) => text);
+  }
+
+  /**
+   * Checks the function and the value of a call, before its gas is estimated.
+   * @throws LedgerError `spending-limit`, and those of the endpoint
+   */
+  async expectAllowed({ to, data, value = 0n, action }: Intent, endpoint: Pick<Endpoint, "send">): Promise<void> {
+    const { daemon, folder, stake } = this.#options;
+    const purpose = this.#purposeOf(data);
+    if (to === undefined || purpose === undefined || (value > 0n && !purpose.isStake)) {
+      throw refusal(action, `\`${daemon}\` sends no such transaction`, "Report this as a bug.");
+    }
+    if (value === 0n) return;
+    const limit = (await stake?.()) ?? 0n;
+    if (value > limit) {
+      const problem = `${to} requires a stake of ${formatEther(value)} ETH, above the limit of ${formatEther(limit)} ETH`;
+      const remedy = this.#remedy(`--stake ${formatEther(value)}ETH`);
+      throw refusal(action, problem, `Confirm contract and amount with the mesh's founder. ${remedy}`);
+    }
+    // A payment that failed or was lost may be repeated. The monthly limit holds even if the node hides a receipt.
+    for (const { hash } of (await readSpent(folder)).stakes.filter((one) => one.to === to.toLowerCase())) {
+      const receipt = (await endpoint.send("eth_getTransactionReceipt", [hash])) as { status?: unknown } | null;
+      if (receipt?.status !== "0x1") continue;
+      const advice = "Wait until that block is final. If this lasts, check the node and the contract.";
+      throw new LedgerError(
+        "behind",
+        `the transaction ${hash} has paid the stake to ${to} already`,
+        { hash },
+        undefined,
+        advice,
+      );
+    }
+  }
+
+  /**
+   * Records a signed transaction, which may then be sent.
+   * @param isReplacement whether it replaces a stuck one; that is not rationed, since all later ones wait for it
+   * @throws LedgerError `spending-limit`, and errors of files
+   */
+  async charge(transaction: Transaction, action: string, isReplacement: boolean): Promise<void> {
+    const { chainId, value, nonce, to, hash } = transaction;
+    const usual = DEVELOPMENT_CHAINS.includes(chainId) ? undefined : DEFAULT_DAILY_FEES;
+    const { folder, dailyFees = usual } = this.#options;
+    if (dailyFees === undefined && value === 0n) return;
+    const refused = await changeSpent(folder, (spent) => {
+      const hour = Math.floor(this.#clock.now() / HOUR);
+      // Entries of a clock that was ahead count from now, so that they expire too.
+      for (const one of [...spent.fees, ...spent.stakes]) one.hour = Math.min(one.hour, hour);
+      spent.fees = spent.fees.filter((one) => one.hour >= hour - HOURS.fees);
+      const recent = spent.stakes.filter((one) => one.hour >= hour - HOURS.stakes);
+      const problem =
+        this.#stakeRefusal(recent, transaction, action) ??
+        (dailyFees === undefined
+          ? undefined
+          : this.#countFee(spent, transaction, { action, hour, dailyFees, isReplacement }));
+      if (problem === undefined && value > 0n && !recent.some((one) => one.hash === hash)) {
+        spent.stakes.push({ hour, nonce, to: String(to).toLowerCase(), hash: String(hash) });
+      }
+      return problem;
+    });
+    if (refused !== undefined) throw refused;
+  }
+
+  /** Shows the operator a failure that needs its attention, whatever the caller of the sender does with the error. */
+  report(data: string, error: unknown): void {
+    if (!(error instanceof SwarmkeepError) || error.kind !== "environment") return;
+    const [purpose, at] = [this.#purposeOf(data), this.#clock.now()];
+    const text = `${error.message}. ${error.advice}`;
+    const logged = this.#refusals.get(purpose)?.logged ?? -Infinity;
+    const isDue = Math.abs(at - logged) >= HOUR;
+    if (isDue) this.#options.log?.error({ code: error.code }, text);
+    this.#refusals.set(purpose, { text, at, logged: isDue ? at : logged });
+  }
+
+  #stakeRefusal(recent: Spent["stakes"], { value, nonce }: Transaction, action: string): LedgerError | undefined {
+    const { monthlyStakes = DEFAULT_MONTHLY_STAKES } = this.#options;
+    const payments = new Set([nonce, ...recent.map((one) => one.nonce)]).size;
+    if (value === 0n || payments <= monthlyStakes) return undefined;
+    const problem = `it would be stake number ${payments} within 30 days, above the limit of ${monthlyStakes}`;
+    return refusal(action, problem, `Find out where the others went. ${this.#remedy(`--monthly-stakes ${payments}`)}`);
+  }
+
+  /** Adds the fee to the record, or returns the refusal. Of the transactions with one nonce, only one can be mined. */
+  #countFee(
+    spent: Spent,
+    { data, nonce, gasLimit, maxFeePerGas }: Transaction,
+    { action, hour, dailyFees, isReplacement }: FeeTerms,
+  ): LedgerError | undefined {
+    const fee = gasLimit * (maxFeePerGas ?? 0n);
+    const added = fee - (spent.nonces.find((one) => one.nonce === nonce)?.wei ?? 0n);
+    if (added <= 0n) return undefined;
+    const { name = "stuck transactions", isRationed = false } = this.#purposeOf(data) ?? {};
+    const own = spent.fees.filter(({ purpose }) => purpose === name);
+    const unused = dailyFees - (sum(spent.fees) - sum(own));
+    // Half of what the other purposes leave: no flood takes the fees of a ceremony, whose absence costs stake.
+    const left = (isRationed && !isReplacement ? unused / 2n : unused) - sum(own);
+    if (added > left) {
+      const rest = `${formatEther(left > 0n ? left : 0n)} ETH for ${name}`;
+      const problem = `it can cost ${formatEther(added)} ETH, and the daily limit of ${formatEther(dailyFees)} ETH leaves ${rest}`;
+      const remedy = this.#remedy("--daily-fees AMOUNT");
+      return refusal(action, problem, `Check the node's prices, and what causes the transactions. ${remedy}`);
+    }
+    const current = own.find((one) => one.hour === hour);
+    if (current === undefined) spent.fees.push({ hour, purpose: name, wei: added });
+    else current.wei += added;
+    spent.nonces = [...spent.nonces.filter((one) => one.nonce !== nonce), { nonce, wei: fee }].slice(-KEPT_NONCES);
+    return undefined;
+  }
+
+  #purposeOf(data: string): Purpose | undefined {
+    return this.#purposes.get(data.slice(0, 10));
+  }
+
+  #remedy(option: string): string {
+    const { daemon } = this.#options;
+    return daemon === "validator run"
+      ? `To allow it, stop the validator, run \`swarmkeep validator init ${option}\`, and start it again.`
+      : `To allow it, start \`swarmkeep ${daemon}\` with \`${option}\`.`;
+  }
+}
+
+function refusal(action: string, problem: string, advice: string): LedgerError {
+  return new LedgerError(
+    "spending-limit",
+    `the transaction to ${action} is not sent: ${problem}`,
+    {},
+    undefined,
+    advice,
+  );
+}
+
+function sum(entries: readonly { readonly wei: bigint }[]): bigint {
+  return entries.reduce((total, { wei }) => total + wei, 0n);
+}
