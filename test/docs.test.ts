@@ -15,6 +15,7 @@ import { releasedRoutes } from "./docs/released-routes.js";
 import { commandsPage } from "./docs/commands-page.js";
 import { errorsPage } from "./docs/errors-page.js";
 import { libraryPages } from "./docs/reference/library-pages.js";
+import { routesPage } from "./docs/reference/routes-page.js";
 import { settingsPage } from "./docs/reference/settings-files.js";
 import { run } from "./tools.js";
 
@@ -159,6 +160,7 @@ describe("generated pages (UPDATE_DOCS=1 updates them)", () => {
   const made: Readonly<Record<string, () => Promise<string> | string>> = {
     "docs/commands.md": commandsPage,
     "docs/errors.md": () => errorsPage(join(project, "src")),
+    "docs/reference/routes.md": routesPage,
     "docs/reference/settings.md": settingsPage,
   };
   const compare = (page: string, text: string): void => {

@@ -23,7 +23,8 @@ import { MemberCertificates } from "../ca/node/issuing/member-certificates.js";
 import { IssuanceQueue } from "../ca/node/issuing/queue.js";
 import { WordProver } from "../ca/node/issuing/word-prover.js";
 import type { DaemonHost, DaemonModule, MemberHost, ValidatorModule } from "../committee/node/module.js";
-import { routesWithCaller } from "../ca/node/callers.js";
+import { callerOf } from "../ca/node/callers.js";
+import type { GuardOptions } from "../committee/node/network/access.js";
 import { waysOf } from "../committee/node/network/caller.js";
 import { memberConnections, registeredPeers } from "../committee/node/network/peers.js";
 import { ReachWatch } from "../committee/node/network/reach-watch.js";
@@ -64,6 +65,7 @@ interface Core extends IssuingHost, Reached {
   readonly stores: Stores;
   readonly own: MemberCertificates;
   readonly reach: ReachWatch;
+  readonly guard: GuardOptions;
   readonly ca: CaModule;
   readonly committee: CommitteeModule;
   readonly measuring: DaemonModule;
@@ -160,8 +162,16 @@ async function openCore(
     onRefusal: () => putOff.inc(),
   });
   const calling = { context, ledger: signingStatus, signatures: checks.device, nowSeconds };
-  const calls = metrics.counter("swarmkeep_calls_total", "Requests, by the caller's credentials", ["by"]);
   const reach = new ReachWatch({ projection, account, clock, log });
+  const calls = metrics.counter("swarmkeep_calls_total", "Requests, by the caller's credentials", ["by"]);
+  const guard: GuardOptions = {
+    identify: (peer) => callerOf(calling, peer),
+    status: signingStatus,
+    onCall(caller) {
+      calls.inc({ by: waysOf(caller) });
+      reach.called(caller);
+    },
+  };
   const costly = new TokenBuckets(COSTLY);
   const member: IssuingHost = {
     ...reached,
@@ -177,14 +187,9 @@ async function openCore(
     issuing: { context, signingStatus, issued, inheritance, prover, checks, nodes, devices, queue, nowSeconds },
     term: () => committee.term,
     limited: ({ peer }) => expectToken(costly.take(addressKey(peer.address)), "of this kind from this address"),
-    withCaller: (routes) =>
-      routesWithCaller(routes, calling, (caller) => {
-        calls.inc({ by: waysOf(caller) });
-        reach.called(caller);
-      }),
   };
   const ca = await openCa(host, member, { stores, settings, own, inheritance, signal });
   const committee = await openCommittee(host, member, others);
   const measuring = openMeasuring(host, member, { ...others, calls: committee.calls });
-  return { ...reached, ...member, stores, own, reach, ca, committee, measuring };
+  return { ...reached, ...member, stores, own, reach, guard, ca, committee, measuring };
 }

@@ -151,12 +151,14 @@ class Validator implements RunningValidator {
     const { instanceLease } = parts.committee;
     const { psk, files, heads } = parts.stores;
     for (const module of modules) await module.beforeListening?.();
+    signingStatus.isCatchingUp = true;
     this.#listening = new Listening(ca.est);
     await this.#listening.open({
       settings,
       identity,
       psk,
       routes: modules.flatMap(({ routes }) => routes),
+      guard: parts.guard,
       acme: ca.acme,
       issuer: parts.issuer,
       memberOf: (peer) => validatorAt(calling, peer),
@@ -315,6 +317,7 @@ class Validator implements RunningValidator {
       for await (const batch of follower) {
         signingStatus.finalised = batch.through;
         if (!batch.upToDate) continue;
+        signingStatus.isCatchingUp = false;
         if (place !== first.place()) {
           place = first.place();
           // Registers at the current contracts, unless it did before the move.

@@ -11,7 +11,7 @@ import { Projection } from "../base/ledger/projection.js";
 import { SNAPSHOT_FILE } from "../base/ledger/snapshot.js";
 import { StateFollower } from "../base/ledger/state-follower.js";
 import { parseListen } from "../base/net/endpoint.js";
-import { type Route, type RunningServer, startServer } from "../base/net/server.js";
+import { type RunningServer, startServer } from "../base/net/server.js";
 import { PATH, encodeStatus } from "../committee/core/api.js";
 import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
@@ -25,10 +25,11 @@ import { knownAuthority } from "../ca/node/issuing/authority.js";
 import { meshContext } from "../committee/node/mesh-context.js";
 import type { LedgerHost } from "../committee/node/module.js";
 import type { CalledRoute, ObservedLedger } from "../committee/node/network/caller.js";
-import { routesWithCaller } from "../ca/node/callers.js";
+import { callerOf } from "../ca/node/callers.js";
 import type { FinalisedBlock } from "../committee/node/signing-status.js";
 import type { OpenedHolder } from "./holder-folder.js";
 import { openHolderShards } from "../shards/node/index.js";
+import { guardedRoutes } from "../committee/node/network/access.js";
 
 export interface HolderOptions extends OpenedHolder {
   readonly folder: DataFolder;
@@ -75,8 +76,7 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
       const { source, places } = await openFollowedMesh(mesh, endpoints, mark, { signal: abort.signal, log, onWait });
       const context = meshContext(mesh.meshId, mesh.chainId, places.first.addresses, places);
       const calling = { context, ledger, signatures: nativeSignatures, nowSeconds };
-      const withCaller = (routes: readonly CalledRoute[]): Route[] => routesWithCaller(routes, calling);
-      return { context, source, calling, nowSeconds, withCaller };
+      return { context, source, calling, nowSeconds };
     };
     let reached: ReturnType<typeof reach> | undefined;
     const connect = (onWait = (): void => undefined): ReturnType<typeof reach> => (reached ??= reach(onWait));
@@ -88,7 +88,7 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
       await openHolderShards(host, { quota: settings.quotaBytes, ipfs }, () => hasCaughtUp),
     ];
 
-    const { source, context, withCaller } = await connect();
+    const { source, context, calling } = await connect();
     const { places } = context;
     const status: CalledRoute = {
       method: "GET",
@@ -110,7 +110,9 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     const server = await startServer({
       ...parseListen(settings.listen),
       identity,
-      routes: [...withCaller([status]), ...modules.flatMap(({ routes }) => routes)],
+      routes: guardedRoutes([status, ...modules.flatMap(({ routes }) => routes)], {
+        identify: (peer) => callerOf(calling, peer),
+      }),
       log,
     });
     cleanUp.push(() => server.close());

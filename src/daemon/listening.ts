@@ -7,13 +7,12 @@ import type { HttpListener } from "../base/net/http-listener.js";
 import { startPlainServer } from "../base/net/plain-server.js";
 import {
   type Peer,
-  type Route,
   type RunningServer,
   type ServerCredentials,
   type ServerLimits,
   startServer,
 } from "../base/net/server.js";
-import { type Health, startSideServer } from "../base/net/side-server.js";
+import { type Health, SIDE_PATH, startSideServer } from "../base/net/side-server.js";
 import type { TlsIdentity } from "../base/net/tls-identity.js";
 import type { Logger } from "../base/runtime/log.js";
 import type { Metrics } from "../base/runtime/metrics.js";
@@ -27,12 +26,16 @@ import type { PskStore } from "../ca/node/issuing/psk-store.js";
 import type { ValidatorSettings } from "./settings.js";
 import type { X509Files } from "../ca/node/revocation/x509-files.js";
 import { fileRoutes } from "../ca/node/revocation/x509-routes.js";
+import { type GuardOptions, guardedRoutes } from "../committee/node/network/access.js";
+import type { CalledRoute } from "../committee/node/network/caller.js";
+import { listedOn, rowOf } from "../committee/node/network/route-table.js";
 
 export interface ListeningOptions {
   readonly settings: ValidatorSettings;
   readonly identity: TlsIdentity;
   readonly psk: PskStore;
-  readonly routes: readonly Route[];
+  readonly routes: readonly CalledRoute[];
+  readonly guard: GuardOptions;
   readonly acme: AcmeService;
   readonly issuer: IssuerModule;
   /** Returns the account of a client that is a validator. */
@@ -100,7 +103,7 @@ export class Listening {
       ...parseListen(settings.listen),
       ...shared,
       preSharedKey: (name) => psk.find(name),
-      routes,
+      routes: guardedRoutes(routes, options.guard),
       memberOf,
       ...(limits && { limits }),
     });
@@ -124,12 +127,13 @@ export class Listening {
       issuer.twins.presentOn(this.#estP256);
     }
     if (settings.sidePort !== undefined) {
+      for (const path of Object.values(SIDE_PATH)) rowOf("monitoring", { path });
       this.#side = await startSideServer({ port: settings.sidePort, metrics, health, attestations });
     }
     if (settings.crlListen !== undefined) {
       this.#plain = await startPlainServer({
         ...parseListen(settings.crlListen),
-        routes: [...fileRoutes(files), ...issuer.files],
+        routes: listedOn("plain", [...fileRoutes(files), ...issuer.files]),
         log,
       });
     }

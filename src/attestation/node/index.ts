@@ -18,7 +18,7 @@ import { claimRoute } from "./anonymous/claim-signing.js";
 
 export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<ValidatorModule> {
   const member = await host.connect();
-  const { issuing, signingStatus, nowSeconds, term, withCaller } = member;
+  const { issuing, signingStatus, nowSeconds, term } = member;
   const { projection, log } = host;
   projection.register(AttestationBook);
   const office = (): CommitteeTerm["speaking"] => term().speaking;
@@ -37,17 +37,17 @@ export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<Va
   });
   const address = host.mesh.attestationLog;
   if (address === undefined)
-    return { routes: withCaller(verdictRoutes({ issuing, verdictChecks, expectRevision, pending: undefined })) };
+    return { routes: verdictRoutes({ issuing, verdictChecks, expectRevision, pending: undefined }) };
 
   const { openAttestationLog } = await import("./open-log.js");
   const { attestationLogRoutes } = await import("./log-routes.js");
   const opened = await openAttestationLog({ ...host, ...member, address, office, turnSeconds: TURN_SECONDS });
   const { keeper, pending, deadlines } = opened;
   return {
-    routes: withCaller([
+    routes: [
       ...verdictRoutes({ issuing, verdictChecks, expectRevision, pending }),
       ...attestationLogRoutes(opened, signingStatus),
-    ]),
+    ],
     // Not awaited: it asks other members.
     onFinalised: (finalised) => void keeper.advance(finalised),
     isEligible: (account) =>
@@ -60,7 +60,7 @@ export async function openAnonymousCredentials(host: DaemonHost<IssuingHost>): P
   const member = await host.connect();
   const claims = claimRoute(member.issuing);
   const address = host.mesh.anonymousCredentials;
-  if (address === undefined) return { routes: member.withCaller([claims, ...ROUTES_WITHOUT_CREDENTIALS]) };
+  if (address === undefined) return { routes: [claims, ...ROUTES_WITHOUT_CREDENTIALS] };
 
   const { openCredentials } = await import("./anonymous/open-credentials.js");
   const { keeper, routes } = await openCredentials({
@@ -72,5 +72,5 @@ export async function openAnonymousCredentials(host: DaemonHost<IssuingHost>): P
     peers: () => member.term().speaking?.peers,
   });
   // Not awaited: it asks other members.
-  return { routes: member.withCaller([claims, ...routes]), onFinalised: (finalised) => void keeper.advance(finalised) };
+  return { routes: [claims, ...routes], onFinalised: (finalised) => void keeper.advance(finalised) };
 }

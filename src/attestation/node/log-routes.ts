@@ -4,14 +4,7 @@ import { expectToken } from "../../base/net/server-errors.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
 import { BATCH_BYTES, PENDING_PAGE_BYTES } from "../core/attestation-batches.js";
-import {
-  type CalledRoute,
-  type Caller,
-  type SigningStatus,
-  expectMember,
-  expectValidator,
-  seatOf,
-} from "../../committee/node/published.js";
+import { type CalledRoute, type SigningStatus, expectValidator } from "../../committee/node/published.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import type { DeadlineBook } from "./deadline-book.js";
 import type { LogKeeper } from "./log-keeper.js";
@@ -23,15 +16,10 @@ const PAGES = { perSecond: 16, burst: 256 } as const;
 
 export function attestationLogRoutes(
   { keeper, deadlines }: { readonly keeper: LogKeeper; readonly deadlines: DeadlineBook },
-  signingStatus: SigningStatus,
+  signingStatus: Pick<SigningStatus, "inOffice">,
 ): CalledRoute[] {
   const batches = new TokenBuckets(BATCHES);
   const pages = new TokenBuckets(PAGES);
-  const expectProposer = (caller: Caller): string => {
-    const { account } = expectValidator(caller);
-    expectMember(caller, signingStatus, seatOf(signingStatus.inOffice().committee.accounts, account) ?? 0);
-    return account;
-  };
   return [
     {
       method: "GET",
@@ -45,8 +33,7 @@ export function attestationLogRoutes(
     {
       method: "GET",
       path: ATTESTATION_PATH.pending,
-      handle: ({ query }, caller) => {
-        expectValidator(caller);
+      handle: ({ query }) => {
         return { body: keeper.pendingPage(indexParameter(query.get("from") ?? "0")) };
       },
     },
@@ -54,10 +41,10 @@ export function attestationLogRoutes(
       method: "POST",
       path: ATTESTATION_PATH.batch,
       bodyBytes: BATCH_BYTES,
-      admit: (_, caller) => void expectProposer(caller),
       handle: async ({ body }, caller) => {
+        signingStatus.inOffice();
         const cost = Math.max(1, body.length / PENDING_PAGE_BYTES);
-        expectToken(batches.take(expectProposer(caller), cost), "for batches of attestation records");
+        expectToken(batches.take(expectValidator(caller).account, cost), "for batches of attestation records");
         return { body: await keeper.sign(body) };
       },
     },
@@ -72,8 +59,7 @@ export function attestationLogRoutes(
     {
       method: "GET",
       path: `${ATTESTATION_PATH.batch}/:number`,
-      handle: async ({ parameters }, caller) => {
-        expectValidator(caller);
+      handle: async ({ parameters }) => {
         return { body: await keeper.content(indexParameter(parameters["number"])) };
       },
     },

@@ -17,13 +17,7 @@ import { ATTESTATION_PATH } from "../core/paths.js";
 import { type VerdictCheck, decodeVerdictCheck, encodeVerdictCheck } from "../core/verdict-check.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import {
-  type CalledRoute,
-  type InOfficeParts,
-  expectMember,
-  expectValidator,
-  seatOf,
-} from "../../committee/node/published.js";
+import { type CalledRoute, type InOfficeParts, expectValidator } from "../../committee/node/published.js";
 import type { IssuingOptions } from "../../ca/node/published.js";
 
 /** Requests of each member: two for each check. */
@@ -53,8 +47,7 @@ export function verdictCheckRoute({
     bodyBytes: MAXIMUM_ATTESTATION_LENGTH,
     handle({ body }, caller) {
       const { account } = expectValidator(caller);
-      const { accounts, generation, keys } = signingStatus.inOffice().committee;
-      expectMember(caller, signingStatus, seatOf(accounts, account) ?? 0);
+      const { generation, keys } = signingStatus.inOffice().committee;
       expectToken(quota.take(account), "to compare verdicts");
       const trust = { externalAad: context.separators.anchor, generation, groupKey: keys.bls, bls: checks.bls };
       return { body: verdictOn({ ...decodeVerdictCheck(body), trust }) };

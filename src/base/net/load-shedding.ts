@@ -53,11 +53,16 @@ const RETURNS = { spacingMilliseconds: 20, longestSeconds: 30 } as const;
 
 export function shedLoad(app: App, options: SheddingOptions): void {
   const { limits, measures, urgent } = options;
-  // Once for a connection: it decides only on priority, and each handler identifies its caller again.
-  const members = new WeakMap<object, string | undefined>();
-  const memberOf = ({ raw: { socket } }: FastifyRequest): string | undefined => {
-    if (!members.has(socket)) members.set(socket, options.memberOf(socket as TLSSocket));
-    return members.get(socket);
+  // A member is identified again with each request, since its connection may outlast its standing.
+  const strangers = new WeakSet<object>();
+  const members = new WeakMap<FastifyRequest, string>();
+  const memberOf = (request: FastifyRequest): string | undefined => {
+    const { socket } = request.raw;
+    if (strangers.has(socket)) return undefined;
+    const member = members.get(request) ?? options.memberOf(socket as TLSSocket);
+    if (member === undefined) strangers.add(socket);
+    else members.set(request, member);
+    return member;
   };
   const spread = new RetrySpread(RETURNS);
   const refuse: Refuse = (reason) => {

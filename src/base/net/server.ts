@@ -33,7 +33,8 @@ import { answerBadRequest, listenError, typed } from "./server-errors.js";
 import { measuresOf } from "./server-measures.js";
 import { peerCertificate } from "./peer-certificate.js";
 import type { TlsIdentity } from "./tls-identity.js";
-import { MINIMUM_PSK_LENGTH, TLS_PROFILE, type TlsProfile } from "./tls-profile.js";
+import { TLS_PROFILE, type TlsProfile } from "./tls-profile.js";
+import { PreSharedKeys } from "./server-psk.js";
 
 export type { ServerCredentials };
 
@@ -46,7 +47,7 @@ const DISCONNECTED = new Error("the client disconnected");
 export interface Peer {
   /** Remote address as reported by the operating system. */
   readonly address: string;
-  /** Identity of the pre-shared key of this connection, if it uses one. */
+  /** Identity of the pre-shared key of this connection, if it uses one that is still in force. */
   readonly pskIdentity: string | undefined;
   /** RFC 9266, 32 bytes. */
   readonly channelBinding: Uint8Array;
@@ -148,7 +149,7 @@ export interface ServerOptions {
   readonly identity: TlsIdentity;
   /**
    * Returns the key of an identity (UTF-8, at most 128 bytes), or `null`. Called during the handshake, so it must be
-   * synchronous.
+   * synchronous, and again with each request.
    */
   readonly preSharedKey?: (identity: string) => Uint8Array | null;
   readonly routes: readonly Route[];
@@ -194,13 +195,13 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   const { host = "127.0.0.1", port, log, profile = TLS_PROFILE } = options;
   const limits = { ...DEFAULT_SERVER_LIMITS, ...options.limits };
   const measures = measuresOf(options.metrics, options.metricsPrefix);
-  const pskIdentities = new WeakMap<TLSSocket, string>();
+  const preShared = new PreSharedKeys(options.preSharedKey);
   let named: SecureContext | undefined;
 
   // For clients that do not read their answer.
   const silenceMilliseconds = limits.requestMilliseconds + limits.idleMilliseconds;
   const tls: TlsOptions = {
-    ...pskOptions(options, pskIdentities),
+    ...preShared.tlsOptions,
     ...contextOptions(profile, { key: options.identity.key, chain: [options.identity.certificate] }),
     SNICallback: (_name, use) => use(null, named),
     // Client certificates are verified with the request: the accepted issuers of a mesh change, which this option
@@ -234,8 +235,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   app.addContentTypeParser("*", { parseAs: "buffer" }, (_request, body, done) => done(null, body));
   const peerOf = (socket: TLSSocket): Peer => ({
     address: socket.remoteAddress ?? "unknown",
-    // Set only if the handshake used the key: a client may name an identity and then be served with a certificate.
-    pskIdentity: socket.isSessionReused() ? pskIdentities.get(socket) : undefined,
+    pskIdentity: preShared.identityOf(socket),
     channelBinding: channelBinding(socket),
     certificate: peerCertificate(socket),
     ...(options.recordsHandshakes === true && { handshake: () => signedHandshake(socket) }),
@@ -304,18 +304,6 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
 
 function noSchemas(): never {
   throw new RangeError("routes have no JSON schemas");
-}
-
-function pskOptions({ preSharedKey }: ServerOptions, pskIdentities: WeakMap<TLSSocket, string>): object {
-  if (preSharedKey === undefined) return {};
-  return {
-    pskCallback(socket: TLSSocket, name: string): Uint8Array | null {
-      const key = preSharedKey(name);
-      if (key === null || key.length < MINIMUM_PSK_LENGTH) return null;
-      pskIdentities.set(socket, name);
-      return key;
-    },
-  };
 }
 
 function addRoute(app: FastifyInstance<Server>, route: Route, peerOf: (socket: TLSSocket) => Peer, log: Logger): void {

@@ -28,7 +28,8 @@ const LIMITS = {
   headerMilliseconds: 5_000,
   requestMilliseconds: 5_000,
 } as const;
-const ATTESTATIONS = /^\/attestations\/(\d{1,15})$/;
+export const SIDE_PATH = { health: "/health", metrics: "/metrics", attestations: "/attestations/:batch" } as const;
+const ATTESTATIONS = new RegExp(`^${SIDE_PATH.attestations.replace(":batch", "([0-9]{1,15})")}$`);
 
 /** Retry-After while a validator may not sign: its state can change with each block. */
 const RETRY_SECONDS = 5;
@@ -38,12 +39,12 @@ export async function startSideServer(options: SideServerOptions): Promise<HttpL
   const { host = "127.0.0.1", port, metrics, health, attestations } = options;
 
   async function answer(path: string): Promise<{ status: number; type: string; body: string | Uint8Array }> {
-    if (path === "/health") {
+    if (path === SIDE_PATH.health) {
       const state = await health();
       const body = JSON.stringify(state, (_, value: unknown) => (typeof value === "bigint" ? value.toString() : value));
       return { status: state.ok ? 200 : 503, type: "application/json", body: `${body}\n` };
     }
-    if (path === "/metrics") {
+    if (path === SIDE_PATH.metrics) {
       return { status: 200, type: metrics.type, body: await metrics.text() };
     }
     const [, batch] = ATTESTATIONS.exec(path) ?? [];

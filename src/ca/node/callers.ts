@@ -20,44 +20,18 @@ import {
 } from "../core/x509/x509-leaf.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Member } from "../../base/ledger/members.js";
-import type { Peer, Route } from "../../base/net/server.js";
+import type { Peer } from "../../base/net/server.js";
 import { deviceOnHold } from "../core/issuance-rules.js";
 import { isTwin, originalOf } from "../core/issuer/twin.js";
 import { indexOfIdentity } from "../core/pre-shared-key.js";
 import { SwarmkeepError, deviceRevoked } from "../../base/statements/errors.js";
 import { isRevoked, isUnattested, registeredDevice } from "./issuing/issuing.js";
 import { toHex0x } from "../../base/encoding/hex.js";
-import { type CalledRoute, type Caller, type CallerOptions, formerKeys } from "../../committee/node/published.js";
+import { type Caller, type CallerOptions, formerKeys, standingOf } from "../../committee/node/published.js";
 
 /**
- * Adds the caller to routes. An invalid certificate is refused on every path, including those open to anyone. @param
- * onCall called before the handler
- */
-export function routesWithCaller(
-  routes: readonly CalledRoute[],
-  options: CallerOptions,
-  onCall: (caller: Caller) => void = () => undefined,
-): Route[] {
-  return routes.map(({ admit, onRefused, ...route }) => ({
-    ...route,
-    ...(admit && { admit: (peer: Peer) => admit(peer, callerOf(options, peer)) }),
-    handle(exchange) {
-      let caller: Caller;
-      try {
-        caller = callerOf(options, exchange.peer);
-      } catch (error) {
-        onRefused?.(error, exchange);
-        throw error;
-      }
-      onCall(caller);
-      return route.handle(exchange, caller);
-    },
-  }));
-}
-
-/**
- * Identifies a caller. A client without a certificate, or with a key that is not registered, is anonymous. A
- * certificate issued to a device or member must be valid.
+ * Identifies a caller. A client without a certificate, or with a key that is not registered, is anonymous, and
+ * so is a former validator. A certificate issued to a device or member must be valid.
  * @throws Refusal for a certificate that is expired, of another generation or not signed by the swarm; SwarmkeepError
  * `revoked`, `on-hold`, `not-a-validator`, or `ledger-away` until this validator has keys to verify one
  */
@@ -137,8 +111,18 @@ function pinOf(key: CertifiedKey): string {
 function byKey({ ledger }: CallerOptions, { key }: X509Certificate): Caller {
   const pin = pinOf(key);
   const member = ledger.projection.members().find((one) => hasPin(one, pin));
-  if (member === undefined) return { kind: "anyone" };
-  return { kind: "validator", account: member.account, tlsKey: subjectPublicKeyInfo(key), by: "identity-key" };
+  return member === undefined ? { kind: "anyone" } : byStanding(ledger, member, key, "identity-key");
+}
+
+/** A former validator is not refused: like any client, it may still read heads, and it may be a custodian. */
+function byStanding(
+  { projection }: CallerOptions["ledger"],
+  { account }: Member,
+  key: CertifiedKey,
+  by: "certificate" | "identity-key",
+): Caller {
+  if (standingOf(projection, account) === undefined) return { kind: "anyone" };
+  return { kind: "validator", account, tlsKey: subjectPublicKeyInfo(key), by };
 }
 
 function byMemberCertificate(options: CallerOptions, shown: MemberCertificate): Caller {
@@ -146,9 +130,7 @@ function byMemberCertificate(options: CallerOptions, shown: MemberCertificate): 
   const { account: bytes, key } = trusted(shown, trustOf(options), nowSeconds(), verifiedOnce(signatures));
   const account = toHex0x(bytes);
   const member = ledger.projection.member(account);
-  if (member !== undefined && hasPin(member, pinOf(key))) {
-    return { kind: "validator", account: member.account, tlsKey: subjectPublicKeyInfo(key), by: "certificate" };
-  }
+  if (member !== undefined && hasPin(member, pinOf(key))) return byStanding(ledger, member, key, "certificate");
   throw new SwarmkeepError(`the registry no longer has the key of this certificate for ${account}`, {
     kind: "refused",
     code: "not-a-validator",

@@ -14,7 +14,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { AcmeService } from "./acme/service.js";
 import { hostNameRoutes } from "./est/host-name-routes.js";
 import type { EstService } from "./est/service.js";
-import { type CalledRoute, type SigningStatus, expectValidator } from "../../committee/node/published.js";
+import type { CalledRoute, SigningStatus } from "../../committee/node/published.js";
 import { type RevokingOptions, coSignRevocation, submitRevocation } from "./revocation/revoking.js";
 import { x509Routes } from "./revocation/x509-routes.js";
 import { HealthStatements } from "./issuing/transparency.js";
@@ -219,8 +219,7 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
     {
       method: "POST",
       path: CA_PATH.acmeChallenge,
-      handle: async ({ body }, caller) => {
-        expectValidator(caller);
+      handle: async ({ body }) => {
         await acme.proofs.prove(body);
         return { body: encodeCbor(null) };
       },

@@ -115,13 +115,13 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
         await records.begin(takeover);
       },
     },
-    routes: member.withCaller([
+    routes: [
       ...deviceRoutes(member, { ...stores, revoking, est, acme, fleetIssuers, identity, rootCertificate }),
       ...inTerm.routes,
       recordRoute({ ...issuing, inheritance, account: member.account, separator: context.separators.fleets }),
       ...records.routes,
       ...fleetIssuers.routes(member.limited),
-    ]),
+    ],
     async onFinalised(finalised) {
       await inTerm.advance(finalised);
       own.advance(term().speaking?.signing, signal);

@@ -97,8 +97,7 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
       {
         method: "GET",
         path: `${CA_PATH.revokedCertificates}/:digest`,
-        handle: ({ parameters }, caller) => {
-          expectValidator(caller);
+        handle: ({ parameters }) => {
           term().expectOffice();
           return { body: (maker as HeadMaker).frost.agreement.proposal(parameters["digest"] ?? "") };
         },
@@ -106,8 +105,7 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
       {
         method: "POST",
         path: CA_PATH.frostResult,
-        handle: async ({ body }, caller) => {
-          expectValidator(caller);
+        handle: async ({ body }) => {
           await takeSignature(decodeFrostResult(body));
           return { body: encodeCbor(null) };
         },

@@ -93,7 +93,7 @@ export async function openCommittee(
     term,
     instanceLease,
     calls,
-    routes: member.withCaller(memberRoutes(member, { instanceLease, repairs, approvals, activating })),
+    routes: memberRoutes(member, { instanceLease, repairs, approvals, activating }),
     async onFinalised(finalised) {
       await ceremony.advance(finalised);
       await rotation.advance(finalised);
@@ -125,7 +125,7 @@ export function openMeasuring(
   atEnd(() => measuring.close());
   const probed = new Probed({ context, signingStatus, identity, account });
   return {
-    routes: member.withCaller([
+    routes: [
       {
         method: "POST",
         path: PATH.probeEcho,
@@ -138,7 +138,7 @@ export function openMeasuring(
           body: await probed.work(body, caller, peer.channelBinding),
         }),
       },
-    ]),
+    ],
     onFinalised: (finalised) =>
       measuring.advance(finalised).catch((error: unknown) => {
         log.warn({ error }, "a step of the measurements failed; trying again with the next block");

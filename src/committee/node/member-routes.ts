@@ -10,7 +10,7 @@ import { MAXIMUM_BATCH_BYTES, decodeFrostBatch, encodeBatchAnswer } from "../cor
 import { MAXIMUM_MEMBER_MESSAGE, decodeFrostCommitRequest } from "../core/member-messages.js";
 import { MAXIMUM_REPAIR_BYTES } from "../core/repair.js";
 import type { MemberHost } from "./module.js";
-import { type CalledRoute, expectMember, expectValidator } from "./network/caller.js";
+import { type CalledRoute, expectMember } from "./network/caller.js";
 import { type FrostTopics, answerBatch, commitTo } from "./signing/frost-signing.js";
 import type { InstanceLease } from "./signing/instance-lease.js";
 import { coSignStatement } from "./signing/proposals.js";
@@ -69,7 +69,6 @@ export function memberRoutes(member: MemberHost, options: MemberRouteOptions): C
       method: "POST",
       path: PATH.frostBatch,
       bodyBytes: MAXIMUM_BATCH_BYTES,
-      admit: (_peer, caller) => void expectValidator(caller),
       handle: async ({ body }, caller) => {
         const { signer } = signingStatus.inOffice();
         const batch = decodeFrostBatch(body);

@@ -6,7 +6,7 @@ import type { Bls } from "../../base/crypto/bls.js";
 import type { Projection } from "../../base/ledger/projection.js";
 import type { TransactionSender } from "../../base/ledger/sender.js";
 import type { LedgerSource } from "../../base/ledger/source.js";
-import type { Exchange, Route } from "../../base/net/server.js";
+import type { Exchange } from "../../base/net/server.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import type { Clock } from "../../base/runtime/clock.js";
 import type { DataFolder } from "../../base/runtime/data-folder.js";
@@ -23,8 +23,8 @@ import type { TermHooks } from "./office/office.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 
 export interface DaemonModule {
-  /** Routes on the daemon's port for members, devices and clients. */
-  readonly routes: readonly Route[];
+  /** Routes on the daemon's port for members, devices and clients. Each needs a row in `ROUTE_TABLE`. */
+  readonly routes: readonly CalledRoute[];
   /** Called once, directly before the daemon opens that port. */
   beforeListening?(): Promise<void>;
   /** Called when the block's events are in the projection. After an error, later modules wait for the next block. */
@@ -64,8 +64,6 @@ export interface LedgerHost {
   readonly source: LedgerSource;
   readonly calling: CallerOptions;
   readonly nowSeconds: () => number;
-  /** Gives each handler its caller. */
-  readonly withCaller: (routes: readonly CalledRoute[]) => Route[];
 }
 
 /** A validator's further means. */

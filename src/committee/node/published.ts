@@ -12,10 +12,14 @@ export {
   type CertifiedDevice,
   type ObservedLedger,
   expectCertifiedDevice,
+  expectClientKey,
   expectMember,
   expectValidator,
 } from "./network/caller.js";
 export { type MemberChannel, type Peers, registeredPeers } from "./network/peers.js";
+export { guardedRoutes } from "./network/access.js";
+export { listedOn } from "./network/route-table.js";
+export { standingOf } from "./network/standing.js";
 export { pollMembers } from "./network/polling.js";
 export {
   type SignerCheck,

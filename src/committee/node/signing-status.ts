@@ -23,6 +23,8 @@ export class SigningStatus {
   readonly projection: Projection;
   /** The last block whose events are in the projection. */
   finalised: FinalisedBlock | undefined;
+  /** Whether the process has not yet read all blocks that were final at its start. */
+  isCatchingUp = false;
   committee: Committee | undefined;
   /** Term of the committee on the ledger; the projection may be a step ahead. */
   office: Office | undefined;

@@ -10,7 +10,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { tlsKeyPin } from "../../base/net/tls-identity.js";
 import { accountUser, decodeGrant, deviceUser, expectValidGrant, grantText, invalidGrant } from "../core/users.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import type { CallerOptions } from "../../committee/node/published.js";
+import { type CallerOptions, expectClientKey } from "../../committee/node/published.js";
 import { callerOf } from "../../ca/node/published.js";
 
 /** The owner of a certificate. The caller has to check that the client has its key. */
@@ -46,14 +46,8 @@ export function ledgerAway(): SwarmkeepError {
 const pins = new WeakMap<Uint8Array, Uint8Array>();
 
 /** @throws SwarmkeepError `client-key-needed`; Refusal for a certificate that cannot be read */
-function pinOf(certificate: Uint8Array | undefined): Uint8Array {
-  if (certificate === undefined) {
-    throw new SwarmkeepError("a custodian answers clients that show a key in the handshake", {
-      kind: "refused",
-      code: "client-key-needed",
-      advice: "Connect with a client certificate; a self-signed one will do.",
-    });
-  }
+function pinOf(shown: Uint8Array | undefined): Uint8Array {
+  const certificate = expectClientKey(shown);
   const pin =
     pins.get(certificate) ?? tlsKeyPin(subjectPublicKeyInfo(decodeX509Certificate(certificate, "client").key));
   pins.set(certificate, pin);

@@ -19,7 +19,7 @@ export async function openCustody(
 }
 
 export async function openDirectorySigning(host: ValidatorHost): Promise<DaemonModule> {
-  const { context, signingStatus, calling, limited, withCaller } = await host.connect();
+  const { context, signingStatus, calling, limited } = await host.connect();
   const route = (path: string, digestOf: Parameters<typeof coSignDirectory>[4]): CalledRoute => ({
     method: "POST",
     path,
@@ -30,5 +30,5 @@ export async function openDirectorySigning(host: ValidatorHost): Promise<DaemonM
       return { body: encodePartialAnswer(answer) };
     },
   });
-  return { routes: withCaller([route(CUSTODY_PATH.directory, ofRecords), route(CUSTODY_PATH.anchor, ofAnchors)]) };
+  return { routes: [route(CUSTODY_PATH.directory, ofRecords), route(CUSTODY_PATH.anchor, ofAnchors)] };
 }

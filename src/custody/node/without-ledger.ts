@@ -9,6 +9,7 @@ import type { Logger } from "../../base/runtime/log.js";
 import { identifyWithoutLedger, ledgerAway } from "./callers.js";
 import type { Custodian } from "./custodian.js";
 import { custodyRoutes } from "./custody-routes.js";
+import { guardedRoutes } from "../../committee/node/published.js";
 
 export interface WithoutLedgerOptions {
   readonly custodian: Custodian;
@@ -29,7 +30,9 @@ export class WithoutLedger {
   /** Opens the port. A failure is logged, and ends the process when its own server meets it too. */
   serve(): void {
     const { custodian, identity, listen, log } = this.#options;
-    const custody = custodyRoutes(custodian, undefined, identifyWithoutLedger);
+    const custody = guardedRoutes(custodyRoutes(custodian, undefined, identifyWithoutLedger), {
+      identify: () => ({ kind: "anyone" }),
+    });
     // Clients try another member after this refusal, but not after `not-found`.
     const others = (["GET", "POST"] as const).map((method): Route => ({
       method,

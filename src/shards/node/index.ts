@@ -5,7 +5,7 @@ import { indexParameter } from "../../base/net/parameters.js";
 import { encodePartialAnswer } from "../../committee/core/api.js";
 import { SHARD_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import type { DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/published.js";
+import type { CalledRoute, DaemonHost, DaemonModule, ValidatorHost } from "../../committee/node/published.js";
 import { holderRoutes } from "./holder-routes.js";
 import { Holding, type HoldingOptions } from "./holding.js";
 import { MapProver } from "./map-prover.js";
@@ -23,13 +23,13 @@ export async function openValidatorShards(
   settings: { readonly shardQuotaBytes?: number; readonly ipfs?: IpfsSettings },
 ): Promise<DaemonModule> {
   const member = await host.connect();
-  const { context, source, keys, withCaller } = member;
+  const { context, source, keys } = member;
   const { shardQuotaBytes: quota = VALIDATOR_QUOTA_BYTES } = settings;
   const ipfs = settings.ipfs && { settings: settings.ipfs, keys: await openIpfsKeys(host.folder, keys.sealer) };
   const holding = await openHolding(host, { quota, ipfs }, { quota });
   const reader = new MeshReader(source, context.places);
   const maps = new MapProver((versions, header) => proveShardMaps(reader, versions, header));
-  const routes = withCaller([
+  const routes: CalledRoute[] = [
     {
       method: "GET",
       path: `${SHARD_PATH.map}/:fleet/:subject`,
@@ -45,7 +45,7 @@ export async function openValidatorShards(
         body: encodePartialAnswer(await signMap({ ...member, maps }, body, askingDevice(query))),
       }),
     },
-  ]);
+  ];
   return { ...holding, routes: [...routes, ...holding.routes] };
 }
 
@@ -72,12 +72,12 @@ async function openHolding(
   rules: Pick<HoldingOptions, "quota" | "isOffered">,
 ): Promise<DaemonModule> {
   projection.register(ShardBook);
-  const { context, calling, nowSeconds, withCaller } = await connect();
+  const { context, calling, nowSeconds } = await connect();
   const store = await openShardStore({ ...settings, folder, meshId: context.meshId, log });
   atEnd(() => store.close());
   const holding = new Holding({ ...rules, context, ledger: calling.ledger, store, nowSeconds });
   return {
-    routes: withCaller(holderRoutes(holding, calling)),
+    routes: holderRoutes(holding, calling),
     async onFinalised() {
       const deleted = await holding.deleteExpired();
       if (deleted.length > 0) log.info({ deleted }, "expired shards deleted");

@@ -26,6 +26,7 @@ import { seed } from "../../ca/core/fixtures.js";
 import type { TestMesh } from "../../device/mesh-fixture.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
 import { PERIOD_SECONDS } from "./dealer.js";
+import { callGuarded } from "../../committee/node/network/guarded.js";
 
 export interface Asked {
   readonly path: string;
@@ -35,7 +36,12 @@ export interface Asked {
 export type Answer = (asked: Asked) => Promise<Uint8Array>;
 
 /** Answers a request like a validator's server. */
-export async function answerBy(routes: readonly CalledRoute[], asked: Asked, caller: Caller): Promise<Uint8Array> {
+export async function answerBy(
+  routes: readonly CalledRoute[],
+  asked: Asked,
+  caller: Caller,
+  accounts?: ReadonlyMap<number, string>,
+): Promise<Uint8Array> {
   const [path = "", search] = asked.path.split("?");
   const [, hash] = /dealings\/(.*)$/.exec(path) ?? [];
   const route = routes.find(
@@ -43,7 +49,7 @@ export async function answerBy(routes: readonly CalledRoute[], asked: Asked, cal
   );
   const given = { body: asked.body, query: new URLSearchParams(search), parameters: { hash } };
   const exchange = { ...given, peer: { address: "127.0.0.1", channelBinding: asked.binding } } as unknown as Exchange;
-  return (await (route as CalledRoute).handle(exchange, caller)).body as Uint8Array;
+  return (await callGuarded(route, exchange, caller, accounts)).body as Uint8Array;
 }
 
 /** The test mesh takes other errors of kind `network` for failures of the connection. */
@@ -120,7 +126,7 @@ export class Member {
 
   async answer(asked: Asked, caller: Caller = { kind: "anyone" }): Promise<Uint8Array> {
     if (!this.isUp) throw new Error("not reachable");
-    const honest: Answer = (one) => answerBy(this.routes, one, caller);
+    const honest: Answer = (one) => answerBy(this.routes, one, caller, this.status.committee?.accounts);
     return this.lie === undefined ? honest(asked) : this.lie(asked, honest);
   }
 }

@@ -9,11 +9,11 @@ import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import { BATCH_BYTES } from "../../../src/attestation/core/attestation-batches.js";
 import type { LogKeeper } from "../../../src/attestation/node/log-keeper.js";
 import { attestationLogRoutes } from "../../../src/attestation/node/log-routes.js";
-import type { Caller, CallerOptions } from "../../../src/committee/node/network/caller.js";
-import { routesWithCaller } from "../../../src/ca/node/callers.js";
 import type { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import { codeOf } from "../../errors.js";
 import { closeAll, serve } from "../../base/net/server-fixture.js";
+import { guardedRoutes } from "../../../src/committee/node/network/access.js";
+import { callGuarded } from "../../committee/node/network/guarded.js";
 
 const [MEMBER, CANDIDATE] = ["0xaa", "0xbb"];
 
@@ -29,7 +29,7 @@ describe("routes of the attestation log", () => {
       ({ method, path }) => method === "POST" && path === ATTESTATION_PATH.batch,
     );
     const ask = async (caller: object): Promise<unknown> =>
-      route?.handle({ body: new Uint8Array() } as never, caller as Caller);
+      callGuarded(route, { body: new Uint8Array() }, caller, committee.accounts);
     await ask({ kind: "validator", account: MEMBER });
     expect(await codeOf(ask({ kind: "validator", account: CANDIDATE }))).to.equal("not-a-member");
     expect(await codeOf(ask({ kind: "anyone" }))).to.equal("not-a-validator");
@@ -41,7 +41,9 @@ describe("routes of the attestation log", () => {
       { keeper: undefined as never, deadlines: undefined as never },
       undefined as never,
     );
-    const { server } = await serve({ routes: routesWithCaller(routes, {} as CallerOptions) });
+    const { server } = await serve({
+      routes: guardedRoutes(routes, { identify: () => ({ kind: "anyone" }), status: {} as SigningStatus }),
+    });
     const headers = { "content-type": "application/cbor", "content-length": BATCH_BYTES };
     const target = { host: "127.0.0.1", port: server.port, path: ATTESTATION_PATH.batch };
     const sent = request({ ...target, method: "POST", headers, rejectUnauthorized: false, agent: false });

@@ -15,9 +15,9 @@ import { blstBls } from "../../../src/base/runtime/blst.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { VerdictChecks, verdictCheckRoute } from "../../../src/attestation/node/verdict-checks.js";
-import type { Caller } from "../../../src/committee/node/network/caller.js";
 import type { Peers } from "../../../src/committee/node/network/peers.js";
 import { codeOf } from "../../errors.js";
+import { callGuarded } from "../../committee/node/network/guarded.js";
 
 const MEMBER = "0xaa";
 const trust = { externalAad: new Uint8Array(32).fill(1), generation: 1, groupKey: new Uint8Array(48), bls: blstBls };
@@ -45,7 +45,7 @@ function honestMember(): (body: Uint8Array, caller?: object) => Promise<Uint8Arr
     checks: { bls: blstBls },
   } as never);
   return async (body, caller = { kind: "validator", account: MEMBER }) =>
-    (await route.handle({ body } as never, caller as Caller)).body as Uint8Array;
+    (await callGuarded(route, { body }, caller, committee.accounts)).body as Uint8Array;
 }
 
 describe("checks of other members' verdicts", () => {

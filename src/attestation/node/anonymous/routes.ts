@@ -6,14 +6,7 @@ import { expectToken } from "../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { ATTESTATION_PATH } from "../../core/paths.js";
 import { DEALINGS_BYTES } from "../../core/anonymous/messages.js";
-import {
-  type CalledRoute,
-  type Caller,
-  type SigningStatus,
-  expectMember,
-  expectValidator,
-  seatOf,
-} from "../../../committee/node/published.js";
+import { type CalledRoute, type SigningStatus, expectValidator, seatOf } from "../../../committee/node/published.js";
 import { indexParameter } from "../../../base/net/parameters.js";
 import type { CredentialIssuer } from "./issuing.js";
 import type { KeyKeeper } from "./key-keeper.js";
@@ -23,11 +16,6 @@ const PROPOSALS = { perSecond: 1 / 30, burst: 12 } as const;
 
 export function credentialRoutes(keeper: KeyKeeper, issuer: CredentialIssuer, status: SigningStatus): CalledRoute[] {
   const proposals = new TokenBuckets(PROPOSALS);
-  const seatOfCaller = (caller: Caller): number => {
-    const seat = seatOf(status.inOffice().committee.accounts, expectValidator(caller).account) ?? 0;
-    expectMember(caller, status, seat);
-    return seat;
-  };
   return [
     {
       method: "GET",
@@ -42,8 +30,8 @@ export function credentialRoutes(keeper: KeyKeeper, issuer: CredentialIssuer, st
     {
       method: "GET",
       path: ATTESTATION_PATH.credentialContribution,
-      handle({ query }, caller) {
-        seatOfCaller(caller);
+      handle({ query }) {
+        status.inOffice();
         const parameter = (name: string): number => indexParameter(query.get(name) ?? undefined);
         return { body: keeper.contribution(parameter("epoch"), parameter("number")) };
       },
@@ -53,7 +41,7 @@ export function credentialRoutes(keeper: KeyKeeper, issuer: CredentialIssuer, st
       path: ATTESTATION_PATH.credentialKey,
       bodyBytes: DEALINGS_BYTES,
       async handle({ body }, caller) {
-        const seat = seatOfCaller(caller);
+        const seat = seatOf(status.inOffice().committee.accounts, expectValidator(caller).account) as number;
         expectToken(proposals.take(String(seat)), "for proposals of a key for credentials");
         return { body: await keeper.judge(seat, body) };
       },
@@ -61,8 +49,8 @@ export function credentialRoutes(keeper: KeyKeeper, issuer: CredentialIssuer, st
     {
       method: "GET",
       path: `${ATTESTATION_PATH.credentialDealings}/:hash`,
-      async handle({ parameters: { hash = "" } }, caller) {
-        seatOfCaller(caller);
+      async handle({ parameters: { hash = "" } }) {
+        status.inOffice();
         if (!/^[0-9a-f]{64}$/.test(hash)) throw malformed("path.hash", "must be 64 lower-case hexadecimal digits");
         return { body: await keeper.dealings(hexToBytes(hash)) };
       },

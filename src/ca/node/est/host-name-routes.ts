@@ -8,7 +8,7 @@ import type { Exchange } from "../../../base/net/server.js";
 import { CA_PATH } from "../../core/paths.js";
 import type { HostNameRule } from "../../core/est/host-name-rule.js";
 import { MAXIMUM_SERIAL_PAGES_LENGTH, type SerialPage, decodeSerialPages } from "../../core/names/serial-page.js";
-import { type CalledRoute, expectValidator } from "../../../committee/node/published.js";
+import type { CalledRoute } from "../../../committee/node/published.js";
 import type { RuleBook, RuleChecks } from "./rule-book.js";
 
 export interface HostNameRouteOptions {
@@ -56,9 +56,7 @@ export function hostNameRoutes({ book, serials, checks, limited }: HostNameRoute
     {
       method: "GET",
       path: `${CA_PATH.serials}/:page`,
-      handle: ({ parameters: { page = "" } }, caller) => {
-        // Serial numbers tell which products a registrar has.
-        expectValidator(caller);
+      handle: ({ parameters: { page = "" } }) => {
         const found = serials.find(Number(page));
         if (found !== undefined) return { body: found.encoded };
         throw new HttpError(`this validator has no serial numbers of page ${page.slice(0, 20)}`, {

@@ -18,7 +18,7 @@ import {
 import type { TlsIdentity } from "../../../base/net/tls-identity.js";
 import { OPEN_TLS_PROFILE } from "../../../base/net/tls-profile.js";
 import { neededAuthority } from "../issuing/authority.js";
-import type { FrostTopic } from "../../../committee/node/published.js";
+import { type FrostTopic, listedOn } from "../../../committee/node/published.js";
 import { parseListen } from "../../../base/net/endpoint.js";
 import type { X509Files } from "../revocation/x509-files.js";
 import type { IssuerName } from "../../core/issuer/issuer-name.js";
@@ -135,7 +135,7 @@ export class EstService {
       profile: OPEN_TLS_PROFILE,
       recordsHandshakes: true,
       errors: EST_ERRORS,
-      routes: [
+      routes: listedOn("est", [
         ...estRoutes({
           meshId: this.#options.context.meshId,
           authorities: (issuer = own) => [
@@ -149,7 +149,7 @@ export class EstService {
           nameOf: (proofs) => this.#enrolment.nameOf(proofs),
         }),
         ...routes,
-      ],
+      ]),
     });
     this.#servers.set(own, server);
     return server;

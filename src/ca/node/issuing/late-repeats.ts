@@ -8,7 +8,7 @@ import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../../base/encoding/reader.js";
 import { MAXIMUM_X509_LENGTH } from "../../../base/encoding/x509/x509.js";
 import { GatherError, gather } from "../../../committee/core/gather.js";
-import { type CalledRoute, type FrostSigning, expectValidator } from "../../../committee/node/published.js";
+import type { CalledRoute, FrostSigning } from "../../../committee/node/published.js";
 import { type DeviceSerial, type IssuanceLedger, oldestPeriod } from "../../core/issuance-rules.js";
 import { CA_PATH } from "../../core/paths.js";
 import { isRefusal } from "./collecting.js";
@@ -80,8 +80,7 @@ export function signedRoute(issued: Book): CalledRoute {
     method: "POST",
     path: CA_PATH.signed,
     bodyBytes: LIMITS.maximumLength,
-    handle({ body }, caller) {
-      expectValidator(caller);
+    handle({ body }) {
       const { index, messages } = readQuestion(decodeCbor(body, "signed", LIMITS), "signed");
       return { body: encodeCbor(hasSignedAll(issued, index, messages)) };
     },

@@ -19,7 +19,6 @@ import {
   type Peers,
   type ValidatorModule,
   Turns,
-  expectValidator,
 } from "../../../committee/node/published.js";
 import { CA_PATH } from "../../core/paths.js";
 import { MAXIMUM_WORDS, revocationDigest } from "../../core/revocation.js";
@@ -56,7 +55,7 @@ export interface LostRevocationsModule extends ValidatorModule {
 }
 
 export type LostRevocationsHost = Pick<DaemonHost, "projection" | "log"> &
-  Pick<MemberHost, "context" | "signingStatus" | "bls" | "nowSeconds" | "withCaller"> & {
+  Pick<MemberHost, "context" | "signingStatus" | "bls" | "nowSeconds"> & {
     readonly folder: Pick<DaemonHost["folder"], "file">;
     readonly source: Pick<MemberHost["source"], "knownBlock">;
     readonly sender: Pick<MemberHost["sender"], "send">;
@@ -80,17 +79,16 @@ export async function openLostRevocations(host: LostRevocationsHost): Promise<Lo
   let report: LossReport | null = null;
   return {
     report: () => report,
-    routes: host.withCaller([
+    routes: [
       {
         method: "POST",
         path: CA_PATH.lostRevocations,
         bodyBytes: REQUEST_BYTES,
-        handle: ({ body }, caller) => {
-          expectValidator(caller);
+        handle: ({ body }) => {
           return { body: encodePartialAnswer(repeater.part(body)) };
         },
       },
-    ]),
+    ],
     async onFinalised(finalised) {
       await seen
         .advance(finalised, async (number) => (await source.knownBlock(number)).hash)

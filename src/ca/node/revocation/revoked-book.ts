@@ -11,7 +11,7 @@ import { overloaded } from "../../../base/net/server-errors.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { type CalledRoute, type Peers, expectValidator } from "../../../committee/node/published.js";
+import type { CalledRoute, Peers } from "../../../committee/node/published.js";
 import { CA_PATH } from "../../core/paths.js";
 import {
   MAXIMUM_REVOKED,
@@ -145,8 +145,7 @@ export class RevokedBook {
       {
         method: "GET",
         path,
-        handle: ({ query }, caller) => {
-          expectValidator(caller);
+        handle: ({ query }) => {
           const { digest, encoded } = this.#content;
           return { body: query.get("unless") === digest ? encodeRevokedCertificates([]) : encoded };
         },
@@ -155,8 +154,7 @@ export class RevokedBook {
         method: "POST",
         path,
         bodyBytes: RECORD_BYTES,
-        handle: async ({ body }, caller) => {
-          expectValidator(caller);
+        handle: async ({ body }) => {
           const records = decodeRevokedCertificates(body);
           const wasKnown = records.every(({ serial }) => this.has(serial));
           await this.take(records);

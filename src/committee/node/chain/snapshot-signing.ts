@@ -24,7 +24,7 @@ import type { Logger } from "../../../base/runtime/log.js";
 import { backoff, retry } from "../../../base/runtime/retry.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { DaemonHost, DaemonModule, MemberHost } from "../module.js";
-import { type CalledRoute, expectValidator } from "../network/caller.js";
+import type { CalledRoute } from "../network/caller.js";
 import type { Peers } from "../network/peers.js";
 import type { Signer } from "../signing/signer.js";
 import type { InOffice } from "../signing-status.js";
@@ -180,8 +180,7 @@ export function snapshotRoutes(signing: SnapshotSigning): CalledRoute[] {
     {
       method: "GET",
       path: `${SNAPSHOT_PATH.vote}/:block`,
-      handle({ parameters }, caller) {
-        expectValidator(caller);
+      handle({ parameters }) {
         return { body: encodeSnapshotHeader(signing.vote(indexParameter(parameters["block"]))) };
       },
     },
@@ -203,7 +202,7 @@ export function openSnapshots({ clock, log, atEnd }: DaemonHost, member: MemberH
   });
   atEnd(() => signing.close());
   return {
-    routes: member.withCaller(snapshotRoutes(signing)),
+    routes: snapshotRoutes(signing),
     // Not awaited: it asks other members.
     onFinalised: () => void signing.advance(),
     offer: (snapshot) => signing.offer(snapshot),

@@ -41,7 +41,7 @@ export class Probed {
     this.#account = fromHex0x(options.account);
   }
 
-  /** @throws Refusal; SwarmkeepError `not-a-validator`, `not-a-member`, `wrong-epoch`, `too-many-probes` */
+  /** @throws Refusal; SwarmkeepError `wrong-epoch`, `too-many-probes` */
   echo(body: Uint8Array, caller: Caller): Uint8Array {
     const { epoch, challenge } = decodeProbe(body);
     const asked = this.#expectAsker(epoch, caller);
@@ -82,23 +82,14 @@ export class Probed {
   #expectAsker(epoch: number, caller: Caller): Asked {
     const { account } = expectValidator(caller);
     const { committee } = this.#options.signingStatus;
-    const isMember = [...(committee?.accounts.values() ?? [])].some((one) => isSame(one, account));
-    if (committee === undefined || !isMember) {
-      throw new SwarmkeepError(`${account} requested a probe but is not in office`, {
-        kind: "refused",
-        code: "not-a-member",
-        advice: "Only members of the committee in office may probe.",
-        details: { account },
-      });
-    }
-    if (epoch !== committee.epoch) {
+    if (epoch !== committee?.epoch) {
       throw new SwarmkeepError(
-        `the probe is for epoch ${epoch}, but the committee in office is that of epoch ${committee.epoch}`,
+        `the probe is for epoch ${epoch}, but the committee in office is that of epoch ${committee?.epoch ?? 0}`,
         {
           kind: "refused",
           code: "wrong-epoch",
           advice: "Try again when both have read the same blocks.",
-          details: { epoch, expected: committee.epoch },
+          details: { epoch, expected: committee?.epoch ?? 0 },
         },
       );
     }
@@ -124,8 +115,4 @@ export class Probed {
       details: { count, limit },
     });
   }
-}
-
-function isSame(one: string, other: string): boolean {
-  return one.toLowerCase() === other.toLowerCase();
 }

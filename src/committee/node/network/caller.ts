@@ -1,6 +1,6 @@
 /**
- * The client of a connection, and the checks that routes make on it (docs/protocol.md, section 9). The daemon
- * identifies it by its credentials (`LedgerHost.withCaller`).
+ * The client of a connection (docs/reference/routes.md). `ROUTE_TABLE` decides which clients reach a handler; handlers
+ * use the functions here only to read the identity of their caller.
  */
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import type { GroupKeys } from "../../../base/crypto/outcome.js";
@@ -50,14 +50,20 @@ export type CertifiedDevice = Extract<Caller, { kind: "device"; by: "certificate
 /** @throws SwarmkeepError `not-a-validator` */
 export function expectValidator(caller: Caller): ValidatorCaller {
   if (caller.kind === "validator") return caller;
-  throw new SwarmkeepError("this request is for validators only, but the client's TLS key is not registered", {
-    kind: "refused",
-    code: "not-a-validator",
-    advice: "Connect with the TLS key in the registry.",
-  });
+  throw new SwarmkeepError(
+    "this request is for validators only, but the client's TLS key is not that of a current one",
+    {
+      kind: "refused",
+      code: "not-a-validator",
+      advice: "Connect with the TLS key in the registry, as a validator that has a seat or can be drawn.",
+    },
+  );
 }
 
-/** @throws SwarmkeepError `not-a-validator`, `not-a-member`, and those of `SigningStatus.inOffice` */
+/**
+ * Checks that the seat in a request is that of its caller.
+ * @throws SwarmkeepError `not-a-validator`, `not-a-member`, and those of `SigningStatus.inOffice`
+ */
 export function expectMember(caller: Caller, signingStatus: SigningStatus, seat: number): ValidatorCaller {
   const validator = expectValidator(caller);
   const account = signingStatus.inOffice().committee.accounts.get(seat);
@@ -77,6 +83,16 @@ export function expectCertifiedDevice(caller: Caller): CertifiedDevice {
     kind: "refused",
     code: "certificate-needed",
     advice: "Enrol the device with an X.509 certificate, and connect with it.",
+  });
+}
+
+/** @throws SwarmkeepError `client-key-needed` */
+export function expectClientKey(certificate: Uint8Array | undefined): Uint8Array {
+  if (certificate !== undefined) return certificate;
+  throw new SwarmkeepError("a custodian answers clients that show a key in the handshake", {
+    kind: "refused",
+    code: "client-key-needed",
+    advice: "Connect with a client certificate; a self-signed one will do.",
   });
 }
 

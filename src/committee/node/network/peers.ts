@@ -68,7 +68,9 @@ export function registeredPeers(
 
   function clientOf(seat: number): Client {
     const account = accounts.get(seat);
-    const contact = account === undefined ? undefined : projection.member(account)?.contact;
+    const member = account === undefined ? undefined : projection.member(account);
+    // A member that has left still hands over its records, but no stake backs its answers once it has withdrawn.
+    const contact = member?.state === "exited" ? undefined : member?.contact;
     if (account === undefined || contact === undefined) {
       throw new SwarmkeepError(`seat ${seat} has no registered validator`, {
         kind: "network",

@@ -13,7 +13,6 @@ import { LedgerError } from "../../../../src/base/ledger/errors.js";
 import { signatureStruct } from "../../../../src/base/ledger/points.js";
 import type { Batch, Projection } from "../../../../src/base/ledger/projection.js";
 import { assembleSignature } from "../../../../src/base/crypto/threshold-bls.js";
-import type { Exchange } from "../../../../src/base/net/server.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import type { SwarmkeepError } from "../../../../src/base/statements/errors.js";
@@ -23,11 +22,12 @@ import {
   type LostRevocationsModule,
   openLostRevocations,
 } from "../../../../src/ca/node/revocation/lost-revocations.js";
-import type { CalledRoute, Caller, Committee, Signer } from "../../../../src/committee/node/published.js";
+import type { Committee, Signer } from "../../../../src/committee/node/published.js";
 import { type FinalisedBlock, SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
 import { context } from "../est/est-world.js";
+import { callGuarded } from "../../../committee/node/network/guarded.js";
 
 const SEATS = [1, 2, 3, 4];
 const NOW = 1_800_000_000;
@@ -94,7 +94,6 @@ class Branch {
         log: silentLogger,
         nowSeconds: () => NOW,
         folder: { file: (name: string) => join(folder, name) },
-        withCaller: (routes: readonly CalledRoute[]) => routes,
         source: { knownBlock: async (number: number) => this.#block(number) },
         sender: { send: async ({ data }: { data: string }) => (this.sent.push(data), { blockNumber: 1_000 }) },
         peersOf: () => ({
@@ -109,8 +108,8 @@ class Branch {
   }
 
   async ask(seat: number, body: Uint8Array, kind = "validator"): Promise<Uint8Array> {
-    const route = this.members[seat - 1]?.module.routes[0] as unknown as CalledRoute;
-    return (await route.handle({ body } as Exchange, { kind } as Caller)).body;
+    const route = this.members[seat - 1]?.module.routes[0];
+    return (await callGuarded(route, { body }, { kind, account: "0xa" }, new Map([[1, "0xa"]]))).body;
   }
 
   /** Has the members read the events of the next block. */

@@ -14,6 +14,7 @@ import {
   snapshotRoutes,
 } from "../../../../src/committee/node/chain/snapshot-signing.js";
 import { codeOf, codeOfCall } from "../../../errors.js";
+import { callGuarded } from "../network/guarded.js";
 
 const SEATS = [1, 2, 3, 4];
 const separator = new Uint8Array(32).fill(7);
@@ -129,7 +130,7 @@ describe("the signing of snapshots", () => {
     await sign(256);
     const [, content, vote] = snapshotRoutes(member(1));
     const exchange = { parameters: { block: "256" }, peer: { address: "127.0.0.1" } } as never;
-    expect(await codeOf(() => vote?.handle(exchange, { kind: "anyone" }))).to.equal("not-a-validator");
+    expect(await codeOf(() => callGuarded(vote, exchange, { kind: "anyone" }))).to.equal("not-a-validator");
     const codes = Array.from({ length: 200 }, () => codeOfCall(() => content?.handle(exchange, { kind: "anyone" })));
     expect([codes[0], codes.includes("too-many-requests")]).to.deep.equal(["done", true]);
   });

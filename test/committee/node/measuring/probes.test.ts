@@ -26,7 +26,7 @@ import { nativeSignatures } from "../../../../src/base/runtime/device-signatures
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { createMetrics } from "../../../../src/base/runtime/metrics.js";
 import type { Caller } from "../../../../src/committee/node/network/caller.js";
-import { routesWithCaller } from "../../../../src/ca/node/callers.js";
+import { callerOf } from "../../../../src/ca/node/callers.js";
 import { Probed } from "../../../../src/committee/node/measuring/probe-answers.js";
 import { Probing, type ProbingOptions, probeMetrics } from "../../../../src/committee/node/measuring/probing.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
@@ -34,6 +34,7 @@ import { UNHURRIED } from "../../../base/net/unhurried.js";
 import { address } from "../addresses.js";
 import { context } from "../../../ca/node/est/est-world.js";
 import { applierTo } from "../../../base/ledger/support/events.js";
+import { guardedRoutes } from "../../../../src/committee/node/network/access.js";
 
 const EPOCH = 3;
 const PROBES = 2;
@@ -59,7 +60,7 @@ describe("probes", () => {
   /** Starts a candidate's server. The dishonest one responds immediately with invalid work. */
   async function serve(account: string): Promise<RunningServer> {
     const probed = new Probed({ context, signingStatus, identity: identityOf(account), account });
-    const routes = routesWithCaller(
+    const routes = guardedRoutes(
       [
         {
           method: "POST",
@@ -76,7 +77,7 @@ describe("probes", () => {
           },
         },
       ],
-      calling,
+      { identify: (peer) => callerOf(calling, peer), status: signingStatus },
     );
     const server = await startServer({
       port: 0,

@@ -27,7 +27,7 @@ import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import type { Caller } from "../../../../src/committee/node/network/caller.js";
-import { routesWithCaller } from "../../../../src/ca/node/callers.js";
+import { callerOf as identified } from "../../../../src/ca/node/callers.js";
 import type { Committee } from "../../../../src/committee/node/office/committee.js";
 import { LeaseBook } from "../../../../src/committee/node/signing/lease-book.js";
 import { InstanceLease } from "../../../../src/committee/node/signing/instance-lease.js";
@@ -38,6 +38,7 @@ import { address } from "../addresses.js";
 import { context } from "../../../ca/node/est/est-world.js";
 import { codeOf } from "../../../errors.js";
 import { ledgerEvent } from "../../../base/ledger/support/events.js";
+import { guardedRoutes } from "../../../../src/committee/node/network/access.js";
 
 const separator = context.separators.anchor;
 const ACCOUNTS = [1, 2, 3, 4].map((number) => address(100 + number));
@@ -119,7 +120,7 @@ describe("instance leases", () => {
       identity: identityOf(account),
       log: silentLogger,
       limits: UNHURRIED,
-      routes: routesWithCaller(
+      routes: guardedRoutes(
         [
           { method: "GET", path: PATH.instanceLease, handle: () => ({ body: instanceLease.current }) },
           {
@@ -130,7 +131,11 @@ describe("instance leases", () => {
             }),
           },
         ],
-        calling,
+        {
+          // A dishonest member answers any key.
+          identify: (peer) => (lies.has(account) ? callerOf(OWN) : identified(calling, peer)),
+          status: Object.assign(calling.ledger, { committee }),
+        },
       ),
     });
     servers.push(server);

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 
 import { makeFolder } from "../../../../base/runtime/atomic-file.js";
-import { type CalledRoute, type Caller, expectValidator } from "../../../../committee/node/published.js";
+import { type CalledRoute, expectValidator } from "../../../../committee/node/published.js";
 import {
   RECORD_KIND,
   RECORD_LIMITS,
@@ -87,7 +87,6 @@ export class AcmeRecords {
         method: "POST",
         path: CA_PATH.acmeRecord,
         bodyBytes: RECORD_LIMITS.messageBytes,
-        admit: (_peer, caller: Caller) => void expectValidator(caller),
         handle: async ({ body }) => {
           const exchange = decodeRecordExchange(body);
           return { body: await this.sharing.answer(shelf(exchange.kind), exchange) };

@@ -1,8 +1,13 @@
 /** The P-256 issuer's keys in a validator. Until the validator has an issuer chain, nothing is loaded and no timer runs. */
 import { blockTime } from "../../../../base/ledger/block-time.js";
-import type { Route } from "../../../../base/net/server.js";
 import { failpoint } from "../../../../base/runtime/failpoint.js";
-import { type DaemonHost, type MemberHost, type Peers, registeredPeers } from "../../../../committee/node/published.js";
+import {
+  type CalledRoute,
+  type DaemonHost,
+  type MemberHost,
+  type Peers,
+  registeredPeers,
+} from "../../../../committee/node/published.js";
 import type { IssuerChain } from "../../../core/issuer/chain.js";
 import type { ChainStore } from "../chain-store.js";
 import type { IssuerSigning, IssuerTopic } from "../signing.js";
@@ -12,7 +17,7 @@ import { keyRoutes } from "./routes.js";
 
 export interface KeysPart {
   readonly signing: IssuerSigning;
-  readonly routes: readonly Route[];
+  readonly routes: readonly CalledRoute[];
 }
 
 /** Turns and deadlines need a timer: blocks may become final minutes apart. */
@@ -84,7 +89,7 @@ export function openKeys(host: DaemonHost, member: MemberHost, chains: ChainStor
     await running;
   });
   return {
-    routes: member.withCaller(keyRoutes(() => keys, onBehind)),
+    routes: keyRoutes(() => keys, onBehind),
     signing: {
       register: (kind, topic) => void topics.set(kind, topic),
       usable: () => keys?.usable() ?? [],

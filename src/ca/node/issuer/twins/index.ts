@@ -3,7 +3,7 @@ import { encodeCbor } from "../../../../base/encoding/cbor.js";
 import { indexParameter } from "../../../../base/net/parameters.js";
 import type { FileRoute } from "../../../../base/net/plain-server.js";
 import type { Route, RunningServer } from "../../../../base/net/server.js";
-import { type DaemonHost, expectValidator } from "../../../../committee/node/published.js";
+import { type CalledRoute, type DaemonHost, expectValidator } from "../../../../committee/node/published.js";
 import { NO_CHOICE } from "../../../core/issuer/fleet-issuer.js";
 import {
   MAXIMUM_TWIN_MESSAGE_LENGTH,
@@ -38,7 +38,7 @@ export interface TwinsOptions extends Pick<ListTwinsOptions, "takeOriginal"> {
 export interface TwinsPart {
   readonly source: TwinSource;
   /** For the validator's port, with those of `files` and `open`. */
-  readonly routes: readonly Route[];
+  readonly routes: readonly CalledRoute[];
   /** Routes that need no identity, for CoAP gateways, which know only the port of EST. */
   readonly open: readonly Route[];
   /** For the plain port. */
@@ -82,7 +82,7 @@ export async function openTwins(host: DaemonHost, member: IssuingHost, parts: Tw
     source: leaves,
     open,
     files: twins.routes,
-    routes: member.withCaller([
+    routes: [
       ...open,
       { method: "GET", path: TWIN_PATH.acmePlace, handle: () => ({ body: encodeCbor(parts.acme.placeOf("p256")) }) },
       {
@@ -93,7 +93,7 @@ export async function openTwins(host: DaemonHost, member: IssuingHost, parts: Tw
           return { body: encodeCbor(null) };
         },
       },
-    ]),
+    ],
     presentOn(server) {
       own = new OwnTwins({ ...common, leaves, folder, onShown: (credentials) => server.renew(credentials) });
     },

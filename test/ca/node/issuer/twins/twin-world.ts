@@ -7,7 +7,7 @@ import { equalBytes } from "../../../../../src/base/crypto/bytes.js";
 import { toHex0x } from "../../../../../src/base/encoding/hex.js";
 import { subjectPublicKeyInfo } from "../../../../../src/base/encoding/public-key-info.js";
 import { Projection } from "../../../../../src/base/ledger/projection.js";
-import type { Exchange, Route, ServerCredentials } from "../../../../../src/base/net/server.js";
+import type { Exchange, ServerCredentials } from "../../../../../src/base/net/server.js";
 import { FakeClock, seconds } from "../../../../../src/base/runtime/clock.js";
 import { makeFolder } from "../../../../../src/base/runtime/atomic-file.js";
 import type { DataFolder } from "../../../../../src/base/runtime/data-folder.js";
@@ -134,9 +134,6 @@ export class TwinWorld {
         return (await this.ask(to, route, body)).body;
       },
     };
-    const caller = { kind: "validator", account: "peer" } as Parameters<CalledRoute["handle"]>[1];
-    const withCaller = (routes: readonly CalledRoute[]) =>
-      routes.map((route) => ({ ...route, handle: (exchange: Exchange) => route.handle(exchange, caller) }));
     const [originals, topics] = [await X509Files.open(folder), new Map<IssuerKind, IssuerTopic>()];
     const options = {
       originals,
@@ -156,7 +153,7 @@ export class TwinWorld {
     };
     const part = await openTwins(
       { folder, clock, log: silentLogger, atEnd: (step: () => void) => this.#ends.push(step) } as unknown as DaemonHost,
-      { issuing, withCaller, term: () => ({ expectOffice: () => ({ peers }) }) } as unknown as IssuingHost,
+      { issuing, term: () => ({ expectOffice: () => ({ peers }) }) } as unknown as IssuingHost,
       options as unknown as TwinsOptions,
     );
     return (this.members[seat - 1] = { seat, folder, part, originals, topics, shown: [] });
@@ -164,9 +161,10 @@ export class TwinWorld {
 
   /** Sends a request to a member's route. */
   async ask(seat: number, path: string, body: Uint8Array = new Uint8Array(), parameters = {}) {
-    const route = this.member(seat).part.routes.find((one) => one.path === path) as Route;
+    const route = this.member(seat).part.routes.find((one) => one.path === path) as CalledRoute;
+    const caller = { kind: "validator", account: "peer" } as Parameters<CalledRoute["handle"]>[1];
     const conditions = { ifNoneMatch: undefined, ifModifiedSince: undefined };
-    return route.handle({ body, parameters, conditions } as Exchange);
+    return route.handle({ body, parameters, conditions } as Exchange, caller);
   }
 
   close(): void {

@@ -1,0 +1,35 @@
+/** The standing of an account among the validators, by the finalised ledger (docs/protocol.md, section 9). */
+import type { Projection } from "../../../base/ledger/projection.js";
+
+/**
+ * - `seated`: in the committee in office, or seated in the running ceremony.
+ * - `leaving`: in the previous committee, while office can return to that committee.
+ * - `candidate`: can be drawn.
+ */
+export type Standing = "seated" | "leaving" | "candidate";
+
+/**
+ * Returns undefined for an account that does not count as a validator. A seat outlasts a removal, an exit and a jail
+ * term, since the committee needs its holder; the seat binds the stake for as long.
+ */
+export function standingOf(projection: Projection, account: string): Standing | undefined {
+  const member = projection.member(account);
+  if (member?.contact === undefined || member.state === "exited") return undefined;
+  const own = account.toLowerCase();
+  const isIn = (accounts: readonly string[] = []): boolean => accounts.some((one) => one.toLowerCase() === own);
+  if (isIn(projection.office?.committee) || isIn(nextCommittee(projection))) return "seated";
+  if (isIn(leavingCommittee(projection))) return "leaving";
+  return projection.barOf(member) === undefined ? "candidate" : undefined;
+}
+
+function nextCommittee({ ceremonies }: Projection): readonly string[] | undefined {
+  const events = [...ceremonies.values()].at(-1);
+  const last = events?.findLast(({ name }) => name === "Seated" || name === "AttemptFailed" || name === "Activated");
+  return last?.name === "Seated" ? last.args.accounts : undefined;
+}
+
+function leavingCommittee({ takeovers, latestHead }: Projection): readonly string[] | undefined {
+  const { before, probationHead } = takeovers.at(-1) ?? {};
+  const isOnProbation = probationHead !== undefined && (latestHead?.number ?? 0n) < probationHead;
+  return isOnProbation ? before?.committee : undefined;
+}
