@@ -1,7 +1,8 @@
 /**
  * Agreement on the revoked certificates in the lists of a head (docs/protocol.md, section 8.3). The collecting member
  * names its records by their digest. A signer accepts them if the swarm has signed each, and none is missing that it had
- * when it learned of the head. So records that arrive later, or that a dishonest member shows only to some, split no list.
+ * when it learned of the head. So records that arrive later, or that a dishonest member shows only to some, stop no list.
+ * A head can have several signed lists, which differ only in such records.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -108,12 +109,14 @@ export class ListAgreement {
     if (known !== undefined) return known;
     const { required, accepted } = this.#stateOf(head);
     const listed = listedOf(digest === undefined ? [] : await this.#fetch(head, seat, name));
-    const serials = new Set(listed.records.map(({ serial }) => serialName(serial)));
+    const names = listed.records.map(({ serial }) => serialName(serial));
+    const isAscending = names.every((one, i) => one > (names[i - 1] ?? ""));
+    const serials = new Set(names);
     const isComplete = required.records.every(({ serial }) => serials.has(serialName(serial)));
-    if (!isComplete || serials.size !== listed.records.length || nameOf(listed.digest) !== name) {
+    if (!isComplete || !isAscending || nameOf(listed.digest) !== name) {
       throw refused(
         "list-incomplete",
-        `the proposal for list ${head.number} lacks a revoked certificate, or has one twice`,
+        `the proposal for list ${head.number} lacks a revoked certificate, or has one twice or out of order`,
         "Fetch the records of the other members, and propose the list again.",
       );
     }

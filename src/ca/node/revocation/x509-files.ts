@@ -9,6 +9,7 @@ import { MAXIMUM_CRL_LENGTH, readCrlFrame } from "../../core/x509/x509-crl.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { DataFolder } from "../../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { KeyedQueues } from "../../../base/runtime/work-queue.js";
 
 export type FileName = "authority" | "crl" | "deltaCrl";
 
@@ -51,6 +52,7 @@ function describe(name: FileName, content: Uint8Array): PublishedFile {
 export class X509Files {
   readonly #folder: DataFolder;
   readonly #files = new Map<FileName, PublishedFile>();
+  readonly #writes = new KeyedQueues();
   readonly #listeners: (() => void)[] = [];
 
   private constructor(folder: DataFolder) {
@@ -90,10 +92,12 @@ export class X509Files {
   /** Stores a verified file, unless there is a newer one. */
   async put(name: FileName, content: Uint8Array): Promise<void> {
     const file = describe(name, content);
-    const known = this.#files.get(name);
-    if (known !== undefined && name !== "authority" && file.number <= known.number) return;
-    await writeAtomically(this.#folder.file(NAMES[name]), content, PUBLIC_FILE);
-    this.#files.set(name, file);
-    for (const listener of this.#listeners) listener();
+    await this.#writes.run(name, async () => {
+      const known = this.#files.get(name);
+      if (known !== undefined && name !== "authority" && file.number <= known.number) return;
+      await writeAtomically(this.#folder.file(NAMES[name]), content, PUBLIC_FILE);
+      this.#files.set(name, file);
+      for (const listener of this.#listeners) listener();
+    });
   }
 }

@@ -9,7 +9,7 @@ import type { Logger } from "../../../../base/runtime/log.js";
 import { refused } from "../../../../base/statements/errors.js";
 import { FROST_KIND, type FrostResult } from "../../../../committee/core/member-messages.js";
 import { placeInTurn } from "../../../../committee/core/turns.js";
-import type { Peers } from "../../../../committee/node/published.js";
+import { type Peers, seatOf } from "../../../../committee/node/published.js";
 import type { CertifiedIssuer } from "../../../core/issuer/chain.js";
 import { crlTwinToSign } from "../../../core/issuer/crl-twin.js";
 import {
@@ -23,13 +23,16 @@ import {
 } from "../../../core/issuer/twin-api.js";
 import { signedByIssuer } from "../../../core/issuer/twin.js";
 import { signedBySwarm } from "../../../core/x509/x509-authority.js";
-import { verifyCrl } from "../../../core/x509/x509-crl.js";
+import { MAXIMUM_CRL_LENGTH, readCrlFrame, verifyCrl } from "../../../core/x509/x509-crl.js";
 import { neededAuthority } from "../../issuing/authority.js";
 import type { IssuingOptions } from "../../issuing/issuing.js";
 import type { X509Files } from "../../revocation/x509-files.js";
 import type { ChainStore } from "../chain-store.js";
 import { ISSUER_KIND, type IssuerSigning } from "../signing.js";
 import type { ListFiles } from "./list-files.js";
+import { KeyedQueues } from "../../../../base/runtime/work-queue.js";
+import { CA_PATH } from "../../../core/paths.js";
+import { Refusal } from "../../../../base/encoding/refusal.js";
 
 /** Milliseconds between the turns of two members, and after a failure. */
 const TURN_MILLISECONDS = 3_000;
@@ -44,7 +47,7 @@ export interface ListTwinsOptions extends Pick<IssuingOptions, "signingStatus" |
   readonly takeOriginal: (result: FrostResult) => Promise<void>;
   readonly twins: ListFiles;
   /** The other members. */
-  readonly peers: () => Pick<Peers, "seats" | "post">;
+  readonly peers: () => Pick<Peers, "seats" | "post" | "get">;
   readonly clock: Clock;
   readonly log: Logger;
   /** Aborted when the validator stops. */
@@ -58,13 +61,15 @@ export class ListTwins {
   readonly #limit: TokenBuckets;
   /** Lists for which this member awaits its turn or a signature. */
   readonly #pending = new Set<string>();
+  /** By seat, so that a slow owner delays only its own orders, and has one download at a time. */
+  readonly #downloads = new KeyedQueues();
 
   constructor(options: ListTwinsOptions) {
     this.#options = options;
     this.#limit = new TokenBuckets({ ...LISTS, now: () => options.clock.now() });
     options.signing.register(ISSUER_KIND.crl, (request, issuer, owner) => {
       expectToken(this.#limit.take(`seat ${owner}`), `of seat ${owner} for twins of lists`);
-      return this.#toSign(decodeListOrder(request), issuer);
+      return this.#toSign(decodeListOrder(request), issuer, owner);
     });
   }
 
@@ -93,13 +98,13 @@ export class ListTwins {
    * @throws Refusal; SwarmkeepError `statement-unknown`, `bad-twin-signature`, `too-many-requests`, and those of `inOffice`
    */
   async take(body: Uint8Array, account: string): Promise<void> {
-    const { chain, twins, checks } = this.#options;
+    const { signingStatus, chain, twins, checks } = this.#options;
     const result = decodeListResult(body);
     if (result.number <= twins.numberOf(result)) return;
     expectToken(this.#limit.take(account), `of ${account} for twins of lists`);
     const issuer = chain.current()?.issuers.find(({ number }) => number === result.issuer);
     if (issuer === undefined) throw unknown(`P-256 issuer ${result.issuer} is not in this member's chain`);
-    const tbs = await this.#toSign(result, issuer);
+    const tbs = await this.#toSign(result, issuer, seatOf(signingStatus.inOffice().committee.accounts, account));
     if (!checks.device.verifyP256(issuer.certificate.key.bytes, tbs, result.signature)) {
       throw refused(
         "bad-twin-signature",
@@ -126,8 +131,12 @@ export class ListTwins {
     await Promise.allSettled(peers.seats.map((seat) => peers.post(seat, TWIN_PATH.listResult, body, signal)));
   }
 
-  /** Returns the TBSCertList of the twin of this member's newest list, if that is the ordered one and valid. */
-  async #toSign({ isDelta, number, original }: ListOrder, issuer: CertifiedIssuer): Promise<Uint8Array> {
+  /** Returns the TBSCertList of the twin of the owner's list, if that list is valid and of this member's newest head. */
+  async #toSign(
+    { isDelta, number, original }: ListOrder,
+    issuer: CertifiedIssuer,
+    owner: number | undefined,
+  ): Promise<Uint8Array> {
     const { signingStatus, originals, takeOriginal, checks, nowSeconds } = this.#options;
     const { committee, projection } = signingStatus.inOffice();
     const name = originalName(isDelta);
@@ -137,11 +146,30 @@ export class ListTwins {
     }
     const file = originals.get(name);
     if (file?.number !== number) throw unknown(`list ${number} is not the newest one at this member`);
-    // Two collectors give one list two signatures. The twin has the owner's, so that all signers build the same bytes.
-    const signed = signedBySwarm(file.tbs, original);
     const { authority } = neededAuthority(projection, committee.generation);
-    verifyCrl(signed, { authority, groupKey: committee.keys.ed25519 }, nowSeconds(), checks.device);
-    return crlTwinToSign(signed, issuer);
+    const twinOf = (tbs: Uint8Array): Uint8Array => {
+      // Two collectors give one list two signatures. The twin has the owner's, so that all signers build the same bytes.
+      const signed = signedBySwarm(tbs, original);
+      verifyCrl(signed, { authority, groupKey: committee.keys.ed25519 }, nowSeconds(), checks.device);
+      return crlTwinToSign(signed, issuer);
+    };
+    try {
+      return twinOf(file.tbs);
+    } catch (error) {
+      if (owner === undefined || !(error instanceof Refusal) || error.code !== "bad-signature") throw error;
+      // The lists of one head can differ in their single certificates. The signature shows that t members accepted the owner's.
+      return twinOf(await this.#listOf(owner, isDelta, number));
+    }
+  }
+
+  /** Fetches the TBSCertList that another member has for a head, without verifying it. */
+  async #listOf(seat: number, isDelta: boolean, number: number): Promise<Uint8Array> {
+    const { peers, signal } = this.#options;
+    const options = { signal, maximumAnswerBytes: MAXIMUM_CRL_LENGTH };
+    const download = (): Promise<Uint8Array> => peers().get(seat, CA_PATH[originalName(isDelta)], options);
+    const list = readCrlFrame(await this.#downloads.run(String(seat), download));
+    if (list.number === number && (list.base !== undefined) === isDelta) return list.tbs;
+    throw unknown(`seat ${seat} does not publish the list ${number} whose twin it has ordered`);
   }
 }
 

@@ -116,7 +116,9 @@ export class TwinWorld {
     Object.assign(signingStatus, { signer: { seat }, silence: undefined, doubts: () => undefined });
     Object.defineProperties(signingStatus, {
       finalised: { get: () => ({ number: this.#block, timestamp: seconds(clock) }) },
-      committee: { get: () => ({ generation: this.generation, keys: trust.keys, quorum: quorumOf(4) }) },
+      committee: {
+        get: () => ({ generation: this.generation, keys: trust.keys, quorum: quorumOf(4), accounts: new Map() }),
+      },
     });
     const issuing = {
       signingStatus,
@@ -129,6 +131,7 @@ export class TwinWorld {
     };
     const peers = {
       seats: SEATS.filter((other) => other !== seat),
+      get: async (to: number) => this.member(to).originals.get("crl")?.content,
       post: async (to: number, route: string, body: Uint8Array) => {
         if (this.away.has(to)) throw new Error("away");
         return (await this.ask(to, route, body)).body;

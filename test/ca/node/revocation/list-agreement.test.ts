@@ -1,0 +1,201 @@
+/** The lists of one head and their P-256 twins, in a committee of four whose fourth member is dishonest. */
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { systemClock } from "../../../../src/base/runtime/clock.js";
+import type { DataFolder } from "../../../../src/base/runtime/data-folder.js";
+import { encodeListOrder, encodeListResult } from "../../../../src/ca/core/issuer/twin-api.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
+import { type RevokedCertificate, revocationToSign } from "../../../../src/ca/core/revoked-certificates.js";
+import { decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
+import type { IssuerTopic } from "../../../../src/ca/node/issuer/signing.js";
+import { ListFiles } from "../../../../src/ca/node/issuer/twins/list-files.js";
+import { ListTwins } from "../../../../src/ca/node/issuer/twins/list-twins.js";
+import { FrostObjects, type FrostObjectsOptions } from "../../../../src/ca/node/revocation/frost-objects.js";
+import { RevocationFiles } from "../../../../src/ca/node/revocation/revocation-files.js";
+import { RevokedBook } from "../../../../src/ca/node/revocation/revoked-book.js";
+import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
+import { FROST_KIND, decodeFrostResult } from "../../../../src/committee/core/member-messages.js";
+import { signByCommittee } from "../../../../src/committee/node/published.js";
+import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { codeOf } from "../../../errors.js";
+import { NOW, meshId, p256Holder } from "../../core/fixtures.js";
+import { issuerKey, madeTwins } from "../../core/issuer/made-twins.js";
+import { BASE, type EstWorld, context, estWorld } from "../est/est-world.js";
+import { type TestMember, certified, fourMembers } from "../four-members.js";
+
+const NEVER = new AbortController().signal;
+const LISTS = ["crl", "deltaCrl"] as const;
+type ListName = (typeof LISTS)[number];
+const made = await madeTwins(NOW);
+const issuer = made.older;
+
+describe("the lists of a head with a dishonest member", () => {
+  type Member = Awaited<ReturnType<typeof start>>;
+  const head = { number: 0, issued: NOW, expires: NOW + 900, blockNumber: 1 };
+  let world: EstWorld;
+  let members: Member[];
+  const at = (seat: number): Member => members[seat - 1] as Member;
+  const honest = (): Member[] => members.slice(0, 3);
+
+  async function start(member: TestMember) {
+    const { signingStatus, checks, nowSeconds } = world.issuing;
+    const path = await scratchFolder();
+    const book = await RevokedBook.open({
+      path: join(path, "revoked"),
+      externalAad: context.separators.anchor,
+      keys: () => signingStatus.committee,
+      signatures: checks.device,
+      nowSeconds,
+    } as never);
+    const files = await X509Files.open({ file: (name: string) => join(path, name) } as DataFolder);
+    const ticks = { parameters: { tickSeconds: 100, headSeconds: 100 }, referenceBlock: async () => 1 } as never;
+    const { projection } = signingStatus;
+    const lists = new RevocationFiles({ projection, ticks, generation: 1, meshId, timeOf: async () => NOW });
+    const frost = new FrostObjects({
+      ...world.issuing,
+      ...member,
+      files,
+      lists,
+      revoked: book,
+      replication: { whenReady: async () => undefined, refresh: async () => undefined },
+      heads: { newest: { head } },
+      trust: { keys: member.committee.keys },
+      inTurn: async (...[, , done, work]: Parameters<FrostObjectsOptions["inTurn"]>) => done() || work(),
+    } as never);
+    const list = (name: ListName): Uint8Array => files.get(name)?.content ?? new Uint8Array();
+    member.topics = frost.topics;
+    member.routes = [
+      ...LISTS.map((name) => ({ method: "GET" as const, path: CA_PATH[name], handle: () => ({ body: list(name) }) })),
+      {
+        method: "GET",
+        path: `${CA_PATH.revokedCertificates}/:digest`,
+        handle: ({ parameters }) => ({ body: frost.agreement.proposal(parameters["digest"] ?? "") }),
+      },
+      {
+        method: "POST",
+        path: CA_PATH.frostResult,
+        handle: ({ body }) => frost.take(decodeFrostResult(body)).then(() => ({ body })),
+      },
+    ];
+    const chain = { current: () => made.chain };
+    const twins = await ListFiles.open(join(path, "twins"), chain);
+    const topics: IssuerTopic[] = [];
+    const listTwins = new ListTwins({
+      ...world.issuing,
+      chain,
+      twins,
+      signing: { register: (_: number, topic: IssuerTopic) => topics.push(topic) },
+      originals: files,
+      takeOriginal: frost.take.bind(frost),
+      peers: () => member.peers,
+      clock: systemClock,
+    } as never);
+    return { member, book, files, list, frost, twins, listTwins, twinTopic: topics[0] as IssuerTopic };
+  }
+
+  async function record(n: number): Promise<RevokedCertificate> {
+    const fields = {
+      generation: 1,
+      serial: new Uint8Array(16).fill(n),
+      index: BASE,
+      revoked: NOW,
+      until: NOW + 86_400,
+    };
+    const signed = await certified(world, revocationToSign(context.separators.anchor, fields));
+    return { ...fields, signature: signed.slice(-64) };
+  }
+
+  /** Has the fourth member collect a list out of turn. */
+  async function collect(name: ListName, records: RevokedCertificate[]) {
+    const { book, frost, member } = at(4);
+    book.current = () => records;
+    const order = { kind: FROST_KIND[name], number: head.number, request: frost.agreement.propose(head).digest };
+    return { ...order, ...(await signByCommittee(member, order, NEVER)) };
+  }
+
+  async function signWithoutFourth(): Promise<void> {
+    at(4).member.isAway = true;
+    for (const { frost } of honest()) await frost.sign(head as never, NEVER);
+  }
+
+  /** Expects the honest members to build the same twin for each owner, and to store that of the first. */
+  async function expectTwins(name: ListName): Promise<void> {
+    for (const owner of [1, 2, 3]) {
+      const order = { isDelta: name === "deltaCrl", number: head.number, original: at(owner).list(name).subarray(-64) };
+      const built = await Promise.all(
+        honest().map(async ({ twinTopic }) => twinTopic(encodeListOrder(order), issuer, owner)),
+      );
+      const tbs = built[owner - 1] as Uint8Array;
+      expect(built).to.deep.equal([tbs, tbs, tbs]);
+      const result = { ...order, issuer: issuer.number, signature: issuerKey(issuer.number).sign(tbs) };
+      for (const { listTwins, twins } of honest()) {
+        await listTwins.take(encodeListResult(result), `member ${owner}`);
+        expect(twins.numberOf(result)).to.equal(head.number);
+      }
+    }
+  }
+
+  beforeEach(async () => {
+    world = await estWorld([p256Holder()]);
+    const accounts = new Map([1, 2, 3, 4].map((seat) => [seat, `member ${seat}`]));
+    Object.assign(world.signingStatus.inOffice().committee, { accounts });
+    head.number = 10;
+    members = await Promise.all(fourMembers(world).map(start));
+  });
+  afterEach(() => world.close());
+  after(removeScratchFolders);
+
+  it("are not signed with their records in another order", async () => {
+    const records = [await record(1), await record(2)];
+    for (const { book } of members) await book.take(records);
+    const refusal = await collect("crl", records.toReversed()).then(
+      () => "signed",
+      (error: Error) => error.message,
+    );
+    expect(refusal).to.include("out of order");
+    await signWithoutFourth();
+    await expectTwins("crl");
+  });
+
+  for (const name of LISTS) {
+    it(`get a twin although each honest member was given another ${name}`, async () => {
+      for (const seat of [1, 2, 3]) {
+        const result = await collect(name, [await record(seat)]);
+        // The signature may be complete before this member has read the proposal.
+        await at(seat).frost.agreement.accept(head, 4, result.request);
+        await at(seat).frost.take(result);
+      }
+      await signWithoutFourth();
+      expect(new Set(honest().map(({ list }) => decodeCrl(list(name)).entries[0]?.serial[0])).size).to.equal(3);
+      await expectTwins(name);
+    });
+  }
+
+  it("are signed although each honest member was given another record before the head", async () => {
+    for (const seat of [1, 2, 3]) await at(seat).book.take([await record(seat)]);
+    await signWithoutFourth();
+    expect(honest().map(({ list }) => decodeCrl(list("crl")).entries.length)).to.deep.equal([3, 3, 3]);
+  });
+
+  it("lend their twin to no list of an earlier head, of the other kind, or with another signature", async () => {
+    await at(1).frost.sign(head as never, NEVER);
+    const earlier = at(1).list("crl");
+    head.number += 1;
+    await at(1).frost.sign(head as never, NEVER);
+    const order = async (body: Uint8Array, original = body.subarray(-64)) => {
+      at(4).member.routes = [{ method: "GET", path: CA_PATH.crl, handle: () => ({ body }) }];
+      return at(2).twinTopic(encodeListOrder({ isDelta: false, number: head.number, original }), issuer, 4);
+    };
+    expect(await codeOf(order(earlier))).to.equal("statement-unknown");
+    expect(await codeOf(order(at(1).list("deltaCrl")))).to.equal("statement-unknown");
+    expect(await codeOf(order(at(1).list("crl"), earlier.subarray(-64)))).to.equal("bad-signature");
+  });
+
+  it("are not displaced by an earlier list that arrives while they are written", async () => {
+    const { files } = at(1);
+    await Promise.all([8, 7].map((number) => files.put("crl", made.list({ number }))));
+    expect(files.get("crl")?.number).to.equal(8);
+  });
+});
