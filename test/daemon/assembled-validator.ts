@@ -9,7 +9,7 @@ import { silentLogger as log } from "../../src/base/runtime/log.js";
 import { createMetrics } from "../../src/base/runtime/metrics.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { validatorAt } from "../../src/ca/node/callers.js";
-import type { CalledRoute } from "../../src/committee/node/network/caller.js";
+import type { CalledRoute, Caller } from "../../src/committee/node/network/caller.js";
 import { SigningStatus } from "../../src/committee/node/signing-status.js";
 import { assemble } from "../../src/daemon/assembly.js";
 import { Listening } from "../../src/daemon/listening.js";
@@ -64,14 +64,14 @@ export async function assembledValidator() {
     }),
   });
   const routes = parts.modules.flatMap((module) => module.routes);
-  /** Names of the routes whose own code was reached. */
-  const reached = new Set<string>();
+  /** The last caller of each route whose own code was reached. */
+  const reached = new Map<string, Caller>();
   const watched = ({ admit, ...route }: CalledRoute): CalledRoute => {
-    const note = (): unknown => reached.add(`${route.method} ${route.path}`);
+    const note = (caller: Caller): unknown => reached.set(`${route.method} ${route.path}`, caller);
     return {
       ...route,
-      ...(admit && { admit: (...given) => (note(), admit(...given)) }),
-      handle: (...given) => (note(), route.handle(...given)),
+      ...(admit && { admit: (...given) => (note(given[1]), admit(...given)) }),
+      handle: (...given) => (note(given[1]), route.handle(...given)),
     };
   };
   const listening = new Listening(parts.ca.est);

@@ -30,16 +30,22 @@ export interface Witnesses {
   readonly peers: Peers;
   /** Members of the committee that may be faulty. */
   readonly f: number;
+  /** Whether a recovery has replaced it. All its members may be dishonest, so it supplies only what the ledger confirms. */
+  readonly isOusted?: boolean;
 }
 
 /** Connects to the committee in office and to the previous one, whose last records may be in no batch yet. */
 export function witnessesOf(projection: Projection, office: Office, account: string, channel: MemberChannel) {
   const before = projection.takeoverOf(office)?.before;
-  return [office, ...(before === undefined ? [] : [before])].map(({ committee }): Witnesses => {
+  return [office, ...(before === undefined ? [] : [before])].map(({ committee }, position): Witnesses => {
     const seats = committee.flatMap((one, i) => (one === ZeroAddress ? [] : [[i + 1, one] as const]));
     const accounts = new Map(seats);
     const peers = registeredPeers(projection, accounts, seatOf(accounts, account), channel);
-    return { peers, f: quorumOf(committee.length).f };
+    return {
+      peers,
+      f: quorumOf(committee.length).f,
+      isOusted: position > 0 && projection.recoveries.has(office.ceremony),
+    };
   });
 }
 
@@ -133,6 +139,7 @@ export async function collectReports(
   signal: AbortSignal,
 ): Promise<Reports> {
   const confirmed = new Map<string, Uint8Array>();
-  const tallies = await Promise.all(committees.map((witnesses) => tallyOf(witnesses, confirmed, clock, signal)));
+  const trusted = committees.filter(({ isOusted }) => isOusted !== true);
+  const tallies = await Promise.all(trusted.map((witnesses) => tallyOf(witnesses, confirmed, clock, signal)));
   return new Reports(confirmed, tallies);
 }

@@ -67,9 +67,11 @@ export function claimEntry({ index, period, k, digest }: IssuedRecord): Entry {
   return digits(index, 6) + digits(period, 6) + digits(k, 4) + hexOf(digest);
 }
 
+export const periodOfClaim = (entry: Entry): number => numberAt(entry, 6, 6);
+
 export function claimOf(entry: Entry): IssuedRecord {
   const digest = bytesOf(entry.slice(32));
-  return { index: deviceOf(entry), period: numberAt(entry, 6, 6), k: numberAt(entry, 12, 4), digest };
+  return { index: deviceOf(entry), period: periodOfClaim(entry), k: numberAt(entry, 12, 4), digest };
 }
 
 export interface CertificateEntry {

@@ -13,7 +13,15 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import { type Peers, type SigningStatus, officeName, seatOf } from "../../../committee/node/published.js";
 import { isChainWhole } from "../../core/issued-serials.js";
-import { END_OF_INDEXES, type Entry, RECORD_KEPT, type Table, byDevice, refusalOf } from "../../record/entries.js";
+import {
+  END_OF_INDEXES,
+  type Entry,
+  RECORD_KEPT,
+  type Table,
+  byDevice,
+  periodOfClaim,
+  refusalOf,
+} from "../../record/entries.js";
 import {
   GRACE_MILLISECONDS,
   RecordReader,
@@ -201,11 +209,13 @@ export class Handover {
 
   /** @param isOutdated whether so many members run a version before 0.3.0 that the others may not confirm a certificate's details */
   async #store(table: Table, reports: readonly Report[], f: number, isOutdated: boolean): Promise<void> {
-    const { issued, account, clock } = this.#options;
+    const { issued, account, clock, time, periodSeconds } = this.#options;
     const stored = new Set(reports.find(({ name }) => name === account)?.entries);
     const isNew = (entry: Entry): boolean => !stored.has(entry);
     if (table === "claims") {
-      const claims = confirmed(reports, f);
+      // Otherwise a committee that a recovery has replaced could use up the quotas of all future periods.
+      const lastPeriod = Math.floor((time + CLOCK_SKEW_SECONDS) / periodSeconds) + 1;
+      const claims = confirmed(reports, f).filter((entry) => periodOfClaim(entry) <= lastPeriod);
       failpoint("inheritance.before-write");
       await issued.inherit(claims.filter(isNew));
       if (isOutdated) await issued.listSerials(claims, this.#options);

@@ -96,6 +96,9 @@ interface Seated {
   readonly peers: Peers;
   /** Number of other members whose answers are sufficient: with this one they could sign. */
   readonly needed: number;
+  readonly f: number;
+  /** Seats that have shown a newer claim under a replaced TLS key of this validator. */
+  readonly witnesses: Set<number>;
   /** Reports if fewer members respond. */
   readonly halt: HaltWatch;
   readonly stop: AbortController;
@@ -166,13 +169,21 @@ export class InstanceLease {
     if (!holdsSeat) return;
     const own = seatOf(committee.accounts, account);
     const peers = registeredPeers(signingStatus.projection, committee.accounts, own, channel);
-    const { t } = quorumOf(committee.keys.verificationKeys.length);
+    const { t, f } = quorumOf(committee.keys.verificationKeys.length);
     const needed = t - 1;
     const members = new Map(peers.seats.map((seat) => [seat, committee.accounts.get(seat) as string]));
     const endpointOf = (member: string): string | undefined =>
       signingStatus.projection.member(member)?.contact?.endpoint;
     const halt = new HaltWatch({ members, needed, endpointOf, clock, log });
-    const seated = { office: officeName(office), peers, needed, halt, stop: new AbortController() };
+    const seated = {
+      office: officeName(office),
+      peers,
+      needed,
+      f,
+      witnesses: new Set<number>(),
+      halt,
+      stop: new AbortController(),
+    };
     this.#seated = seated;
     // A restart does not end the dispute.
     if (book.isDisputed(seated.office)) this.#contest(book.number);
@@ -352,6 +363,7 @@ export class InstanceLease {
     if (lease.isClaim && !other.isClaim && !this.#isOwn(other)) return this.#noteCopy(other);
     const isPast = lease.isClaim ? other.number < lease.number : other.number <= lease.number;
     if (isPast || !other.isClaim || this.#isOwn(other)) return;
+    this.#expectCredible(seated, seat, answer);
     if (this.#state.name !== "disputed") {
       log.fatal(
         { toldBy: seat, own: lease.number, other: other.number },
@@ -359,6 +371,25 @@ export class InstanceLease {
       );
     }
     if (this.#contest(other.number)) await this.#options.book.dispute(seated.office, other.number);
+  }
+
+  /**
+   * A replaced key may be stolen, so a claim under it counts only once more than f members have shown one.
+   * @throws SwarmkeepError `bad-presence` until then, so that the response does not count as consent either
+   */
+  #expectCredible({ witnesses, f }: Seated, seat: number, { tlsKey }: ShownLease): void {
+    const { identity, signingStatus, account } = this.#options;
+    const current = [toHex0x(identity.pin), signingStatus.projection.member(account)?.contact?.tlsPin.toLowerCase()];
+    if (current.includes(toHex0x(createHash("sha256").update(tlsKey).digest()))) return;
+    if (witnesses.add(seat).size > f) return;
+    throw new SwarmkeepError(
+      `seat ${seat} shows an instance lease under a replaced TLS key, which too few members have`,
+      {
+        kind: "refused",
+        code: "bad-presence",
+        advice: "No action is needed: the other members are asked.",
+      },
+    );
   }
 
   /** Stops signing because another process has claimed `number`. @returns whether that was not known yet */

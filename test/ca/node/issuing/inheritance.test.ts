@@ -78,6 +78,15 @@ describe("counters taken over by a committee", () => {
     expect(await codeOf(mesh.at(5).issued.claim(record(8_999), Uint8Array.of(1)))).to.equal("serial-taken");
   });
 
+  it("are of no period in which the previous committee could not sign", async () => {
+    const mesh = await RecordMesh.found(5);
+    const claims = [record(1), record(2, PERIOD + 2)].map(claimEntry);
+    for (const number of [1, 2, 3, 4]) await mesh.at(number).issued.inherit(claims);
+    await mesh.rotate([5, 1, 2, 3]);
+    await mesh.settled([5]);
+    expect(devicesAt(mesh.at(5))).to.deep.equal([1]);
+  });
+
   it("are fetched for a device that asks before its turn, without waiting for a member that is down", async () => {
     const mesh = await RecordMesh.found(5);
     await mesh.sign([1, 2, 4], 70_000);

@@ -97,7 +97,7 @@ describe("connections to other members", () => {
       }
       const replaceKey = () =>
         apply("ValidatorUpdated", { account: ACCOUNT, ...contact, tlsPin: hexlify(seed("key")) });
-      return { state, ask, replaceKey };
+      return { state, ask, replaceKey, apply };
     }
 
     it("outlast a part, but not the credentials or five minutes", async () => {
@@ -110,6 +110,14 @@ describe("connections to other members", () => {
       const later = Date.now() + 300_001;
       mock.method(Date, "now", () => later);
       expect(await ask()).not.to.equal(second);
+    });
+
+    it("reach a removed member for its handover, until it withdraws its stake", async () => {
+      const { ask, apply } = await sharing();
+      for (const name of ["ExitStarted", "ValidatorRemoved"]) apply(name, { account: ACCOUNT });
+      await ask();
+      apply("StakeWithdrawn", { account: ACCOUNT });
+      expect((await errorOf(ask())).code).to.equal("peer-unknown");
     });
 
     it("are checked again by each part, for the certificate and for the registered key", async () => {

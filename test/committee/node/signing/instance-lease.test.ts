@@ -62,7 +62,9 @@ describe("instance leases", () => {
     keys: { verificationKeys: ACCOUNTS },
   } as unknown as Committee;
   const identityOf = (account: string): TlsIdentity => identities.get(account) as TlsIdentity;
-  const apply = (name: string, args: object): void => projection.apply(ledgerEvent("registry", name, args));
+  let block = 0;
+  const apply = (name: string, args: object): void =>
+    projection.apply(ledgerEvent("registry", name, args, { blockNumber: ++block }));
 
   interface Process {
     readonly signingStatus: SigningStatus;
@@ -464,6 +466,27 @@ describe("instance leases", () => {
       }),
     );
     await disputed(await seated(await scratchFolder(), NEXT_OFFICE));
+  });
+
+  it("under a replaced key stop a process only if more than f members show one", async () => {
+    for (const owner of [AWAY, OWN]) {
+      apply("ValidatorUpdated", {
+        account: OWN,
+        endpoint: "127.0.0.1:1",
+        scope: "",
+        tlsPin: hexlify(identityOf(owner).pin),
+      });
+    }
+    const process = await seated(await scratchFolder());
+    await confirmed(process);
+    const answer = encodeLeaseAnswer({ encoded: leaseOf(OWN, 60, 7, { signer: AWAY }), tlsKey: identityOf(AWAY).spki });
+    let shown = 0;
+    lies.set(SECOND, () => (shown++, answer));
+    await until("it was shown twice", () => shown >= 2);
+    expect(process.signingStatus.isDisputed).to.equal(false);
+    process.instanceLease.close();
+    lies.set(THIRD, () => answer);
+    await disputed(await seated(await scratchFolder()));
   });
 
   it("stop a process that finds another one at its own endpoint", async () => {

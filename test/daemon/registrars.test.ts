@@ -1,0 +1,157 @@
+/** Every route that a registrar calls, with the current registrar, that of another fleet, and former ones. */
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { expect } from "chai";
+import { Wallet, getBytes, sha256 } from "ethers";
+
+import { toBytes } from "../../src/base/crypto/bytes.js";
+import { encodeCbor } from "../../src/base/encoding/cbor.js";
+import { type Client, type Trust, createClient } from "../../src/base/net/client.js";
+import { statementDigest } from "../../src/base/statements/eip712.js";
+import { encodeCodeList, encodeEnrolmentCodes } from "../../src/ca/core/est/enrolment-codes.js";
+import { encodeHostNameRule, encodeHostNames } from "../../src/ca/core/est/host-name-rule.js";
+import { encodeFleetIssuer, fleetIssuerDigest } from "../../src/ca/core/issuer/fleet-issuer.js";
+import { encodeKeyList, encodePreSharedKeys, encodeRevokeRequest } from "../../src/ca/core/messages.js";
+import { encodeSerialPage, encodeSerials } from "../../src/ca/core/names/serial-page.js";
+import { preSharedKeyIdentity } from "../../src/ca/core/pre-shared-key.js";
+import { encodeRecordQuery } from "../../src/ca/record/pages.js";
+import { encodeTrialRequest } from "../../src/attestation/core/policy-trial.js";
+import { ROUTE_TABLE } from "../../src/committee/node/network/route-table.js";
+import { contentHash, deliveryContent, encodeSignedContent, sampleContent } from "../../src/shards/core/messages.js";
+import { registerFleet, transferFleet } from "../base/ledger/support/events.js";
+import { removeScratchFolders } from "../base/runtime/scratch.js";
+import { NOW } from "../ca/core/fixtures.js";
+import { codeOf } from "../errors.js";
+import { type AssembledValidator, assembledValidator } from "./assembled-validator.js";
+import { Callers } from "./callers.js";
+
+const [owner, other] = ["11", "22"].map((byte) => new Wallet(`0x${byte.repeat(32)}`)) as [Wallet, Wallet];
+const [fleetId, index, issued, expiry] = [1, 0, NOW, NOW + 60];
+const KEY = new Uint8Array(32).fill(1);
+
+/** Returns a signed request about the first fleet for each path. */
+function requestsBy(wallet: Wallet, { context, parts }: AssembledValidator): Record<string, Uint8Array> {
+  const { fleets, shards, revocations } = context.separators;
+  const signed = (digest: Uint8Array): Uint8Array => getBytes(wallet.signingKey.sign(digest).serialized);
+  const sign: typeof statementDigest = (...statement) => signed(statementDigest(...statement));
+  const ofRule = (rule: Uint8Array) => ({
+    fleetId,
+    issued,
+    signature: sign(fleets, "HostNameRule", { fleetId, ruleHash: keccak_256(rule), issued }),
+  });
+  const ofShards = (content: Uint8Array): Uint8Array => {
+    const signature = sign(shards, "ShardDelivery", { fleetId, contentHash: contentHash(content), expiry });
+    return encodeSignedContent({ content, expiry, signature });
+  };
+  const keys = [{ index, key: KEY }];
+  const codes = [{ index, codeHash: KEY, keyHash: KEY, deviceClass: 0, scope: "grp:a" }];
+  const [names, serials] = [
+    { allowed: [], dropsOthers: true },
+    { page: 0, serials: ["a1"] },
+  ];
+  const choice = { fleetId, issued, issuer: "ed25519", uriName: false } as const;
+  const map = { fleetId, subject: 0, version: 1 };
+  const query = { view: "last", from: index, to: index + 1, since: 0, serial: null } as const;
+  return {
+    "/v1/psk": encodePreSharedKeys({
+      fleetId,
+      expiry,
+      keys,
+      signature: sign(fleets, "PreSharedKeys", { fleetId, keysHash: keccak_256(encodeKeyList(keys)), expiry }),
+    }),
+    "/v1/codes": encodeEnrolmentCodes({
+      fleetId,
+      expiry,
+      codes,
+      signature: sign(fleets, "EnrolmentCodes", { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry }),
+    }),
+    "/v1/host-names": encodeHostNameRule({ ...names, ...ofRule(encodeHostNames(names)) }),
+    "/v1/serials": encodeCbor([encodeSerialPage({ ...serials, ...ofRule(encodeSerials(serials)) })]),
+    "/v1/fleet-issuers": encodeFleetIssuer({ ...choice, signature: signed(fleetIssuerDigest(fleets, choice)) }),
+    "/v1/issued": encodeRecordQuery({
+      ...query,
+      fleetId,
+      expiry,
+      signature: sign(fleets, "RecordAccess", { fleetId, member: getBytes(parts.account), expiry }),
+    }),
+    "/v1/attestation/trial": encodeTrialRequest({
+      fleetId,
+      issued,
+      policy: KEY,
+      from: 0,
+      signature: sign(fleets, "PolicyTrial", { fleetId, policyHash: getBytes(sha256(KEY)), issued }),
+    }),
+    "/v1/shards/deliver": ofShards(deliveryContent({ ...map, shards: [{ id: KEY, device: index, bytes: KEY }] })),
+    "/v1/shards/sample": ofShards(sampleContent({ ...map, ids: [] })),
+    "/v1/revoke": encodeRevokeRequest({
+      by: "registrar",
+      indexes: [index],
+      reason: 1,
+      expiry,
+      signature: sign(revocations, "RevocationRequest", {
+        indexesHash: keccak_256(toBytes(index, 32)),
+        reason: 1,
+        expiry,
+      }),
+    }),
+  };
+}
+
+describe("the routes of registrars", () => {
+  let validator: AssembledValidator;
+  let callers: Callers;
+  const clients: Client[] = [];
+
+  function connect(trust: Trust = { kind: "pin", pin: validator.identity.pin }): Client {
+    const client = createClient({ endpoint: validator.listening.server, trust });
+    clients.push(client);
+    return client;
+  }
+
+  /** Returns the paths on which a request gets past the check of its signer. */
+  async function openTo(wallet: Wallet): Promise<string[]> {
+    const [client, open] = [connect(), [] as string[]];
+    for (const [path, body] of Object.entries(requestsBy(wallet, validator))) {
+      if ((await codeOf(client.request({ method: "POST", path, body }))) !== "not-registrar") open.push(path);
+    }
+    return open;
+  }
+
+  beforeEach(async () => {
+    validator = await assembledValidator();
+    callers = new Callers(validator);
+    registerFleet(validator.projection, { fleetId, base: index, count: 4, registrar: owner.address });
+    registerFleet(validator.projection, { fleetId: 2, base: 256, count: 4, registrar: other.address });
+  });
+  afterEach(async () => {
+    for (const client of clients.splice(0)) client.close();
+    await validator.close();
+  });
+  after(removeScratchFolders);
+
+  const PATHS = Object.entries(ROUTE_TABLE)
+    .filter(([name, { authority }]) => authority === "registrar" || name === "POST /v1/revoke")
+    .map(([name]) => name.replace("POST ", ""));
+  const ENDS = {
+    "its fleet is transferred": () => transferFleet(validator.projection, fleetId, other.address),
+    "its grant is cancelled": () => callers.apply("fleets", "GrantCancelled", { grantId: 1n }),
+  };
+  for (const [name, end] of Object.entries(ENDS)) {
+    it(`serve a registrar, and a connection with its pre-shared key, until ${name}`, async () => {
+      expect(await openTo(other)).to.deep.equal([]);
+      expect(await openTo(owner)).to.have.members(PATHS);
+      const device = connect({
+        kind: "psk",
+        identity: preSharedKeyIdentity(validator.context.meshId, index),
+        key: KEY,
+      });
+      const kindOfDevice = async () => {
+        await device.request({ method: "GET", path: "/v1/status" });
+        return validator.reached.get("GET /v1/status")?.kind;
+      };
+      expect(await kindOfDevice()).to.equal("device");
+      end();
+      expect(await openTo(owner)).to.deep.equal([]);
+      expect(await kindOfDevice()).to.equal("anyone");
+    });
+  }
+});
