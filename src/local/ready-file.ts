@@ -17,7 +17,7 @@ const ABSENT_MILLISECONDS = 3_000;
 /** @returns a function that withdraws the announcement */
 export async function announceReady(folder: string, explorer: string): Promise<() => Promise<void>> {
   const path = join(folder, FILE);
-  await writeAtomically(path, `${process.pid} ${explorer}\n`);
+  await writeAtomically(path, `${process.pid} ${explorer} ${(await lockHolder(folder))?.number}\n`);
   return () => rm(path, { force: true });
 }
 
@@ -29,9 +29,11 @@ export async function awaitReady(folder: string): Promise<string> {
   for (let absent = 0; absent < ABSENT_MILLISECONDS; await pause(POLL_MILLISECONDS)) {
     const holder = existsSync(folder) ? await lockHolder(folder) : undefined;
     const content = await readIfPresent(join(folder, FILE), MAXIMUM_BYTES);
-    const [pid, explorer] = new TextDecoder().decode(content).trim().split(" ");
-    // A process that was killed leaves its file behind.
-    if (Number(pid) === holder && explorer !== undefined) return explorer;
+    const [pid, explorer, number] = new TextDecoder().decode(content).trim().split(" ");
+    // A process that was killed leaves its file behind, and in a container the next one has the same id. Swarmkeep up to
+    // 0.3.0 writes no number of its lock.
+    const isCurrent = number === undefined ? Number(pid) === holder?.pid : Number(number) === holder?.number;
+    if (isCurrent && explorer !== undefined) return explorer;
     absent = holder === undefined ? absent + POLL_MILLISECONDS : 0;
   }
   throw new SwarmkeepError(`no local mesh is running in ${folder}`, {

@@ -36,7 +36,7 @@ describe("an additional or old process of a validator", () => {
   async function backUp(name: string): Promise<string> {
     const { folder } = original.place;
     const target = join(mesh.folder, name);
-    await cp(folder, target, { recursive: true, filter: (path) => !/lock\.\d+$|\.tmp$/.test(path) });
+    await cp(folder, target, { recursive: true, filter: (path) => !/lock\.\d+$|\.live$|\.tmp$/.test(path) });
     return target;
   }
 

@@ -1,10 +1,12 @@
 /**
- * Locks a folder for one process. The lock file identifies its holder by process id, start time and boot, so that the
- * lock of a killed process is known to be stale even if its process id was reused.
+ * Locks a folder for one process of a machine, also between containers (docs/platforms.md).
  *
- * Files are numbered (`lock.1`, `lock.2`, ...): the highest number is valid, and is never removed. A process takes the
- * lock by creating the next number, which only one process can do, and then checking that no higher one exists; so two
- * processes that find the same stale lock cannot both take it. The folder must not be shared between machines.
+ * Claims are numbered files (`lock.1`, `lock.2`, ...): the highest number is valid, and is never removed. A process takes
+ * the lock by creating the next number, which only one process can do, and then checking that no higher one exists; so two
+ * processes that find the same stale claim cannot both take it.
+ *
+ * A claim names a kernel lock, `lock.RANDOM.live`, and is stale once that is free. It also identifies its process: Swarmkeep
+ * up to 0.3.0 reads and writes only that part, and some file systems have no kernel locks.
  */
 import { randomBytes } from "node:crypto";
 import { link, readFile, readdir, rm, writeFile } from "node:fs/promises";
@@ -14,35 +16,43 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { PRIVATE_FILE, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
+import { holdKernelLock, isKernelLockHeld } from "./kernel-lock.js";
+import { type ProcessIdentity, isInOtherContainer, isRunning, ownIdentity } from "./process-identity.js";
 import { retry } from "./retry.js";
 
-interface Holder {
-  /** 0 after the release. */
-  readonly pid: number;
-  /** Clock ticks between boot and the start of the process, and the boot's identifier; empty if unknown. */
-  readonly started: string;
-  readonly boot: string;
+const CLAIM = /^lock\.[1-9][0-9]{0,14}$/;
+const KERNEL_LOCK = /^lock\.[0-9a-f]{12}\.live$/;
+
+/** Its `pid` is 0 after the release. */
+interface Claim extends ProcessIdentity {
+  readonly kernelLock: string | undefined;
 }
 
 export interface Lock {
   release(): Promise<void>;
 }
 
+export interface LockHolder {
+  /** In the holder's own container. */
+  readonly pid: number;
+  /** Distinguishes the holders of a folder, whose ids may be the same. */
+  readonly number: number;
+  /** For messages: "process 7 of another container". */
+  readonly description: string;
+  /** False if nothing shows whether the process still runs. */
+  readonly isCertain: boolean;
+}
+
 /** @throws SwarmkeepError `folder-locked`, with the holder's process id in `details.pid` */
 export async function takeLock(folder: string): Promise<Lock> {
   try {
-    const holder = await describe(process.pid);
+    const own = await ownIdentity();
     for (;;) {
-      const newest = await newestLock(folder);
-      if (newest !== 0) await expectFree(folder, newest);
-      const own = newest + 1;
-      if (!(await claim(folder, own, holder))) continue;
-      if ((await newestLock(folder)) !== own) {
-        await rm(lockPath(folder, own), { force: true });
-        continue;
-      }
-      await removeBelow(folder, own);
-      return { release: () => writeAtomically(lockPath(folder, own), JSON.stringify({ ...holder, pid: 0 })) };
+      const newest = await newestClaim(folder);
+      const holder = await holderOf(folder, newest, own);
+      if (holder !== undefined) throw locked(folder, holder);
+      const lock = await tryNumber(folder, newest + 1, own);
+      if (lock !== undefined) return lock;
     }
   } catch (error) {
     throw fileError(folder, error);
@@ -63,99 +73,122 @@ export function whileLocked<T>(open: () => Promise<T>, milliseconds: number, sig
   return retry(open, { milliseconds, signal, delayAfter });
 }
 
-function lockPath(folder: string, number: number): string {
-  return join(folder, `lock.${number}`);
-}
-
-async function lockNumbers(folder: string): Promise<number[]> {
-  const names = await readdir(folder);
-  return names.filter((name) => /^lock\.[1-9][0-9]{0,14}$/.test(name)).map((name) => Number(name.slice(5)));
-}
-
-async function newestLock(folder: string): Promise<number> {
-  return Math.max(0, ...(await lockNumbers(folder)));
-}
-
-async function removeBelow(folder: string, number: number): Promise<void> {
-  for (const old of await lockNumbers(folder)) {
-    if (old < number) await rm(lockPath(folder, old), { force: true });
+/** Returns the process that holds the lock of a folder, if one does. Changes nothing. */
+export async function lockHolder(folder: string): Promise<LockHolder | undefined> {
+  try {
+    return await holderOf(folder, await newestClaim(folder), await ownIdentity());
+  } catch (error) {
+    throw fileError(folder, error);
   }
 }
 
-/** Creates a lock file and its content atomically. Returns false if the number is taken. */
-async function claim(folder: string, number: number, holder: Holder): Promise<boolean> {
-  const temporary = join(folder, `.lock.${bytesToHex(randomBytes(6))}.tmp`);
-  await writeFile(temporary, JSON.stringify(holder), { mode: PRIVATE_FILE, flag: "wx" });
+/** Whether an entry of a folder belongs to its lock. It means nothing in a copy, and may be a socket. */
+export function isLockEntry(name: string): boolean {
+  return CLAIM.test(name) || KERNEL_LOCK.test(name);
+}
+
+/** Returns undefined if another process was faster. */
+async function tryNumber(folder: string, number: number, own: ProcessIdentity): Promise<Lock | undefined> {
+  const path = claimPath(folder, number);
+  const name = `lock.${bytesToHex(randomBytes(6))}.live`;
+  // Before the claim, which would look stale without it.
+  const free = await holdKernelLock(folder, name);
+  const claim: Claim = { ...own, kernelLock: free && name };
+  let isTaken = false;
   try {
-    await link(temporary, lockPath(folder, number));
+    if (!(await create(folder, path, claim))) return undefined;
+    if ((await newestClaim(folder)) !== number) {
+      await rm(path, { force: true });
+      return undefined;
+    }
+    await removeEarlier(folder, number, name);
+    isTaken = true;
+  } finally {
+    if (!isTaken) await free?.();
+  }
+  let released: Promise<void> | undefined;
+  return { release: () => (released ??= withdraw(path, claim).finally(free)) };
+}
+
+/** Creates a claim and its content atomically. Returns false if the number is taken. */
+async function create(folder: string, path: string, claim: Claim): Promise<boolean> {
+  const temporary = join(folder, `.lock.${bytesToHex(randomBytes(6))}.tmp`);
+  await writeFile(temporary, JSON.stringify(claim), { mode: PRIVATE_FILE, flag: "wx" });
+  try {
+    await link(temporary, path);
     return true;
   } catch (error) {
-    if (systemCode(error) === "EEXIST") return false;
+    // The process that has taken it may also have swept the temporary file away.
+    if (systemCode(error) === "EEXIST" || systemCode(error) === "ENOENT") return false;
     throw error;
   } finally {
     await rm(temporary, { force: true });
   }
 }
 
-/** Returns the id of the process that holds the lock of a folder, if one does. Changes nothing. */
-export async function lockHolder(folder: string): Promise<number | undefined> {
-  try {
-    return await holderOf(folder, await newestLock(folder));
-  } catch (error) {
-    throw fileError(folder, error);
+/** Leaves the path alone if the folder was renamed or replaced meanwhile. */
+async function withdraw(path: string, claim: Claim): Promise<void> {
+  const found = await readClaim(path);
+  if (found?.pid !== claim.pid || found.kernelLock !== claim.kernelLock) return;
+  await writeAtomically(path, JSON.stringify({ ...claim, pid: 0 }));
+}
+
+/** All other kernel locks are those of earlier holders, or of attempts that have lost against this one. */
+async function removeEarlier(folder: string, number: number, kernelLock: string): Promise<void> {
+  for (const name of await readdir(folder)) {
+    const isEarlier = CLAIM.test(name) ? numberOf(name) < number : KERNEL_LOCK.test(name) && name !== kernelLock;
+    // Windows removes no file that a loser still has open.
+    if (isEarlier) await rm(join(folder, name)).catch(() => undefined);
   }
 }
 
-async function holderOf(folder: string, number: number): Promise<number | undefined> {
-  let text: string;
-  try {
-    text = await readFile(lockPath(folder, number), "utf8");
-  } catch (error) {
-    // Another process has just taken over: the next iteration finds its number.
-    if (systemCode(error) === "ENOENT") return undefined;
-    throw error;
-  }
-  const holder = parse(text);
-  if (holder === undefined || holder.pid === 0) return undefined;
-  const alive = await describe(holder.pid).catch(() => undefined);
-  return alive?.started === holder.started && alive.boot === holder.boot ? holder.pid : undefined;
+async function holderOf(folder: string, number: number, own: ProcessIdentity): Promise<LockHolder | undefined> {
+  const claim = await readClaim(claimPath(folder, number));
+  if (claim === undefined) return undefined;
+  const { pid, kernelLock } = claim;
+  const isElsewhere = isInOtherContainer(claim, own);
+  const holder = { pid, number, description: `process ${pid}${isElsewhere ? " of another container" : ""}` };
+  if (kernelLock === undefined && isElsewhere) return { ...holder, isCertain: false };
+  const isHeld = kernelLock === undefined ? undefined : await isKernelLockHeld(folder, kernelLock);
+  return (isHeld ?? (await isRunning(claim, own))) ? { ...holder, isCertain: true } : undefined;
 }
 
-async function expectFree(folder: string, number: number): Promise<void> {
-  const pid = await holderOf(folder, number);
-  if (pid === undefined) return;
-  throw new SwarmkeepError(`${folder} is in use by process ${pid}`, {
+function locked(folder: string, { pid, number, description, isCertain }: LockHolder): SwarmkeepError {
+  const doubt = isCertain
+    ? ""
+    : ` If it has ended, which this file system cannot show, remove ${claimPath(folder, number)}.`;
+  return new SwarmkeepError(`${folder} is in use by ${description}`, {
     kind: "environment",
     code: "folder-locked",
-    advice: `Stop process ${pid} first, or choose another data folder.`,
+    advice: `Stop ${description} first, or choose another data folder.${doubt}`,
     details: { folder, pid },
   });
 }
 
-/** Returns undefined for a lock file that lost its content in a power failure; it has no holder. */
-function parse(text: string): Holder | undefined {
+function claimPath(folder: string, number: number): string {
+  return join(folder, `lock.${number}`);
+}
+
+function numberOf(claimName: string): number {
+  return Number(claimName.slice("lock.".length));
+}
+
+async function newestClaim(folder: string): Promise<number> {
+  return Math.max(0, ...(await readdir(folder)).filter((name) => CLAIM.test(name)).map(numberOf));
+}
+
+/** Returns undefined for a claim that was released or removed, or that lost its content in a power failure. */
+async function readClaim(path: string): Promise<Claim | undefined> {
+  const text = await readFile(path, "utf8").catch((error: unknown) => {
+    if (systemCode(error) === "ENOENT") return "";
+    throw fileError(path, error);
+  });
   try {
-    const { pid, started, boot } = JSON.parse(text) as Record<string, unknown>;
-    if (!Number.isSafeInteger(pid) || typeof started !== "string" || typeof boot !== "string") return undefined;
-    return { pid: pid as number, started, boot };
+    const { pid, started, boot, namespace = "", kernelLock } = JSON.parse(text) as Record<string, unknown>;
+    if (typeof pid !== "number" || pid < 1 || typeof started !== "string" || typeof boot !== "string") return undefined;
+    const isNamed = typeof kernelLock === "string" && KERNEL_LOCK.test(kernelLock);
+    return { pid, started, boot, namespace: String(namespace), kernelLock: isNamed ? kernelLock : undefined };
   } catch {
     return undefined;
   }
-}
-
-/** Rejects if the process does not exist. */
-async function describe(pid: number): Promise<Holder> {
-  if (process.platform !== "linux") {
-    process.kill(pid, 0);
-    return { pid, started: "", boot: "" };
-  }
-  const [stat, boot] = await Promise.all([
-    readFile(`/proc/${pid}/stat`, "utf8"),
-    readFile("/proc/sys/kernel/random/boot_id", "utf8"),
-  ]);
-  // The name in parentheses may contain any character. After it come the state (field 3) and others; the start time is
-  // field 22.
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  if (fields[0] === "Z" || fields[0] === "X") throw new Error(`process ${pid} has ended`);
-  return { pid, started: fields[19] ?? "", boot: boot.trim() };
 }

@@ -29,7 +29,7 @@ interface WebAssemblyDatabase {
   close(): void;
 }
 
-/** @param path of the file, or `:memory:`. No other process may have it open. */
+/** @param path of the file, or `:memory:`. The caller has the lock of its data folder, or the file is a private copy. */
 export async function openSqlite(path: string): Promise<Sqlite> {
   const native = await quietly(() => import("node:sqlite").catch(() => undefined));
   return native === undefined ? openWebAssembly(path) : new native.DatabaseSync(path);
@@ -39,7 +39,7 @@ export function openWebAssembly(path: string): Sqlite {
   const { Database } = createRequire(import.meta.url)("node-sqlite3-wasm") as {
     readonly Database: new (path: string) => WebAssemblyDatabase;
   };
-  // Its lock is a folder, which is left behind if the process is killed.
+  // Its lock is a folder, which is left behind if the process is killed. The data folder's lock shows that it is stale.
   if (path !== ":memory:") rmSync(`${path}.lock`, { recursive: true, force: true });
   const database = new Database(path);
   // It has no shared memory, and SQLite needs that for a write-ahead log unless the lock is exclusive.

@@ -35,14 +35,14 @@ const WARNINGS: readonly (readonly [field: string, check: Check, remedy: string]
 ];
 
 export async function checkRole({ path, role }: Examined): Promise<readonly Finding[]> {
-  const [pid, command] = [await lockHolder(path), DAEMONS.get(role)];
+  const [user, command] = [await lockHolder(path), DAEMONS.get(role)];
   const findings: Finding[] = [];
-  if (pid !== undefined) findings.push(ok("process", `process ${pid} uses the folder`));
+  if (user !== undefined) findings.push(ok("process", `${user.description} uses the folder`));
   else if (command !== undefined) findings.push(warning("process", NOT_RUNNING, `Start it: swarmkeep ${command}`));
   if (role === "device") findings.push(...(await attempt("files", () => checkDevice(path))));
   if (role === "operator") findings.push(...(await attempt("certificate", () => checkRoot(path))));
-  if (role === "validator") findings.push(...(await attempt("files", () => checkValidator(path, pid !== undefined))));
-  if (role === "holder") findings.push(...(await attempt("files", () => checkHolder(path, pid !== undefined))));
+  if (role === "validator") findings.push(...(await attempt("files", () => checkValidator(path, user !== undefined))));
+  if (role === "holder") findings.push(...(await attempt("files", () => checkHolder(path, user !== undefined))));
   if (role === "keys") findings.push(...(await attempt("files", () => checkCustodians(path))));
   return findings;
 }

@@ -10,7 +10,7 @@ import { makeFolder, replaceErasing, writeAtomically } from "../../base/runtime/
 import { openDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { type FolderContent, writeTogether } from "../../base/runtime/file-group.js";
-import { type Lock, takeLock } from "../../base/runtime/lock.js";
+import { type Lock, isLockEntry, takeLock } from "../../base/runtime/lock.js";
 import { RESEALED, commitResealed } from "../../base/runtime/resealed.js";
 import { type KdfCost, type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { loaded } from "../shared/command.js";
@@ -53,7 +53,7 @@ export async function changePassphrase(root: string, passphrases: Passphrases): 
     }
     // Parts of a registrar's folder have locks of their own.
     const locked = [...walk(root, () => true)]
-      .filter(({ name }) => /^lock\.\d+$/.test(name))
+      .filter(({ name }) => isLockEntry(name))
       .map(({ path }) => folderOf(path));
     for (const path of new Set(locked)) if (!roles.has(path)) locks.push(await takeLock(join(root, path)));
     return await changeAll(root, roles, passphrases);

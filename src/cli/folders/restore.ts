@@ -12,6 +12,7 @@ import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import { syncAll } from "../../base/runtime/file-group.js";
 import { takeLock } from "../../base/runtime/lock.js";
+import { isWindows } from "../../base/runtime/windows-files.js";
 import { type Manifest, badBackup, unpack } from "./archive.js";
 import { hashed, rolesWithin } from "./backup.js";
 import { isTransient } from "./roles.js";
@@ -59,6 +60,8 @@ export async function restore(
     if (isTaken) {
       await expectRole(folder, manifest.role);
       await carryRevocations(folder, draft);
+      // Windows renames no folder with an open file, so the rename fails there if another process takes the lock.
+      if (isWindows()) await lock?.release();
       aside = await setAside(folder);
     }
     if (isFilled) await moveContent(draft, folder);
@@ -69,8 +72,7 @@ export async function restore(
     throw fileError(folder, error);
   } finally {
     if (draft !== undefined) await rm(draft, { recursive: true, force: true });
-    // The lock of a folder that was moved aside ends with this process.
-    if (aside === undefined) await lock?.release();
+    await lock?.release();
   }
 }
 

@@ -2,6 +2,7 @@
  * The files of each role that a backup leaves out, and the steps after a restore. A backup takes every file that no rule
  * here names, so a file that a later version adds is included.
  */
+import { isLockEntry } from "../../base/runtime/lock.js";
 import { RESEALED } from "../../base/runtime/resealed.js";
 import { OWN_MESH } from "../shared/contexts.js";
 
@@ -37,10 +38,10 @@ const OMISSIONS: Readonly<Record<string, readonly Omission[]>> = {
 };
 
 /** Locks and unfinished writes, which mean nothing in a copy. */
-const TRANSIENT = /^(lock\.\d+|\..+\.[0-9a-f]{12}\.tmp|.+\.sqlite(-shm|\.lock|\.copying)|lost\+found)$/;
+const TRANSIENT = /^(\..+\.[0-9a-f]{12}\.tmp|.+\.sqlite(-shm|\.lock|\.copying)|lost\+found)$/;
 
 export function isTransient(name: string): boolean {
-  return TRANSIENT.test(name) || name === RESEALED.draft;
+  return isLockEntry(name) || TRANSIENT.test(name) || name === RESEALED.draft;
 }
 
 /** Whether a folder has all validators of its mesh, so that no other member could repair a share. */

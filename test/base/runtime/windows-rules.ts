@@ -13,15 +13,17 @@ export interface WindowsRules {
   restore(): void;
 }
 
-function refuse(): never {
-  throw Object.assign(new Error("EPERM: operation not permitted"), { code: "EPERM" });
+const UV_FS_O_EXLOCK = 0x1000_0000;
+
+function refuse(code = "EPERM"): never {
+  throw Object.assign(new Error(`${code}: operation not permitted`), { code });
 }
 
 const isFolder = (path: string): boolean => fs.statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 
 export function imposeWindowsRules(): WindowsRules {
   const { platform } = process;
-  const { openSync, renameSync, promises } = fs;
+  const { closeSync, openSync, renameSync, promises } = fs;
   const { open } = promises;
   const rules: WindowsRules = {
     synchronised: [],
@@ -34,6 +36,7 @@ export function imposeWindowsRules(): WindowsRules {
     },
   };
   const handles = new Map<fs.promises.FileHandle, string>();
+  const exclusive = new Map<number, string>();
   const descriptors = new Map<number, () => void>();
   const sync = (path: string, flags: string): void => (flags === "r" ? refuse() : void rules.synchronised.push(path));
   const realFlags = (path: string, flags: string): string => {
@@ -49,9 +52,15 @@ export function imposeWindowsRules(): WindowsRules {
     return handle;
   });
   mock.method(fs, "openSync", (path: string, flags: string, mode?: number) => {
+    if ([...exclusive.values()].includes(path)) refuse("EBUSY");
     const descriptor = openSync(path, realFlags(path, flags), mode);
+    if (Number(flags) & UV_FS_O_EXLOCK) exclusive.set(descriptor, path);
     descriptors.set(descriptor, () => sync(path, flags));
     return descriptor;
+  });
+  mock.method(fs, "closeSync", (descriptor: number) => {
+    exclusive.delete(descriptor);
+    closeSync(descriptor);
   });
   mock.method(fs, "fsyncSync", (descriptor: number) => descriptors.get(descriptor)?.());
   mock.method(promises, "rename", async (from: string, to: string) => {

@@ -121,7 +121,7 @@ describe("passphrase change", () => {
         const backup = await swarmkeepInProcess(["backup", "--data", folder, "--out", join(top, "backup")]);
         expectSentence(backup, "environment", "passphrase-change-unfinished");
       }
-      await cp(folder, join(top, "started"), { recursive: true });
+      await cp(folder, join(top, "started"), { recursive: true, filter: (path) => !path.endsWith(".live") });
       expect(await validator.use(join(top, "started"), valid)).to.deep.equal(before);
       await json(words);
       expect(await validator.use(folder, NEXT)).to.deep.equal(before);

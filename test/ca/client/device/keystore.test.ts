@@ -55,7 +55,7 @@ describe("the keystore of a device", () => {
     await createSealedKeystore(folder, "passphrase", secret, { cost: LIGHT_KDF });
     if (secret.kind !== "key") throw new TypeError("a key");
     const seed = Buffer.from(secret.privateKey.export({ format: "jwk" }).d as string, "base64url");
-    for (const name of await readdir(folder.path)) {
+    for (const name of (await readdir(folder.path)).filter((one) => !one.endsWith(".live"))) {
       const content = await readFile(folder.file(name));
       expect(
         content.includes(seed) || content.includes(seed.toString("hex")) || content.includes(seed.toString("base64")),
