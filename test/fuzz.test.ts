@@ -10,6 +10,7 @@ import { certificateTargets } from "./ca/core/fuzz-targets.js";
 import { credentialTargets } from "./attestation/anonymous/fuzz-targets.js";
 import { custodyTargets } from "./custody/core/fuzz-targets.js";
 import { ecdsaTargets } from "./base/crypto/ecdsa/fuzz-targets.js";
+import { replicationTargets } from "./ca/core/replication-targets.js";
 import { fleetIssuerTargets } from "./ca/core/issuer/fleet-issuer-targets.js";
 import { issuerKeyTargets } from "./ca/core/issuer/key-fuzz-targets.js";
 import { drawBytes, mutate, numbers } from "./fuzz-inputs.js";
@@ -81,6 +82,7 @@ describe("decoders with hostile inputs", () => {
       ...(await certificateTargets()),
       ...protocolTargets,
       ...fleetIssuerTargets,
+      ...replicationTargets,
       ...issuerKeyTargets,
       ...custodyTargets,
       ...ecdsaTargets(),

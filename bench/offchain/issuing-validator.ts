@@ -32,6 +32,7 @@ import { type FinalisedBlock, SigningStatus } from "../../src/committee/node/sig
 import { WordProver } from "../../src/ca/node/issuing/word-prover.js";
 import { type Holder, NOW, chainId, ed25519Holder, meshId, seed } from "../../test/ca/core/fixtures.js";
 import { type SharedKeys, sharedKeys } from "../../test/custody/core/shared-key-fixture.js";
+import { withoutHandover } from "../../test/ca/node/replication/without-handover.js";
 
 /** Devices of the batch; requests come in random order. */
 const FLEET = 65_536;
@@ -110,6 +111,7 @@ export async function openIssuingValidator(requests: number, x509Names?: readonl
     context,
     signingStatus,
     issued,
+    replication: withoutHandover(),
     inheritance: { learn: async () => undefined },
     prover: new WordProver(provenReader, signingStatus, () => NOW),
     checks: { bls: blstBls, device: nativeSignatures },

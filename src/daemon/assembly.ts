@@ -21,6 +21,7 @@ import { type IssuerModule, openIssuer } from "../ca/node/issuer/index.js";
 import { type LostRevocationsModule, openLostRevocations } from "../ca/node/revocation/lost-revocations.js";
 import { MemberCertificates } from "../ca/node/issuing/member-certificates.js";
 import { IssuanceQueue } from "../ca/node/issuing/queue.js";
+import { Replication } from "../ca/node/replication/replication.js";
 import { WordProver } from "../ca/node/issuing/word-prover.js";
 import type { DaemonHost, DaemonModule, MemberHost, ValidatorModule } from "../committee/node/module.js";
 import { callerOf } from "../ca/node/callers.js";
@@ -154,6 +155,15 @@ async function openCore(
     log,
   });
   atEnd(() => inheritance.close());
+  const replication = await Replication.open({
+    folder: folder.path,
+    account,
+    projection,
+    connect: (accounts) => registeredPeers(projection, accounts, undefined, channel),
+    clock,
+    log,
+  });
+  atEnd(() => replication.close());
   const prover = new WordProver(new MeshReader(source, context.places), signingStatus, nowSeconds);
   const [nodes, devices] = [new ManifestNodes(), new TokenBuckets(DEVICE_RATE)];
   const putOff = metrics.counter("swarmkeep_certificates_put_off_total", "Requests that found the queue full");
@@ -184,11 +194,23 @@ async function openCore(
     metrics,
     calling,
     nowSeconds,
-    issuing: { context, signingStatus, issued, inheritance, prover, checks, nodes, devices, queue, nowSeconds },
+    issuing: {
+      context,
+      signingStatus,
+      issued,
+      inheritance,
+      replication,
+      prover,
+      checks,
+      nodes,
+      devices,
+      queue,
+      nowSeconds,
+    },
     term: () => committee.term,
     limited: ({ peer }) => expectToken(costly.take(addressKey(peer.address)), "of this kind from this address"),
   };
-  const ca = await openCa(host, member, { stores, settings, own, inheritance, signal });
+  const ca = await openCa(host, member, { stores, settings, own, inheritance, replication, signal });
   const committee = await openCommittee(host, member, others);
   const measuring = openMeasuring(host, member, { ...others, calls: committee.calls });
   return { ...reached, ...member, stores, own, reach, guard, ca, committee, measuring };

@@ -10,6 +10,8 @@ import { makeFleet, openFrom } from "./devices.js";
 import { ON_DEMAND, rotate, rotateUntil, skipToProbationHead } from "./epochs.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { command, succeed } from "./processes.js";
+import { EstDevices } from "./upgrade-clients.js";
+import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 
 const PARAMETERS = {
@@ -73,6 +75,10 @@ describe("a committee that changes its size", function () {
     await resize(7);
 
     const four = await groupKeys.committee();
+    const first = mesh.validators.find(({ place }) => four.includes(place.account)) as ValidatorProcess;
+    const est = await EstDevices.register(mesh, 2);
+    const [used, unused] = [await est.code(0), await est.code(1)];
+    expect((await est.present(first, 0, used)).status).to.equal(200);
     await rotate(mesh);
     // More than f of the new members, and none of the previous four.
     const fresh = mesh.validators.filter(({ place }) => !four.includes(place.account));
@@ -90,6 +96,10 @@ describe("a committee that changes its size", function () {
 
     await rotateTo(7);
     await agent.renew({ attempts: 30 });
+    // The registrar sent the codes to four members, and five have to sign now.
+    const newcomer = fresh[0] as ValidatorProcess;
+    expect((await est.present(newcomer, 1, unused)).status).to.equal(200);
+    expect((await est.present(newcomer, 0, used)).body).to.include("was used");
     await resize(4);
     await rotateTo(4);
     await agent.renew({ attempts: 30 });

@@ -136,11 +136,11 @@ export class EstDevices {
   async enrol(member: ValidatorProcess, count: number): Promise<number[]> {
     const positions = Array.from({ length: count }, () => this.#used++);
     const codes: string[] = [];
-    for (const position of positions) codes[position] = await this.#code(position);
+    for (const position of positions) codes[position] = await this.code(position);
     const enrolments = positions.map(async (position) => {
       const answer = await persistently(async (attempt) => {
         // The release uses a code up with the first request.
-        const code = attempt === 1 ? codes[position] : await this.#code(position);
+        const code = attempt === 1 ? codes[position] : await this.code(position);
         return this.#post(member, "simpleenroll", position, "-u", `${this.index(position)}:${code}`);
       });
       await writeFile(this.file(position, "pem"), certificateIn(answer));
@@ -149,9 +149,14 @@ export class EstDevices {
     return positions;
   }
 
-  async #code(position: number): Promise<string> {
+  /** Sends a device's request with this code. */
+  present(member: ValidatorProcess, position: number, code: string): Promise<Answer> {
+    return persistently(() => this.#post(member, "simpleenroll", position, "-u", `${this.index(position)}:${code}`));
+  }
+
+  async code(position: number): Promise<string> {
     const { mesh, batch } = this.#fleet;
-    const order = { index: this.index(position), lifetimeSeconds: 600 };
+    const order = { index: this.index(position), lifetimeSeconds: 7 * 86_400 };
     return (await giveCode(mesh.ledger, await mesh.clients(), mesh.registrar, batch, order)).code;
   }
 

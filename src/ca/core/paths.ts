@@ -25,6 +25,10 @@ export const CA_PATH = {
   signed: "/v1/signed",
   /** `revoked-certificates.ts`. */
   revokedCertificates: "/v1/revoked-certificates",
+  /** `replication.ts`. */
+  replicationSummary: "/v1/replication",
+  replicationListing: "/v1/replication/listing",
+  replicationRecords: "/v1/replication/records",
   frostResult: "/v1/frost/result",
   /** `acme/acme.ts`. */
   acmeChallenge: "/v1/acme/challenge",

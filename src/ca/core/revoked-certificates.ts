@@ -33,6 +33,7 @@ export const MAXIMUM_REVOKED = 65_536;
 export const MAXIMUM_REVOKED_LENGTH = 128 * MAXIMUM_REVOKED;
 
 const LIST_LIMITS: CborLimits = { maximumLength: MAXIMUM_REVOKED_LENGTH, maximumDepth: 3 };
+const RECORD_LIMITS: CborLimits = { maximumLength: 128, maximumDepth: 1 };
 const ORDER_LIMITS: CborLimits = { maximumLength: MAXIMUM_ACME_REQUEST + 32, maximumDepth: 2 };
 
 const valuesOf = ({ generation, serial, index, revoked, until }: RevocationFields): CborValue[] => [
@@ -58,18 +59,24 @@ export function encodeRevokedCertificates(records: readonly RevokedCertificate[]
   return encodeCbor(records.map((record) => [...valuesOf(record), record.signature]));
 }
 
-const readRecords = list(
-  tuple<RevokedCertificate>({
-    generation: uint(),
-    serial: bytes(16),
-    index: uint(),
-    revoked: uint(),
-    until: uint(),
-    signature: bytes(64),
-  }),
-  0,
-  MAXIMUM_REVOKED,
-);
+export function encodeRevokedCertificate(record: RevokedCertificate): Uint8Array {
+  return encodeCbor([...valuesOf(record), record.signature]);
+}
+
+const readRecord = tuple<RevokedCertificate>({
+  generation: uint(),
+  serial: bytes(16),
+  index: uint(),
+  revoked: uint(),
+  until: uint(),
+  signature: bytes(64),
+});
+const readRecords = list(readRecord, 0, MAXIMUM_REVOKED);
+
+/** Decodes one record without verification. @throws Refusal `malformed` */
+export function decodeRevokedCertificate(encoded: Uint8Array): RevokedCertificate {
+  return readRecord(decodeCbor(encoded, "revokedCertificate", RECORD_LIMITS), "revokedCertificate");
+}
 
 /** Decodes without verification. @throws Refusal `malformed` */
 export function decodeRevokedCertificates(encoded: Uint8Array): RevokedCertificate[] {

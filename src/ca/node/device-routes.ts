@@ -117,11 +117,12 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
         const device = caller.kind === "device" ? caller : undefined;
         const channel = { binding: peer.channelBinding, device };
         const issued = () => issue(named, body, channel, query.get(AHEAD), signal);
+        await est.naming.expectCurrent();
         const answer = await issued()
           .catch(async (error: unknown) => {
-            // A member that took office later may lack the fleet's patterns.
+            // This member may have missed the fleet's newest patterns.
             const isNamed = isRefusal(error, "name-not-allowed");
-            if (isNamed && (await est.naming.learn(decodeRequest(body).request.index, signal))) return issued();
+            if (isNamed && (await est.naming.learn(decodeRequest(body).request.index))) return issued();
             throw error;
           })
           .catch((error: unknown) => {
@@ -167,7 +168,7 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
       bodyBytes: LIST_BODY_BYTES,
       handle: async (exchange) => {
         limited(exchange);
-        return { body: encodeCbor(await est.codes.take(exchange.body, signingStatus, nowSeconds())) };
+        return { body: encodeCbor(await est.codes.take(exchange.body)) };
       },
     },
     {
@@ -182,7 +183,6 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
     ...hostNameRoutes({
       book: est.hostNames,
       serials: est.serials,
-      checks: () => ({ projection: signingStatus.projection, now: nowSeconds() }),
       limited,
     }),
     {

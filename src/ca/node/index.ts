@@ -16,6 +16,8 @@ import {
 import { EstService } from "./est/service.js";
 import { FleetIssuers } from "./issuer/fleet-issuers.js";
 import { RevokedBook } from "./revocation/revoked-book.js";
+import { RECORD_PATHS } from "./replication/carrying.js";
+import type { Replication } from "./replication/replication.js";
 import { recordRoute } from "./record/routes.js";
 import type { Stores } from "./stores.js";
 import { deviceRoutes } from "./device-routes.js";
@@ -29,6 +31,7 @@ export interface CaParts {
   /** This validator's own certificate, which the module renews. */
   readonly own: MemberCertificates;
   readonly inheritance: Inheritance;
+  readonly replication: Replication;
   /** Aborted when the validator stops. */
   readonly signal: AbortSignal;
 }
@@ -43,7 +46,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   const { folder, identity, projection, clock, atEnd } = host;
   const { meshId, rootCertificate } = host.mesh;
   const { context, signingStatus, issuing, sender, channel, bls, nowSeconds, term } = member;
-  const { stores, settings, own, inheritance, signal } = parts;
+  const { stores, settings, own, inheritance, replication, signal } = parts;
   const { issued, files } = stores;
   const office = (): InOfficeParts => term().expectOffice();
   const est = await EstService.open({ ...issuing, folder, files, rootCertificate, office });
@@ -59,11 +62,11 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   });
   atEnd(() => records.close());
   const revoked = await RevokedBook.open({
-    path: folder.file("revoked-certificates.cbor"),
+    path: folder.file(RECORD_PATHS.revokedCertificates),
     externalAad: context.separators.anchor,
     keys: () => signingStatus.committee,
     signatures: issuing.checks.device,
-    nowSeconds,
+    hasSeat: () => signingStatus.signer !== undefined,
   });
   const signerOf = (account: Uint8Array) => expectSubscriber(account, records.checks);
   const revoking = {
@@ -80,11 +83,12 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   const acme = new AcmeService({ ...issuing, records, revoking, channel, settings, office, clock });
   atEnd(() => acme.close());
   const fleetIssuers = await FleetIssuers.open({
-    path: folder.file("fleet-issuers.cbor"),
+    path: folder.file(RECORD_PATHS.fleetIssuers),
     separator: context.separators.fleets,
     projection,
     nowSeconds,
   });
+  replication.add(revoked.store, fleetIssuers.store);
   const signed = member.metrics.gauge(
     "swarmkeep_certificates_signed_count",
     "Certificates this validator helped to sign",
@@ -99,7 +103,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     stores,
     inheritance,
     revoked,
-    signal,
+    replication,
     topics,
     postEvery: postingOn(host.mesh.chainId, settings.postEvery ?? 1),
   });

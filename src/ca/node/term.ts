@@ -14,7 +14,6 @@ import {
   type MemberHost,
   type TermHooks,
   expectValidator,
-  registeredPeers,
 } from "../../committee/node/published.js";
 import { CA_PATH } from "../core/paths.js";
 import { decodeHandoverRequest } from "../record/pages.js";
@@ -22,15 +21,14 @@ import type { Inheritance } from "./issuing/inheritance.js";
 import { Following } from "./revocation/follower.js";
 import { HeadMaker } from "./revocation/heads.js";
 import type { RevokedBook } from "./revocation/revoked-book.js";
-import { RevokedLearning } from "./revocation/revoked-learning.js";
+import type { Replication, TermStart } from "./replication/replication.js";
 import type { Stores } from "./stores.js";
 
 export interface CaTermOptions {
   readonly stores: Pick<Stores, "heads" | "files" | "listPath">;
   readonly inheritance: Inheritance;
   readonly revoked: RevokedBook;
-  /** Aborted when the validator stops. */
-  readonly signal: AbortSignal;
+  readonly replication: Replication;
   /** Messages that a member signs on others' request, in addition to the objects that are due at ticks. */
   readonly topics: FrostTopics;
   /** Interval at which scheduled heads are posted to the ledger; 0 for none. */
@@ -49,15 +47,11 @@ export interface CaTerm {
 
 export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHost, options: CaTermOptions): CaTerm {
   const { context, signingStatus, source, sender, channel, checks, term } = member;
-  const { stores, inheritance, revoked, signal, topics, postEvery } = options;
-  const learning = new RevokedLearning({
-    book: revoked,
-    connect: (accounts) => registeredPeers(projection, accounts, undefined, channel),
-    nowSeconds: member.nowSeconds,
-    signal,
-  });
+  const { stores, inheritance, revoked, replication, topics, postEvery } = options;
   const { heads, files, listPath } = stores;
   const common = { context, projection, heads, listPath, checks, log };
+  /** Set by `prepare`. Replication begins afterwards, when this validator has stopped signing for the previous committee. */
+  let start: TermStart;
   let maker: HeadMaker | undefined;
   let following: Following | undefined;
   async function takeSignature(result: FrostResult): Promise<void> {
@@ -67,13 +61,18 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
   return {
     takeSignature,
     hooks: {
-      prepare: ({ office, before, time, holdsSeat }) => inheritance.begin(office, before, time, holdsSeat),
+      prepare({ office, before, time, holdsSeat }) {
+        const age = Math.max(0, (signingStatus.finalised?.timestamp ?? time) - time);
+        start = { office, age, isDisputed: before?.isDisputed === true };
+        return inheritance.begin(office, before, time, holdsSeat);
+      },
       serve(seat) {
-        const single = { revoked, learned: learning.keepUp(seat.committee.accounts) };
+        replication.begin(start);
         maker = new HeadMaker({
           ...common,
           ...seat,
-          ...single,
+          revoked,
+          replication,
           signingStatus,
           source,
           sender,
@@ -84,6 +83,7 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
         return { ...maker.frost.topics, ...topics };
       },
       follow(committee) {
+        replication.begin(start);
         following = new Following({ ...common, committee, channel });
       },
       leave() {
@@ -93,6 +93,7 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
       },
     },
     routes: [
+      ...replication.routes,
       ...revoked.routes,
       {
         method: "GET",
@@ -131,7 +132,7 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
       },
     ],
     async advance(finalised) {
-      if (signingStatus.committee !== undefined) void learning.keepUp(signingStatus.committee.accounts);
+      replication.sweep(finalised.timestamp);
       if (term().speaking !== undefined) await maker?.advance(finalised);
       following?.advance(finalised);
     },

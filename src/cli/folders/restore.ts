@@ -111,6 +111,8 @@ async function carryRevocations(folder: string, draft: string): Promise<void> {
     const { SEEN_REVOCATIONS_FILE: name, SeenRevocations } =
       await import("../../ca/node/revocation/seen-revocations.js");
     await SeenRevocations.carry(join(folder, inner, name), join(draft, inner, name));
+    const { carryRecords } = await import("../../ca/node/replication/carrying.js");
+    await carryRecords(join(folder, inner), join(draft, inner));
   }
 }
 

@@ -45,18 +45,21 @@ describe("a former registrar's", () => {
 
   it("codes enrol nobody, and displace no code of the next one, also after a restart", async () => {
     const { key } = p256Holder("device");
-    const book = await CodeBook.open(folder, context, NOW);
+    const book = await CodeBook.open({ folder, context, projection, nowSeconds: () => NOW });
     for (const name of ["a", "b", "c", "d"]) {
       const codes = [BASE, BASE + 1].map((index) => [index, name, key] as const);
-      await book.take(codesMessage(codes, { by: thief, expiry: NOW + 9_000 }), status, NOW);
+      await book.take(codesMessage(codes, { by: thief, expiry: NOW + 9_000 }));
     }
-    const valid = (one: CodeBook): string[] => ["a", "own"].filter((name) => one.find(BASE, name, NOW, projection));
+    const valid = (one: CodeBook): string[] => ["a", "own"].filter((name) => one.find(BASE, name, NOW));
     expect(valid(book)).to.deep.equal(["a"]);
     cancel();
     expect(valid(book)).to.deep.equal([]);
     transfer();
-    await book.take(codesMessage([[BASE, "own", key]], { by: heir }), status, NOW);
-    expect([valid(book), valid(await CodeBook.open(folder, context, NOW))]).to.deep.equal([["own"], ["own"]]);
+    await book.take(codesMessage([[BASE, "own", key]], { by: heir }));
+    expect([
+      valid(book),
+      valid(await CodeBook.open({ folder, context, projection, nowSeconds: () => NOW })),
+    ]).to.deep.equal([["own"], ["own"]]);
   });
 
   it("channel keys open no channel, whatever their expiry", async () => {
@@ -80,9 +83,9 @@ describe("a former registrar's", () => {
   });
 
   it("rule on host names ends, and gives way to one with an earlier time", async () => {
-    const book = await RuleBook.ofHostNames(folder, context, () => projection);
+    const book = await RuleBook.ofHostNames({ folder, context, projection, nowSeconds: () => NOW });
     const take = (by: Wallet, issued: number) =>
-      book.take(hostNamesMessage({ allowed: [], dropsOthers: true }, { by, issued }), { projection, now: NOW });
+      book.take(hostNamesMessage({ allowed: [], dropsOthers: true }, { by, issued }));
     await take(thief, NOW + 60);
     transfer();
     expect(book.find(FLEET)).to.equal(undefined);
@@ -117,10 +120,10 @@ describe("a former registrar's", () => {
     const choice = { fleetId: FLEET, issued: NOW, issuer: "p256", uriName: false } as const;
     const book = await open();
     await book.take(encodeFleetIssuer({ ...choice, signature: sign(thief, fleetIssuerDigest(separator, choice)) }));
-    await book.dropFormer();
+    await book.store.sweep(NOW);
     expect(book.ofDevice(BASE)?.issuer).to.equal("p256");
     transfer();
-    await book.dropFormer();
-    expect([book.ofDevice(BASE), (await open()).ofDevice(BASE)]).to.deep.equal([undefined, undefined]);
+    await book.store.sweep(NOW);
+    expect([book.ofDevice(BASE), (await open()).store.size]).to.deep.equal([undefined, 0]);
   });
 });

@@ -44,6 +44,23 @@ const SEATS = [1, 2, 3, 4];
 const failure = (kind: "network" | "usage", code: string): SwarmkeepError =>
   new SwarmkeepError(code, { kind, code, advice: "Try another." });
 
+/** Calls a route as another validator. */
+export async function callRoute(
+  routes: readonly CalledRoute[],
+  method: string,
+  target: string,
+  body?: Uint8Array,
+): Promise<Uint8Array> {
+  const { pathname, searchParams } = new URL(target, "https://member");
+  for (const route of routes.filter((one) => one.method === method)) {
+    const found = new RegExp(`^${route.path.replace(/:(\w+)/, "(?<$1>[^/]+)")}$`).exec(pathname);
+    if (found === null) continue;
+    const exchange = { body, query: new Map(searchParams), parameters: found.groups ?? {} };
+    return (await route.handle(exchange as unknown as Exchange, { kind: "validator" } as Caller)).body;
+  }
+  throw failure("usage", "not-found");
+}
+
 export function fourMembers(world: EstWorld): TestMember[] {
   const keys = sharedKeys(4, "est world");
   async function call(seat: number, method: string, target: string, body: Uint8Array): Promise<Uint8Array> {
@@ -62,14 +79,7 @@ export function fourMembers(world: EstWorld): TestMember[] {
       const { session, commitments } = decodeFrostSignRequest(body);
       return encodeShareAnswer(await signer.share(session, commitments));
     }
-    const { pathname, searchParams } = new URL(target, "https://member");
-    for (const route of routes.filter((one) => one.method === method)) {
-      const found = new RegExp(`^${route.path.replace(/:(\w+)/, "(?<$1>[^/]+)")}$`).exec(pathname);
-      if (found === null) continue;
-      const exchange = { body, query: new Map(searchParams), parameters: found.groups ?? {} };
-      return (await route.handle(exchange as unknown as Exchange, { kind: "validator" } as Caller)).body;
-    }
-    throw failure("usage", "not-found");
+    return callRoute(routes, method, target, body);
   }
   const members = SEATS.map((seat): TestMember => {
     const peers: Peers = {

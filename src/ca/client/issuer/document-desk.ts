@@ -71,10 +71,11 @@ export class DocumentDesk<T extends Signed> {
   }
 
   /**
-   * Sends a version to all validators. With f + 1 members, an honest one has it and passes it on.
+   * Sends a version to all validators. Once t members have stored it, every later committee gets it.
    * @throws SwarmkeepError `not-published`
    */
-  async publish(document: T, needed = this.#mesh.quorum.f + 1): Promise<Published> {
+  async publish(document: T): Promise<Published> {
+    const needed = this.#mesh.quorum.t;
     const published = await publishDocument(this.#kind, document, this.#mesh.holders);
     if (published.members >= needed) return published;
     const { members, failures } = published;

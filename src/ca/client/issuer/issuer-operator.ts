@@ -221,7 +221,7 @@ export class IssuerOperator {
     const [keys, second] = [await mesh.keys(), await this.#secondRoot(known)];
     const wanting = known.wanted === undefined ? await this.#want(known) : known;
     const number = wanting.lastNumber;
-    await this.#desk.publish(wanting, mesh.quorum.t);
+    await this.#desk.publish(wanting);
     const publicKey = await this.#awaitKey(number, keys);
     return this.#published(await this.#certify(wanting, second, keys, publicKey), true);
   }

@@ -1,44 +1,71 @@
-/** Sends a registrar's signed message to the validators of the committee, each of which verifies it. */
+/** Sends a registrar's signed record to the committee, which acknowledges it (docs/protocol/replication.md). */
+import { ZeroAddress } from "ethers";
+
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { quorumOf } from "../../../base/statements/quorum.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import type { Validators } from "../../../committee/client/swarm-signature.js";
 
-const TIMEOUT_MILLISECONDS = 5_000;
+const TIMEOUT_MILLISECONDS = { member: 20_000, candidate: 5_000 } as const;
+/** Changes of committee that one delivery follows. */
+const MAXIMUM_CHANGES = 3;
 
 export interface Delivery {
+  /** In lower case. */
   readonly account: string;
   /** Why the validator did not accept it; undefined if it did. */
   readonly error: unknown;
 }
 
+interface Message {
+  readonly method: "POST";
+  readonly path: string;
+  readonly body: Uint8Array;
+}
+
 /**
- * Posts `body` to each validator.
+ * Posts `body` to each member. Only members that the ledger still has in office after their answer count: the next
+ * committee may already have read the records of one that has left.
  * @param what names the message in an error
- * @returns the result for each validator
+ * @returns the result for each member
  * @throws SwarmkeepError `too-few-validators` if fewer than t accepted it
  */
 export async function deliver(
+  ledger: MeshLedger,
   validators: Validators,
   path: string,
   body: Uint8Array,
   what: string,
 ): Promise<readonly Delivery[]> {
-  const given = await Promise.all(
-    validators.members.map(async (member): Promise<Delivery> => {
-      const account = toHex0x(member.account);
-      try {
-        await validators.client(member).request({ method: "POST", path, body });
-        return { account, error: undefined };
-      } catch (error) {
-        return { account, error };
-      }
-    }),
+  const message: Message = { method: "POST", path, body };
+  const results = new Map<string, Delivery>();
+  const note = (account: string, sending: Promise<unknown>): Promise<unknown> =>
+    sending.then(
+      () => results.set(account, { account, error: undefined }),
+      (error: unknown) => results.set(account, { account, error }),
+    );
+  await Promise.all(
+    validators.members.map((one) => note(toHex0x(one.account), validators.client(one).request(message))),
   );
+  for (let changes = 0; ; changes++) {
+    const seats = Array.from(await ledger.contracts.groupKeys.committee(), (account) => account.toLowerCase());
+    const unasked = seats.filter((account) => account !== ZeroAddress && !results.has(account));
+    if (unasked.length === 0 || changes === MAXIMUM_CHANGES) {
+      return expectQuorum(
+        seats.flatMap((account) => results.get(account) ?? []),
+        quorumOf(seats.length).t,
+        what,
+      );
+    }
+    await Promise.all(unasked.map((one) => note(one, postTo(ledger, one, message, TIMEOUT_MILLISECONDS.member))));
+  }
+}
+
+function expectQuorum(given: readonly Delivery[], t: number, what: string): readonly Delivery[] {
   const good = given.filter(({ error }) => error === undefined).length;
-  const { t } = validators.quorum;
   if (good >= t) return given;
   const reasons = given.flatMap(({ error }) => (error instanceof Error ? [error.message] : []));
   throw new SwarmkeepError(
@@ -48,28 +75,32 @@ export async function deliver(
 }
 
 /**
- * Posts `body` to the other registered validators, which may take office later. Those that are unavailable now request
- * it from a member then.
+ * Posts `body` to the other registered validators. Only those that run Swarmkeep 0.3.0 or earlier need this, because
+ * they do not read the previous committee when they take office.
  * @param given the result of `deliver`
  */
 export async function deliverToCandidates(
-  { contracts }: MeshLedger,
+  ledger: MeshLedger,
   given: readonly Delivery[],
   path: string,
   body: Uint8Array,
 ): Promise<void> {
-  const { registry } = contracts;
-  const members = new Set(given.map(({ account }) => account.toLowerCase()));
-  const others = (await registry.candidates()).filter((account) => !members.has(account.toLowerCase()));
-  await Promise.allSettled(
-    others.map(async (account) => {
-      const { tlsPin, endpoint } = await registry.validator(account);
-      const client = createClient({
-        endpoint: parseEndpoint(endpoint),
-        trust: { kind: "pin", pin: fromHex0x(tlsPin) },
-        timeoutMilliseconds: TIMEOUT_MILLISECONDS,
-      });
-      await client.request({ method: "POST", path, body }).finally(() => client.close());
-    }),
+  const members = new Set(given.map(({ account }) => account));
+  const others = (await ledger.contracts.registry.candidates()).filter(
+    (account) => !members.has(account.toLowerCase()),
   );
+  const message: Message = { method: "POST", path, body };
+  await Promise.allSettled(others.map((account) => postTo(ledger, account, message, TIMEOUT_MILLISECONDS.candidate)));
+}
+
+async function postTo(
+  { contracts }: MeshLedger,
+  account: string,
+  message: Message,
+  timeoutMilliseconds: number,
+): Promise<void> {
+  const { tlsPin, endpoint } = await contracts.registry.validator(account);
+  const trust = { kind: "pin", pin: fromHex0x(tlsPin) } as const;
+  const client = createClient({ endpoint: parseEndpoint(endpoint), trust, timeoutMilliseconds });
+  await client.request(message).finally(() => client.close());
 }

@@ -120,6 +120,6 @@ export async function giveCode(
   const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
   const signature = await signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
   const body = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });
-  const given = await deliver(validators, CA_PATH.enrolmentCodes, body, "code");
+  const given = await deliver(ledger, validators, CA_PATH.enrolmentCodes, body, "code");
   return { index, code, expiry, validators: given };
 }

@@ -75,7 +75,7 @@ export async function giveFleetIssuer(
   const digest = fleetIssuerDigest(ledger.separator("fleets"), fields);
   const choice = { ...fields, signature: await signAsAccount(wallet, digest) };
   const body = encodeFleetIssuer(choice);
-  const given = await deliver(validators, FLEET_ISSUER_PATH.choices, body, "choice of issuer");
+  const given = await deliver(ledger, validators, FLEET_ISSUER_PATH.choices, body, "choice of issuer");
   await deliverToCandidates(ledger, given, FLEET_ISSUER_PATH.choices, body);
   return { choice, validators: given };
 }

@@ -44,7 +44,7 @@ export async function giveHostNames(
   const signature = await signByAccount(ledger, wallet, "fleets", "HostNameRule", values);
   const rule = { ...hostNames, fleetId, issued, signature };
   const body = encodeHostNameRule(rule);
-  const given = await deliver(validators, CA_PATH.hostNames, body, "rule on host names");
+  const given = await deliver(ledger, validators, CA_PATH.hostNames, body, "rule on host names");
   await deliverToCandidates(ledger, given, CA_PATH.hostNames, body);
   return { rule, validators: given };
 }

@@ -131,7 +131,7 @@ export async function giveSerials(
     const part: Uint8Array[] = [];
     for (const page of pages.slice(first, first + PAGES_AT_ONCE)) part.push(await signed(page));
     const body = encodeCbor(part);
-    const given = await retry(() => deliver(validators, CA_PATH.serials, body, "serial numbers"), {
+    const given = await retry(() => deliver(ledger, validators, CA_PATH.serials, body, "serial numbers"), {
       attempts: first === 0 ? 1 : 3,
       // After 20 deliveries, validators take one of an address in 5 s.
       delayAfter: () => 5_000,

@@ -9,7 +9,7 @@ import { MAXIMUM_SERIAL_PAGE_LENGTH } from "../names/serial-page.js";
 import { MAXIMUM_HOST_NAME_RULE_LENGTH } from "./host-name-rule.js";
 
 /** Maximum length of a one-time code in characters. */
-const MAXIMUM_CODE_LENGTH = 128;
+export const MAXIMUM_CODE_LENGTH = 128;
 const U32 = 0xffff_ffff;
 
 /** Proofs of the device to the contacted validator, in addition to its request. */

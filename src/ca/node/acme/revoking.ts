@@ -41,7 +41,7 @@ const ANSWER_LIMITS = { maximumLength: 1, maximumDepth: 1 } as const;
 
 export interface ServerRevokingOptions extends RevokingOptions, Pick<ServerTrust, "controls"> {
   readonly bls: Bls;
-  readonly revoked: Pick<RevokedBook, "has" | "current" | "take">;
+  readonly revoked: Pick<RevokedBook, "has" | "current" | "acknowledge">;
 }
 
 function judge(options: ServerRevokingOptions, request: Uint8Array): ServerRevocation {
@@ -84,7 +84,7 @@ export async function revokeServer(
     },
   );
   const record = { ...fieldsOf(options, asked, time), signature };
-  await revoked.take([record]);
+  await revoked.acknowledge([record]);
   if (await deliver(office, record, signal)) throw alreadyRevoked();
 }
 

@@ -1,150 +1,213 @@
-/**
- * One-time codes that registrars sent to this validator (docs/protocol.md, section 14.3). `use-book.ts` records which
- * were used.
- */
-import { readdir } from "node:fs/promises";
-import { join } from "node:path";
-
+/** The one-time codes that registrars have issued (docs/protocol/est.md, section 14.3). `code-uses.ts` has their uses. */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { malformed } from "../../../base/encoding/refusal.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import {
-  type EnrolmentCode,
-  type EnrolmentCodes,
-  MAXIMUM_CODE_LIFETIME,
-  decodeEnrolmentCodes,
-  encodeCodeList,
-  encodeEnrolmentCodes,
-  hashOfCode,
-} from "../../core/est/enrolment-codes.js";
-import { readLimited, writeAtomically } from "../../../base/runtime/atomic-file.js";
-import { statementDigest } from "../../../base/statements/eip712.js";
-import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { when } from "../../../base/statements/time.js";
-import { FileUses } from "../issuing/file-uses.js";
+import { malformed } from "../../../base/encoding/refusal.js";
 import type { Projection } from "../../../base/ledger/projection.js";
+import { statementDigest } from "../../../base/statements/eip712.js";
+import { refused } from "../../../base/statements/errors.js";
+import { when } from "../../../base/statements/time.js";
 import {
   type MeshContext,
   type SignerCheck,
-  type SigningStatus,
   expectOfRegistrar,
   signerCheck,
 } from "../../../committee/node/published.js";
+import {
+  type EnrolmentCode,
+  type EnrolmentCodes,
+  MAXIMUM_CODES,
+  MAXIMUM_CODE_LIFETIME,
+  decodeEnrolmentCodes,
+  encodeCodeList,
+  hashOfCode,
+} from "../../core/est/enrolment-codes.js";
+import { filePerRecord } from "../replication/record-files.js";
+import { type RecordKind, RecordStore } from "../replication/record-store.js";
 
-/** Maximum number of valid codes for one device; the oldest is dropped first. */
+/** A device has at most this many valid codes: those that expire last. */
 const CODES_PER_DEVICE = 4;
-const SUFFIX = ".codes.cbor";
 
-/** A code as received, and its expiry in seconds since 1970. */
+/** A valid code that a client has presented. */
 export interface OpenCode extends EnrolmentCode {
+  readonly characters: string;
+  /** Seconds since 1970. */
   readonly expiry: number;
 }
 
-/** With the file that contains it. */
-interface KeptCode extends OpenCode {
-  readonly path: string;
-  /** Whether the file has further codes. */
-  readonly isShared: boolean;
+/** A registrar's message. */
+interface CodeList extends EnrolmentCodes {
+  readonly key: string;
+  readonly digest: Uint8Array;
   readonly isOfRegistrar: SignerCheck;
 }
 
-export class CodeBook {
-  readonly #folder: string;
-  readonly #context: MeshContext;
-  readonly #codes = new Map<number, readonly KeptCode[]>();
-  readonly #files = new FileUses();
+interface ListedCode {
+  readonly code: EnrolmentCode;
+  readonly list: CodeList;
+  /** Whether an older version stored it. */
+  readonly isOlder: boolean;
+}
 
-  private constructor(folder: string, context: MeshContext) {
-    this.#folder = folder;
-    this.#context = context;
+/** Orders messages alike in all validators, in whatever order they arrived. */
+const latestFirst = (a: CodeList, b: CodeList): number => b.expiry - a.expiry || Buffer.compare(a.digest, b.digest);
+
+export interface CodeBookOptions {
+  readonly folder: string;
+  readonly context: MeshContext;
+  readonly projection: Projection;
+  readonly nowSeconds: () => number;
+}
+
+export class CodeBook {
+  readonly store: RecordStore<CodeList>;
+  /**
+   * Codes that Swarmkeep 0.3.0 or earlier stored. They stay valid here, but are not replicated: those versions kept no
+   * proof of a code's use, so a new member would accept a used code again.
+   */
+  readonly #older: RecordStore<CodeList>;
+  readonly #options: CodeBookOptions;
+  /** In the order of `latestFirst`. */
+  readonly #byDevice = new Map<number, readonly ListedCode[]>();
+  readonly #countByFleet = new Map<number, number>();
+
+  private constructor(options: CodeBookOptions) {
+    this.#options = options;
+    const kind: RecordKind<CodeList> = {
+      name: "codes",
+      decode: (encoded) => this.#decode(encoded),
+      keyOf: ({ key }) => key,
+      rankOf: ({ expiry }) => [expiry, 0],
+      check: (list, tolerance) => this.#check(list, tolerance),
+      isInForce: ({ isOfRegistrar }) => isOfRegistrar(options.projection),
+      hasEnded: (list, time) => list.expiry <= time || this.#isDisplaced(list),
+      withRoom: (lists) =>
+        lists.filter((list) => !this.#isDisplaced(list) && !this.#older.find(list.key) && this.#hasRoom(list)),
+    };
+    this.store = new RecordStore(kind, filePerRecord(options.folder, ".code-list.cbor"));
+    this.#older = new RecordStore(kind, filePerRecord(options.folder, ".codes.cbor"));
+    for (const store of [this.store, this.#older]) {
+      store.onChange((added, removed) => {
+        if (removed !== undefined) this.#remove(removed);
+        if (added !== undefined) this.#add(added, store === this.#older);
+      });
+    }
   }
 
-  /** @param now seconds since 1970; expired codes are deleted, on disk as well */
-  static async open(folder: string, context: MeshContext, now: number): Promise<CodeBook> {
-    const book = new CodeBook(folder, context);
-    for (const name of (await readdir(folder)).filter((file) => file.endsWith(SUFFIX))) {
-      const path = join(folder, name);
-      await book.#keep(path, decodeEnrolmentCodes(await readLimited(path)), now);
-    }
+  /** @throws SwarmkeepError `record-damaged` */
+  static async open(options: CodeBookOptions): Promise<CodeBook> {
+    const book = new CodeBook(options);
+    await book.#older.load();
+    await book.#older.sweep(options.nowSeconds());
+    await book.store.load();
     return book;
   }
 
   /**
    * Stores codes of a fleet that its registrar signed. @returns their number
-   * @throws Refusal `malformed`; SwarmkeepError `bad-expiry`, and those of `expectOfRegistrar`
+   * @throws Refusal `malformed`; SwarmkeepError `bad-expiry`, `too-many-codes`, and those of `expectOfRegistrar`
    */
-  async take(body: Uint8Array, signingStatus: SigningStatus, now: number): Promise<number> {
-    const message = decodeEnrolmentCodes(body);
-    const { fleetId, expiry, codes, signature } = message;
-    // Its holder could otherwise displace the codes of the device.
+  async take(body: Uint8Array): Promise<number> {
+    const [stored] = await this.store.put([body]);
+    const list = stored ?? this.#decode(body);
+    if ((stored ?? this.#older.find(list.key)) !== undefined && !this.#isDisplaced(list)) return list.codes.length;
+    throw refused(
+      "too-many-codes",
+      `device ${list.codes[0]?.index} already has ${CODES_PER_DEVICE} codes that expire at ${when(list.expiry)} or later, or fleet ${list.fleetId} has no room for more`,
+      "Choose a longer --lifetime, or wait until codes have expired: a device keeps those that expire last.",
+    );
+  }
+
+  /** Returns the valid code of a device with these characters, used or not. @param now seconds since 1970 */
+  find(index: number, characters: string, now: number): OpenCode | undefined {
+    const hash = hashOfCode(characters);
+    const found = this.#validOf(index).find(({ code }) => equalBytes(code.codeHash, hash));
+    return found && found.list.expiry > now ? { ...found.code, characters, expiry: found.list.expiry } : undefined;
+  }
+
+  /** Returns whether a replicated message has this code, valid or not. */
+  isReplicated({ index, characters }: Pick<OpenCode, "index" | "characters">): boolean {
+    const hash = hashOfCode(characters);
+    return this.#codesOf(index).some(({ code, isOlder }) => !isOlder && equalBytes(code.codeHash, hash));
+  }
+
+  #codesOf(index: number): readonly ListedCode[] {
+    return this.#byDevice.get(index) ?? [];
+  }
+
+  /** Returns a device's codes that its current registrar has signed, up to the limit. */
+  #validOf(index: number): ListedCode[] {
+    const valid: ListedCode[] = [];
+    for (const listed of this.#codesOf(index)) {
+      if (listed.list.isOfRegistrar(this.#options.projection) && valid.push(listed) === CODES_PER_DEVICE) break;
+    }
+    return valid;
+  }
+
+  /** Returns whether each device of a message has the maximum number of codes that expire later. */
+  #isDisplaced(list: CodeList): boolean {
+    return list.codes.every(({ index }) => {
+      const last =
+        this.#codesOf(index).length < CODES_PER_DEVICE ? undefined : this.#validOf(index)[CODES_PER_DEVICE - 1];
+      return last !== undefined && latestFirst(last.list, list) < 0;
+    });
+  }
+
+  /** A message is kept whole while one of its codes is valid, so the limit of a device does not bound a fleet's messages. */
+  #hasRoom({ fleetId }: CodeList): boolean {
+    const { projection } = this.#options;
+    const batches = projection.fleets.get(BigInt(fleetId))?.batches ?? [];
+    const room = batches.reduce((sum, { count }) => sum + 2 * CODES_PER_DEVICE * Number(count), MAXIMUM_CODES);
+    if ((this.#countByFleet.get(fleetId) ?? 0) < room) return true;
+    const own = this.store.all().filter(({ record }) => record.fleetId === fleetId && record.isOfRegistrar(projection));
+    return own.reduce((sum, { record }) => sum + record.codes.length, 0) < room;
+  }
+
+  #add(list: CodeList, isOlder: boolean): void {
+    this.#countByFleet.set(list.fleetId, (this.#countByFleet.get(list.fleetId) ?? 0) + list.codes.length);
+    for (const code of list.codes) {
+      const all = [...this.#codesOf(code.index), { code, list, isOlder }];
+      this.#byDevice.set(
+        code.index,
+        all.sort((a, b) => latestFirst(a.list, b.list)),
+      );
+    }
+  }
+
+  #remove(list: CodeList): void {
+    this.#countByFleet.set(list.fleetId, (this.#countByFleet.get(list.fleetId) ?? 0) - list.codes.length);
+    for (const { index } of list.codes) {
+      const others = this.#codesOf(index).filter((listed) => listed.list !== list);
+      if (others.length === 0) this.#byDevice.delete(index);
+      else this.#byDevice.set(index, others);
+    }
+  }
+
+  #decode(encoded: Uint8Array): CodeList {
+    const message = decodeEnrolmentCodes(encoded);
+    const { fleetId, codes, expiry } = message;
+    const codesHash = keccak_256(encodeCodeList(codes));
+    const { fleets } = this.#options.context.separators;
+    const digest = statementDigest(fleets, "EnrolmentCodes", { fleetId, codesHash, expiry });
+    const key = `${fleetId}-${bytesToHex(codesHash.subarray(0, 16))}`;
+    return { ...message, key, digest, isOfRegistrar: signerCheck({ ...message, digest }) };
+  }
+
+  #check(list: CodeList, tolerance: number): void {
+    const { codes, expiry } = list;
+    // The holder of an ACME credential could otherwise displace the codes of the device.
     if (codes.some(({ keyHash }) => keyHash.every((byte) => byte === 0))) {
       throw malformed("codes", "contains the credential of an ACME client, which is not a one-time code");
     }
-    const { codesHash, digest } = this.#digestOf(message);
-    if (expiry <= now || expiry > now + MAXIMUM_CODE_LIFETIME) {
-      throw new SwarmkeepError(`the codes expire at ${when(expiry)}, but the current time is ${when(now)}`, {
-        kind: "refused",
-        code: "bad-expiry",
-        advice: "Choose an expiry within 30 days.",
-      });
+    const now = this.#options.nowSeconds();
+    if (expiry <= now - tolerance || expiry > now + MAXIMUM_CODE_LIFETIME + tolerance) {
+      throw refused(
+        "bad-expiry",
+        `the codes expire at ${when(expiry)}, but the current time is ${when(now)}`,
+        "Choose an expiry within 30 days.",
+      );
     }
-    expectOfRegistrar(signingStatus.projection, { fleetId, digest, signature, devices: codes }, "codes");
-    const path = join(this.#folder, `${fleetId}-${bytesToHex(codesHash.subarray(0, 16))}${SUFFIX}`);
-    await writeAtomically(path, encodeEnrolmentCodes(message));
-    this.#dropFormer(new Set(codes.map(({ index }) => index)), signingStatus.projection, now);
-    await this.#keep(path, message, now);
-    return codes.length;
-  }
-
-  #digestOf({ fleetId, codes, expiry }: EnrolmentCodes): { codesHash: Uint8Array; digest: Uint8Array } {
-    const codesHash = keccak_256(encodeCodeList(codes));
-    const values = { fleetId, codesHash, expiry };
-    return { codesHash, digest: statementDigest(this.#context.separators.fleets, "EnrolmentCodes", values) };
-  }
-
-  /**
-   * Drops codes of former registrars that could displace those of these devices: their own, and those whose file would
-   * bring back others at the next start.
-   */
-  #dropFormer(devices: ReadonlySet<number>, projection: Projection, now: number): void {
-    for (const [index, kept] of this.#codes) {
-      const valid = kept.filter((one) => !(one.isShared || devices.has(index)) || one.isOfRegistrar(projection));
-      if (valid.length < kept.length) this.#set(index, valid, now);
-    }
-  }
-
-  /**
-   * Keeps the codes of each device that expire last, so that an old message that is sent again replaces no newer code.
-   * Deletes files without any of these.
-   */
-  async #keep(path: string, message: EnrolmentCodes, now: number): Promise<void> {
-    const { codes, expiry } = message;
-    const isOfRegistrar = signerCheck({ ...message, ...this.#digestOf(message) });
-    this.#files.count(path, 0);
-    for (const code of codes) {
-      const others = (this.#codes.get(code.index) ?? []).filter(({ codeHash }) => !equalBytes(codeHash, code.codeHash));
-      this.#set(code.index, [...others, { ...code, expiry, path, isShared: codes.length > 1, isOfRegistrar }], now);
-    }
-    // Remove expired codes here, since no further message may arrive for their devices.
-    for (const [index, kept] of this.#codes) if (kept.some((one) => one.expiry <= now)) this.#set(index, kept, now);
-    await this.#files.removeUnused();
-  }
-
-  #set(index: number, codes: readonly KeptCode[], now: number): void {
-    const open = codes.filter(({ expiry }) => expiry > now).toSorted((a, b) => a.expiry - b.expiry);
-    const after = open.slice(-CODES_PER_DEVICE);
-    for (const { path } of this.#codes.get(index) ?? []) this.#files.count(path, -1);
-    for (const { path } of after) this.#files.count(path, 1);
-    if (after.length === 0) this.#codes.delete(index);
-    else this.#codes.set(index, after);
-  }
-
-  /** Returns the code of a device with these characters, used or not; undefined if its registrar gave it none. */
-  find(index: number, characters: string, now: number, projection: Projection): OpenCode | undefined {
-    const hash = hashOfCode(characters);
-    const code = this.#codes.get(index)?.find(({ codeHash, expiry }) => equalBytes(codeHash, hash) && expiry > now);
-    return code?.isOfRegistrar(projection) === true ? code : undefined;
+    expectOfRegistrar(this.#options.projection, { ...list, devices: codes }, "codes");
   }
 }

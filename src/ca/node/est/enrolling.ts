@@ -44,12 +44,19 @@ import type { Forwarded, Naming } from "./naming.js";
 import type { RuleBook } from "./rule-book.js";
 import type { RecentTerms } from "./recent-terms.js";
 import { type Attempt, settle } from "./settling.js";
-import { type Order, TERMS, expectOpen, expectUnused, isUsedError, recordDelivery, recordUse } from "./single-use.js";
-import type { UseBook } from "./use-book.js";
+import {
+  type Order,
+  TERMS,
+  type UseRecords,
+  expectOpen,
+  expectUnused,
+  isUsedError,
+  recordDelivery,
+  recordUse,
+} from "./single-use.js";
 
-export interface EnrollingOptions extends IssuingOptions {
+export interface EnrollingOptions extends IssuingOptions, UseRecords {
   readonly codes: CodeBook;
-  readonly uses: UseBook;
   /** Checks the signatures in requests, which this member judges on arrival and again in their turn. */
   readonly proofs: DeviceSignatures;
   readonly terms: RecentTerms;
@@ -62,11 +69,12 @@ export interface EnrollingOptions extends IssuingOptions {
 /** Returns the message that this member signs for an EST client of this or another validator. */
 export function estTopic(options: EnrollingOptions): FrostTopic {
   return async ({ request, number: rule, tlsKey }): Promise<FrostTopicAnswer> => {
-    const { signingStatus, prover, devices, issued, inheritance, uses, terms, naming, nowSeconds } = options;
+    const { signingStatus, prover, devices, issued, inheritance, replication, terms, naming, nowSeconds } = options;
     const decoded = decodeEstRequest(request ?? new Uint8Array());
+    await replication.expectReady();
     const { order, lateness, ledger } = judgeForwarded(options, decoded, tlsKey);
     const { serial, message } = order;
-    expectUnused(uses, order, rule, nowSeconds());
+    expectUnused(options, order, rule, nowSeconds());
     expectToken(devices.take(String(serial.index)), `for device ${serial.index}`);
     if (lateness !== undefined) {
       const members = () => options.office().signing;
@@ -82,12 +90,12 @@ export function estTopic(options: EnrollingOptions): FrostTopic {
       claimsLate: true,
       async claim() {
         // A used code must not cost a serial, nor a taken serial the code.
-        expectUnused(uses, order, rule, nowSeconds());
+        expectUnused(options, order, rule, nowSeconds());
         const isFree = issued.nextSerial(serial.index, serial.period) <= serial.k;
         const claimed = claimCertificate(issued, serial, message, { ...order.fields, way: "est" })();
         // The claim of a free serial succeeds, so both records can share a transaction.
         if (!isFree) await claimed;
-        await Promise.all([claimed, recordUse(uses, order, rule, nowSeconds())]);
+        await Promise.all([claimed, recordUse(options, order, rule, nowSeconds())]);
         await naming.take(decoded);
       },
     };
@@ -100,10 +108,9 @@ function judgeForwarded(
   request: EstRequest,
   serverKey: Uint8Array,
 ): Judged<Order> & { readonly ledger: IssuanceLedger } {
-  const { signingStatus, hostNames, naming, nowSeconds } = options;
-  const checks = { projection: signingStatus.projection, now: nowSeconds() };
+  const { hostNames, naming } = options;
   const hostNamesOf = (fleetId: number): HostNames =>
-    request.hostNames === undefined ? REFUSED : hostNames.expectNewest(request.hostNames, fleetId, checks);
+    request.hostNames === undefined ? REFUSED : hostNames.expectNewest(request.hostNames, fleetId);
   const namingOf = (index: number) => naming.ofForwarded(index, request);
   const rules = { ...rulesOf(options, hostNamesOf), namingOf, serverKey };
   return { ...judgeAlsoLate((ledger) => judgeEst(request, { ...rules, ledger }), rules.ledger), ledger: rules.ledger };
@@ -127,7 +134,7 @@ function rulesOf(
     ledger: issuanceLedger(projection, finalised),
     now,
     signatures: proofs,
-    findCode: (index, characters) => codes.find(index, characters, now, projection),
+    findCode: (index, characters) => codes.find(index, characters, now),
     hostNamesOf,
     nodes,
     serverKey: signer.tlsKey,
@@ -181,10 +188,11 @@ export class EstEnrolment {
    * `quota-exceeded` (429), `overloaded`
    */
   async enrol(csr: Uint8Array, proofs: EstProof, signal: AbortSignal): Promise<Uint8Array> {
-    const { nowSeconds, uses } = this.#options;
+    const { nowSeconds, uses, replication } = this.#options;
+    await replication.expectReady();
     const request = { period: this.#period().number, k: 0, notBefore: nowSeconds(), csr, ...proofs };
     // Checked here first, so that an invalid request takes no place in the queue and costs the other members nothing.
-    const accepted = await this.#judge(request, signal, (one) => expectOpen(uses, one, nowSeconds()));
+    const accepted = await this.#judge(request, (one) => expectOpen(this.#options, one, nowSeconds()));
     const recent = this.#recent.get(recentName(accepted.order));
     const isKept = recent !== undefined && recent.until > nowSeconds();
     const certificate = isKept ? recent.certificate : await this.#inTurn(csr, accepted, signal);
@@ -214,7 +222,7 @@ export class EstEnrolment {
   }
 
   async #inTurn(csr: Uint8Array, accepted: Accepted, signal: AbortSignal): Promise<Uint8Array> {
-    const { nowSeconds, queue, uses, devices, naming } = this.#options;
+    const { nowSeconds, queue, uses, devices, replication } = this.#options;
     const { identity, serial } = accepted.order;
     const { index } = serial;
     const name = bytesToHex(identity);
@@ -231,7 +239,7 @@ export class EstEnrolment {
       this.#recent.set(recentName(accepted.order), { certificate, until });
       return certificate;
     } catch (error) {
-      if (isRefusal(error, "host-names-changed")) await naming.learn(index, signal, true);
+      if (isRefusal(error, "host-names-changed")) await replication.refresh();
       throw withQuotaRetry(error, end - nowSeconds());
     } finally {
       this.#working.delete(name);
@@ -281,8 +289,8 @@ export class EstEnrolment {
     });
   }
 
-  /** Checks a request. If this member lacks a rule on host names because it took office later, it asks the others. */
-  async #judge(request: EstRequest, signal: AbortSignal, accept: (order: Order) => void): Promise<Accepted> {
+  /** Checks a request. If a name is refused, this member looks for a rule that it has missed. */
+  async #judge(request: EstRequest, accept: (order: Order) => void): Promise<Accepted> {
     const { hostNames, naming } = this.#options;
     /** The device of the last valid proof, and its fleet's rule if the request's names have needed it. */
     let last: { readonly index: number; rule?: Uint8Array | undefined } | undefined;
@@ -304,7 +312,7 @@ export class EstEnrolment {
       return judge();
     } catch (error) {
       const index = isRefusal(error, "name-not-allowed") ? last?.index : undefined;
-      if (index === undefined || !(await naming.learn(index, signal))) throw error;
+      if (index === undefined || !(await naming.learn(index))) throw error;
       return judge();
     }
   }

@@ -1,6 +1,6 @@
 /**
- * Routes on which registrars send rules on host names and serial numbers to validators, and validators get them from
- * each other (docs/protocol.md, sections 14.5 and 14.6).
+ * Routes on which registrars send rules on host names and serial numbers to validators, and on which registrars and
+ * validators of Swarmkeep 0.3.0 read them (docs/protocol.md, sections 14.5 and 14.6).
  */
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { HttpError } from "../../../base/net/error-body.js";
@@ -9,24 +9,23 @@ import { CA_PATH } from "../../core/paths.js";
 import type { HostNameRule } from "../../core/est/host-name-rule.js";
 import { MAXIMUM_SERIAL_PAGES_LENGTH, type SerialPage, decodeSerialPages } from "../../core/names/serial-page.js";
 import type { CalledRoute } from "../../../committee/node/published.js";
-import type { RuleBook, RuleChecks } from "./rule-book.js";
+import type { RuleBook } from "./rule-book.js";
 
 export interface HostNameRouteOptions {
   readonly book: RuleBook<HostNameRule>;
   readonly serials: RuleBook<SerialPage>;
-  readonly checks: () => RuleChecks;
   /** @throws HttpError 429 for too many requests */
   readonly limited: (exchange: Exchange) => void;
 }
 
-export function hostNameRoutes({ book, serials, checks, limited }: HostNameRouteOptions): CalledRoute[] {
+export function hostNameRoutes({ book, serials, limited }: HostNameRouteOptions): CalledRoute[] {
   return [
     {
       method: "POST",
       path: CA_PATH.hostNames,
       handle: async (exchange) => {
         limited(exchange);
-        return { body: encodeCbor((await book.take(exchange.body, checks())).issued) };
+        return { body: encodeCbor((await book.take(exchange.body)).issued) };
       },
     },
     {
@@ -49,7 +48,7 @@ export function hostNameRoutes({ book, serials, checks, limited }: HostNameRoute
       bodyBytes: MAXIMUM_SERIAL_PAGES_LENGTH,
       handle: async (exchange) => {
         limited(exchange);
-        for (const page of decodeSerialPages(exchange.body)) await serials.take(page, checks());
+        for (const page of decodeSerialPages(exchange.body)) await serials.take(page);
         return { body: encodeCbor(null) };
       },
     },

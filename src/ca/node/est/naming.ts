@@ -1,5 +1,4 @@
 /** The own names and serial numbers of devices, as this member knows them (docs/protocol.md, section 14.6). */
-import type { Peers } from "../../../committee/node/published.js";
 import type { EstRequest } from "../../core/est/est-request.js";
 import type { HostNameRule } from "../../core/est/host-name-rule.js";
 import { type DeviceNaming, ownNamesOf } from "../../core/names/device-names.js";
@@ -8,12 +7,13 @@ import { type SerialPage, pageOf, serialIn } from "../../core/names/serial-page.
 import { decodeRequest } from "../../core/request.js";
 import { nameRightsOf } from "../issuing/authority.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
-import type { RuleBook, RuleChecks } from "./rule-book.js";
+import type { RuleBook } from "./rule-book.js";
 
-export interface NamingOptions extends Pick<IssuingOptions, "signingStatus" | "nowSeconds"> {
+const SILENCE_SECONDS = 60;
+
+export interface NamingOptions extends Pick<IssuingOptions, "signingStatus" | "replication" | "nowSeconds"> {
   readonly hostNames: RuleBook<HostNameRule>;
   readonly serials: RuleBook<SerialPage>;
-  readonly peers: () => Peers;
 }
 
 /** The registrar's signed statements in a forwarded request. */
@@ -21,13 +21,11 @@ export type Forwarded = Pick<EstRequest, "hostNames" | "serials">;
 
 export class Naming {
   readonly #options: NamingOptions;
+  /** By fleet: when a refused name last caused a reading. */
+  readonly #asked = new Map<number, number>();
 
   constructor(options: NamingOptions) {
     this.#options = options;
-  }
-
-  get #checks(): RuleChecks {
-    return { projection: this.#options.signingStatus.projection, now: this.#options.nowSeconds() };
   }
 
   #fleetOf(index: number): number {
@@ -73,24 +71,37 @@ export class Naming {
     const known = this.#known(index);
     if (sent.hostNames === undefined && known.rule !== undefined) throw hostNames.changed(known.rule.rule);
     if (sent.serials === undefined && known.page !== undefined) throw serials.changed(known.page.rule);
-    const rule = sent.hostNames && hostNames.expectNewest(sent.hostNames, this.#fleetOf(index), this.#checks);
-    return this.#from(index, rule, sent.serials && serials.expectNewest(sent.serials, pageOf(index), this.#checks));
+    const rule = sent.hostNames && hostNames.expectNewest(sent.hostNames, this.#fleetOf(index));
+    return this.#from(index, rule, sent.serials && serials.expectNewest(sent.serials, pageOf(index)));
   }
 
   /** Stores the statements of a request that this member signs. */
   async take(sent: Forwarded): Promise<void> {
-    if (sent.hostNames !== undefined) await this.#options.hostNames.take(sent.hostNames, this.#checks);
-    if (sent.serials !== undefined) await this.#options.serials.take(sent.serials, this.#checks);
+    if (sent.hostNames !== undefined) await this.#options.hostNames.take(sent.hostNames);
+    if (sent.serials !== undefined) await this.#options.serials.take(sent.serials);
   }
 
-  /** Asks the other members for a device's statements, as `RuleBook.learn`. @returns whether one is newer */
-  async learn(index: number, signal: AbortSignal, isCertain = false): Promise<boolean> {
-    const { hostNames, serials, peers } = this.#options;
-    const learned = await Promise.all([
-      hostNames.learn(this.#fleetOf(index), peers(), this.#checks, signal, isCertain),
-      serials.learn(pageOf(index), peers(), this.#checks, signal, isCertain),
-    ]);
-    return learned.includes(true);
+  /** Waits for a handover if a stored rule could allow names that the registrar has withdrawn. @throws as `expectReady` */
+  async expectCurrent(): Promise<void> {
+    const { hostNames, serials, replication } = this.#options;
+    if (!hostNames.isEmpty || !serials.isEmpty) await replication.expectReady();
+  }
+
+  /**
+   * Reads the other members after a name was refused, at most once a minute for each fleet.
+   * @returns whether this member now has a newer rule or page for the device
+   */
+  async learn(index: number): Promise<boolean> {
+    const { hostNames, serials, replication, nowSeconds } = this.#options;
+    const fleetId = this.#fleetOf(index);
+    const known = (): unknown[] => [hostNames.find(fleetId), serials.find(pageOf(index))];
+    const before = known();
+    await replication.expectReady();
+    if (nowSeconds() >= (this.#asked.get(fleetId) ?? 0) + SILENCE_SECONDS) {
+      this.#asked.set(fleetId, nowSeconds());
+      await replication.refresh();
+    }
+    return known().some((one, i) => one !== before[i]);
   }
 
   /** Returns the header that lists, for an agent, the names that the requested certificate may have. */

@@ -1,45 +1,25 @@
 /**
- * Fleets' rules on host names and pages of serial numbers (docs/protocol.md, sections 14.5 and 14.6), signed by their
- * registrars: of each the newest version that this validator has received, from the registrar, with a forwarded request, or
- * on request from a member.
+ * Fleets' rules on host names and pages of serial numbers (docs/protocol/est.md, sections 14.5 and 14.6). Their
+ * registrars sign them, and the newest version of each applies.
  */
-import { readdir } from "node:fs/promises";
-import { join } from "node:path";
-
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import type { Projection } from "../../../base/ledger/projection.js";
-import { CA_PATH } from "../../core/paths.js";
-import {
-  type HostNameRule,
-  MAXIMUM_HOST_NAME_RULE_LENGTH,
-  decodeHostNameRule,
-  encodeHostNames,
-} from "../../core/est/host-name-rule.js";
-import {
-  MAXIMUM_SERIAL_PAGE_LENGTH,
-  PAGE_DEVICES,
-  type SerialPage,
-  decodeSerialPage,
-  encodeSerials,
-} from "../../core/names/serial-page.js";
-import { readLimited, writeAtomically } from "../../../base/runtime/atomic-file.js";
-import { WorkQueue } from "../../../base/runtime/work-queue.js";
-import { overloaded } from "../../../base/net/server-errors.js";
+import { type HostNameRule, decodeHostNameRule, encodeHostNames } from "../../core/est/host-name-rule.js";
+import { PAGE_DEVICES, type SerialPage, decodeSerialPage, encodeSerials } from "../../core/names/serial-page.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
-import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
 import {
   type MeshContext,
-  type Peers,
   type SignerCheck,
+  canonicalSignature,
   expectOfRegistrar,
   signerCheck,
 } from "../../../committee/node/published.js";
-
-/** Seconds until members are asked again about a rule that none had. */
-const SILENCE_SECONDS = 60;
+import { filePerRecord } from "../replication/record-files.js";
+import { type RecordKind, RecordStore } from "../replication/record-store.js";
 
 type Signed = Pick<HostNameRule, "fleetId" | "issued" | "signature">;
 
@@ -47,10 +27,8 @@ type Signed = Pick<HostNameRule, "fleetId" | "issued" | "signature">;
 interface RuleKind<Rule> {
   /** For errors. */
   readonly what: string;
-  readonly suffix: string;
-  /** Of the route that has a rule below it by its key. */
-  readonly path: string;
-  readonly maximumLength: number;
+  /** Between validators, and in the names of files. */
+  readonly name: string;
   decode(encoded: Uint8Array): Rule;
   signedPart(rule: Rule): Uint8Array;
   /** A rule replaces earlier ones with this number. */
@@ -61,9 +39,7 @@ interface RuleKind<Rule> {
 
 const HOST_NAMES: RuleKind<HostNameRule> = {
   what: "host names",
-  suffix: ".host-names.cbor",
-  path: CA_PATH.hostNames,
-  maximumLength: MAXIMUM_HOST_NAME_RULE_LENGTH,
+  name: "host-names",
   decode: decodeHostNameRule,
   signedPart: encodeHostNames,
   keyOf: ({ fleetId }) => fleetId,
@@ -72,9 +48,7 @@ const HOST_NAMES: RuleKind<HostNameRule> = {
 
 const SERIALS: RuleKind<SerialPage> = {
   what: "serial numbers",
-  suffix: ".serials.cbor",
-  path: CA_PATH.serials,
-  maximumLength: MAXIMUM_SERIAL_PAGE_LENGTH,
+  name: "serials",
   decode: decodeSerialPage,
   signedPart: encodeSerials,
   keyOf: ({ page }) => page,
@@ -87,81 +61,60 @@ export interface SignedRule<Rule> {
   readonly encoded: Uint8Array;
 }
 
-/** Inputs for the verification of a rule. */
-export interface RuleChecks {
+interface StoredRule<Rule> extends SignedRule<Rule> {
+  /** What the registrar has signed. */
+  readonly digest: Uint8Array;
+  readonly isOfRegistrar: SignerCheck;
+}
+
+export interface RuleBookOptions {
+  readonly folder: string;
+  readonly context: MeshContext;
   readonly projection: Projection;
-  /** Seconds since 1970. */
-  readonly now: number;
+  readonly nowSeconds: () => number;
 }
 
 export class RuleBook<Rule extends Signed> {
+  readonly store: RecordStore<StoredRule<Rule>>;
   readonly #kind: RuleKind<Rule>;
-  readonly #folder: string;
-  readonly #context: MeshContext;
-  readonly #projection: () => Projection;
-  readonly #newest = new Map<number, { readonly signed: SignedRule<Rule>; readonly isOfRegistrar: SignerCheck }>();
-  /** Time of the last request to members, by key. */
-  readonly #asked = new Map<number, number>();
-  /** One at a time, so that an earlier version cannot overwrite a later one. */
-  readonly #writes = new WorkQueue(1, () => overloaded(SILENCE_SECONDS));
 
-  private constructor(kind: RuleKind<Rule>, folder: string, context: MeshContext, projection: () => Projection) {
+  private constructor(kind: RuleKind<Rule>, options: RuleBookOptions) {
     this.#kind = kind;
-    this.#folder = folder;
-    this.#context = context;
-    this.#projection = projection;
+    this.store = new RecordStore(recordKindOf(kind, options), filePerRecord(options.folder, `.${kind.name}.cbor`));
   }
 
-  /** Opens the rules on host names, by fleet. */
-  static ofHostNames(
-    folder: string,
-    context: MeshContext,
-    projection: () => Projection,
-  ): Promise<RuleBook<HostNameRule>> {
-    return new RuleBook(HOST_NAMES, folder, context, projection).#load();
+  /** Opens the rules on host names, by fleet. @throws SwarmkeepError `record-damaged` */
+  static ofHostNames(options: RuleBookOptions): Promise<RuleBook<HostNameRule>> {
+    return new RuleBook(HOST_NAMES, options).#load();
   }
 
-  /** Opens the serial numbers, by page. */
-  static ofSerials(folder: string, context: MeshContext, projection: () => Projection): Promise<RuleBook<SerialPage>> {
-    return new RuleBook(SERIALS, folder, context, projection).#load();
+  /** Opens the serial numbers, by page. @throws SwarmkeepError `record-damaged` */
+  static ofSerials(options: RuleBookOptions): Promise<RuleBook<SerialPage>> {
+    return new RuleBook(SERIALS, options).#load();
   }
 
   async #load(): Promise<this> {
-    const { suffix, maximumLength, decode } = this.#kind;
-    for (const name of (await readdir(this.#folder)).filter((file) => file.endsWith(suffix))) {
-      const encoded = await readLimited(join(this.#folder, name), maximumLength);
-      this.#keep({ rule: decode(encoded), encoded });
-    }
+    await this.store.load();
     return this;
   }
 
-  #keep(signed: SignedRule<Rule>): void {
-    const { rule } = signed;
-    const isOfRegistrar = signerCheck({ ...rule, digest: this.#digestOf(rule) });
-    this.#newest.set(this.#kind.keyOf(rule), { signed, isOfRegistrar });
-  }
-
-  #digestOf(rule: Rule): Uint8Array {
-    const values = { fleetId: rule.fleetId, ruleHash: keccak_256(this.#kind.signedPart(rule)), issued: rule.issued };
-    return statementDigest(this.#context.separators.fleets, "HostNameRule", values);
-  }
-
   get isEmpty(): boolean {
-    return this.#newest.size === 0;
+    return this.store.size === 0;
   }
 
   /** Returns the newest rule, unless a former registrar of its fleet has signed it. */
   find(key: number): SignedRule<Rule> | undefined {
-    const kept = this.#newest.get(key);
-    return kept?.isOfRegistrar(this.#projection()) === true ? kept.signed : undefined;
+    return this.store.find(String(key))?.record;
   }
 
   /**
    * Verifies the rule that was sent with a request. @throws Refusal `malformed`; SwarmkeepError `host-names-changed` if a
    * later one is known here, and those of `take`
    */
-  expectNewest(encoded: Uint8Array, key: number, checks: RuleChecks): Rule {
-    const rule = this.#verify(encoded, checks);
+  expectNewest(encoded: Uint8Array, key: number): Rule {
+    const sent = this.store.kind.decode(encoded);
+    this.store.kind.check(sent, 0);
+    const { rule } = sent;
     if (this.#kind.keyOf(rule) === key && rule.issued >= (this.find(key)?.rule.issued ?? 0)) return rule;
     throw this.changed(this.find(key)?.rule ?? rule);
   }
@@ -180,48 +133,40 @@ export class RuleBook<Rule extends Signed> {
    * Stores a rule signed by the fleet's registrar, unless a later one is known. @returns the newest
    * @throws Refusal `malformed`; SwarmkeepError `clock-skew`, and those of `expectOfRegistrar`
    */
-  async take(encoded: Uint8Array, checks: RuleChecks): Promise<Rule> {
-    const rule = this.#verify(encoded, checks);
-    const key = this.#kind.keyOf(rule);
-    return this.#writes.run(async () => {
-      const known = this.find(key);
-      if (known !== undefined && known.rule.issued >= rule.issued) return known.rule;
-      await writeAtomically(join(this.#folder, `${key}${this.#kind.suffix}`), encoded);
-      this.#keep({ rule, encoded: Uint8Array.from(encoded) });
-      return rule;
-    });
+  async take(encoded: Uint8Array): Promise<Rule> {
+    const [newest] = await this.store.put([encoded]);
+    // The store declines a rule only if the fleet has changed hands meanwhile, which the second check reports.
+    return newest?.rule ?? this.take(encoded);
   }
+}
 
-  /**
-   * Requests a rule from other members, at limited intervals. @param isCertain whether a later one is known to exist
-   * @returns whether there is a newer rule now
-   */
-  async learn(key: number, peers: Peers, checks: RuleChecks, signal: AbortSignal, isCertain = false): Promise<boolean> {
-    if (!isCertain && checks.now < (this.#asked.get(key) ?? 0) + SILENCE_SECONDS) return false;
-    this.#asked.set(key, checks.now);
-    const before = this.find(key);
-    const ask = async (seat: number): Promise<unknown> =>
-      this.take(await peers.get(seat, `${this.#kind.path}/${key}`, { signal }), checks);
-    // Members without a rule, unavailable or dishonest ones change nothing.
-    await Promise.allSettled(peers.seats.map(ask));
-    return this.find(key) !== before;
-  }
-
-  #verify(encoded: Uint8Array, { projection, now }: RuleChecks): Rule {
-    const { what, decode, devicesOf } = this.#kind;
-    const rule = decode(encoded);
-    const { fleetId, issued, signature } = rule;
-    const digest = this.#digestOf(rule);
-    expectOfRegistrar(projection, { fleetId, digest, signature, devices: devicesOf(rule) }, what);
-    if (issued <= now + CLOCK_SKEW_SECONDS) return rule;
-    // Until that time, no later rule could replace it.
-    throw new SwarmkeepError(
-      `the rule on ${what} was issued at ${when(issued)}, but the current time is ${when(now)}`,
-      {
-        kind: "refused",
-        code: "clock-skew",
-        advice: "Correct the clock of the registrar's machine, and sign the rule again.",
-      },
-    );
-  }
+function recordKindOf<Rule extends Signed>(
+  kind: RuleKind<Rule>,
+  { context, projection, nowSeconds }: RuleBookOptions,
+): RecordKind<StoredRule<Rule>> {
+  return {
+    name: kind.name,
+    decode(encoded) {
+      const rule = kind.decode(encoded);
+      const values = { fleetId: rule.fleetId, ruleHash: keccak_256(kind.signedPart(rule)), issued: rule.issued };
+      const digest = statementDigest(context.separators.fleets, "HostNameRule", values);
+      return { rule, encoded, digest, isOfRegistrar: signerCheck({ ...rule, digest }) };
+    },
+    keyOf: ({ rule }) => String(kind.keyOf(rule)),
+    // The digest orders two rules of the same second, so that all members keep the same one.
+    rankOf: ({ rule, digest }) => [rule.issued, Buffer.from(digest).readUIntBE(0, 6)],
+    check({ rule, digest }, tolerance) {
+      // Older versions stored other encodings of a signature. Neither key nor rank depends on the encoding.
+      const signature = canonicalSignature(rule.signature);
+      expectOfRegistrar(projection, { ...rule, digest, signature, devices: kind.devicesOf(rule) }, kind.what);
+      if (rule.issued <= nowSeconds() + CLOCK_SKEW_SECONDS + tolerance) return;
+      // Until that time, no later rule could replace it.
+      throw refused(
+        "clock-skew",
+        `the rule on ${kind.what} was issued at ${when(rule.issued)}, but the current time is ${when(nowSeconds())}`,
+        "Correct the clock of the registrar's machine, and sign the rule again.",
+      );
+    },
+    isInForce: ({ isOfRegistrar }) => isOfRegistrar(projection),
+  };
 }

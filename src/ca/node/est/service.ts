@@ -1,8 +1,7 @@
 /**
  * EST on a validator (docs/protocol.md, section 14): its stored state, its signatures for other members, and its port.
  */
-import type { Projection } from "../../../base/ledger/projection.js";
-import type { DataFolder } from "../../../base/runtime/data-folder.js";
+import { type DataFolder, restoredAt } from "../../../base/runtime/data-folder.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { Metrics } from "../../../base/runtime/metrics.js";
 import { rememberingValid } from "../../../base/runtime/device-signatures.js";
@@ -29,7 +28,9 @@ import {
   enrolWithTwin,
   twinAuthorities,
 } from "../issuer/twins/twin-source.js";
+import { RECORD_PATHS } from "../replication/carrying.js";
 import { CodeBook } from "./code-book.js";
+import { CodeUses } from "./code-uses.js";
 import { type EnrollingOptions, EstEnrolment, estTopic } from "./enrolling.js";
 import { Naming } from "./naming.js";
 import { RecentTerms } from "./recent-terms.js";
@@ -42,7 +43,7 @@ const BODY_BYTES = 8_192;
 
 export interface EstServiceOptions extends Omit<
   EnrollingOptions,
-  "codes" | "uses" | "proofs" | "terms" | "hostNames" | "serials" | "naming"
+  "codes" | "codeUses" | "uses" | "proofs" | "terms" | "hostNames" | "serials" | "naming"
 > {
   readonly folder: DataFolder;
   readonly files: X509Files;
@@ -94,15 +95,28 @@ export class EstService {
   }
 
   static async open(options: EstServiceOptions): Promise<EstService> {
-    const { folder, context, nowSeconds } = options;
-    const codes = await CodeBook.open(await folder.folder("codes"), context, nowSeconds());
-    const projection = (): Projection => options.signingStatus.projection;
-    const hostNames = await RuleBook.ofHostNames(await folder.folder("host-names"), context, projection);
-    const serials = await RuleBook.ofSerials(await folder.folder("host-names"), context, projection);
+    const { folder, context, replication, nowSeconds } = options;
+    const ledger = { context, projection: options.signingStatus.projection, nowSeconds };
+    const ofCodes = { ...ledger, folder: await folder.folder(RECORD_PATHS.codes) };
+    const ofRules = { ...ledger, folder: await folder.folder(RECORD_PATHS.rules) };
+    const codes = await CodeBook.open(ofCodes);
+    const codeUses = await CodeUses.open({ ...ofCodes, codes, replication, restoredAt: await restoredAt(folder.path) });
+    const [hostNames, serials] = [await RuleBook.ofHostNames(ofRules), await RuleBook.ofSerials(ofRules)];
+    replication.add(codes.store, codeUses.store, hostNames.store, serials.store);
     const uses = await UseBook.open(options.issued.store, folder.file("uses"));
-    const naming = new Naming({ ...options, hostNames, serials, peers: () => options.office().signing.peers });
+    const naming = new Naming({ ...options, hostNames, serials });
     const proofs = rememberingValid(options.checks.device);
-    return new EstService({ ...options, codes, uses, proofs, hostNames, serials, naming, terms: new RecentTerms() });
+    return new EstService({
+      ...options,
+      codes,
+      codeUses,
+      uses,
+      proofs,
+      hostNames,
+      serials,
+      naming,
+      terms: new RecentTerms(),
+    });
   }
 
   /** Serves the P-256 issuer on its port, and by label on both. */

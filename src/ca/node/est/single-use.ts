@@ -8,10 +8,18 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { type SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { type EstOrder, repeatableFrom } from "../../core/est/est-issuance.js";
 import type { OpenCode } from "./code-book.js";
+import type { CodeUses } from "./code-uses.js";
 import { type Terms, isSameTerms } from "./recent-terms.js";
 import type { UseBook } from "./use-book.js";
 
 export type Order = EstOrder<OpenCode>;
+
+export interface UseRecords {
+  /** What this member has signed for. */
+  readonly uses: UseBook;
+  /** The codes that any member has signed for. */
+  readonly codeUses: Pick<CodeUses, "isSpent" | "record">;
+}
 
 /**
  * Values of `number` in the first round. With `any`, which is all that servers of the releases send, a member accepts
@@ -28,37 +36,42 @@ export function termsOf({ serial: { period, k }, fields: { notBefore } }: Order)
  * Checks that an EST server may take up a request: it is new, or can be repeated.
  * @throws SwarmkeepError `code-used`, `handshake-used`, `request-used`
  */
-export function expectOpen(uses: UseBook, order: Order, now: number): void {
-  expectRepeatable(uses, order, now);
-  if (order.code !== undefined && uses.find(deliveryOf(order.code), now) !== undefined) throw alreadyUsed(order);
+export function expectOpen(records: UseRecords, order: Order, now: number): void {
+  expectRepeatable(records, order, now);
+  if (order.code !== undefined && records.uses.find(deliveryOf(order.code), now) !== undefined)
+    throw alreadyUsed(order);
 }
 
-function expectRepeatable(uses: UseBook, order: Order, now: number): void {
+function expectRepeatable({ uses, codeUses }: UseRecords, order: Order, now: number): void {
   const { code, handshake, identity } = order;
   // Records of the releases have no terms.
   const hasTerms = uses.find(identity, now)?.terms !== undefined;
   const isSpent = (what: Uint8Array): boolean =>
     uses.isUsed(what, identity, now) || (!hasTerms && now > (uses.find(what, now)?.at ?? now) + RETRY_SECONDS);
   if (code !== undefined && isSpent(code.codeHash)) throw alreadyUsed(order);
+  // A member that is bound to the terms of this request can only sign the same certificate again.
+  if (!hasTerms && codeUses.isSpent(order)) throw alreadyUsed(order);
   if (handshake !== undefined && isSpent(handshake.identity)) throw handshakeUsed();
   if (isSpent(identity)) throw alreadyUsed(order);
 }
 
 /** Checks that a member may sign a request with these terms. @param rule one of `TERMS` @throws as `expectOpen` */
-export function expectUnused(uses: UseBook, order: Order, rule: number, now: number): void {
-  expectRepeatable(uses, order, now);
-  const use = uses.find(order.identity, now);
+export function expectUnused(records: UseRecords, order: Order, rule: number, now: number): void {
+  expectRepeatable(records, order, now);
+  const use = records.uses.find(order.identity, now);
   if (use?.terms === undefined || isSameTerms(use.terms, termsOf(order))) return;
   if (rule !== TERMS.any || now > use.at + RETRY_SECONDS) throw alreadyUsed(order, use.terms);
 }
 
 /** Records a request and its proof as used, durably. @throws as `expectUnused` */
-export async function recordUse(uses: UseBook, order: Order, rule: number, now: number): Promise<void> {
+export async function recordUse(records: UseRecords, order: Order, rule: number, now: number): Promise<void> {
   const { code, handshake, fields, identity } = order;
+  const { uses, codeUses } = records;
   // Without an await in between, so that no other request can pass the check meanwhile.
-  expectUnused(uses, order, rule, now);
+  expectUnused(records, order, rule, now);
   await Promise.all([
     code && uses.use(code.codeHash, identity, code.expiry, now),
+    codeUses.record(order),
     handshake && uses.use(handshake.identity, identity, handshake.until, now),
     uses.use(identity, identity, repeatableFrom(fields), now, termsOf(order)),
   ]);

@@ -2,4 +2,4 @@
 import type { IssuerChain } from "../../core/issuer/chain.js";
 import type { RootDocument } from "./root-document.js";
 
-export type ChainStore = Pick<RootDocument<IssuerChain>, "current" | "onChange" | "take" | "learn">;
+export type ChainStore = Pick<RootDocument<IssuerChain>, "current" | "onChange" | "take">;

@@ -31,7 +31,7 @@ export interface IssuerModule extends ValidatorModule {
 export async function openIssuer(host: DaemonHost<IssuerHost>): Promise<IssuerModule> {
   const member = await host.connect();
   const { ca, stores, own } = member;
-  const documents = await openRootDocuments(host, member);
+  const documents = await openRootDocuments(host, member.issuing);
   const { chain } = documents;
   const keys = openKeys(host, member, chain);
   const twins = await openTwins(host, member, {
@@ -46,8 +46,6 @@ export async function openIssuer(host: DaemonHost<IssuerHost>): Promise<IssuerMo
   const isDefault = (index: number): boolean => ca.fleetIssuers.ofDevice(index)?.issuer === "p256";
   for (const service of [ca.est, ca.acme]) service.offerTwins({ source: twins.source, isDefault });
   const health = issuerHealth(member.metrics, { deadlines: documents.deadlines, status: () => keys.signing.status() });
-  const stop = new AbortController();
-  host.atEnd(() => stop.abort(new Error("the validator stops")));
   return {
     twins,
     health: health.fields,
@@ -58,11 +56,8 @@ export async function openIssuer(host: DaemonHost<IssuerHost>): Promise<IssuerMo
     ],
     files: [...documents.files, ...twins.files],
     onFinalised() {
-      documents.onFinalised();
       health.measure();
       twins.advance();
-      const peers = member.term().office?.peers;
-      if (peers !== undefined && chain.current() !== undefined) ca.fleetIssuers.keepUp(peers, stop.signal);
     },
   };
 }

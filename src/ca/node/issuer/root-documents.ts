@@ -6,18 +6,12 @@ import type { X509Certificate } from "../../../base/encoding/x509/x509.js";
 import type { FileRoute } from "../../../base/net/plain-server.js";
 import type { Route } from "../../../base/net/server.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
-import {
-  type Committee,
-  type DaemonHost,
-  type MemberHost,
-  type Peers,
-  registeredPeers,
-  seatOf,
-} from "../../../committee/node/published.js";
+import type { DaemonHost } from "../../../committee/node/published.js";
 import { CHAIN_FILE_PATH, type IssuerChain } from "../../core/issuer/chain.js";
 import { type DocumentKind, type Signed, chainKind, firstRootCrlKind } from "../../core/issuer/document-kinds.js";
 import type { RootCrl } from "../../core/issuer/root-crl.js";
 import { type RootDeadline, rootDeadlines } from "../../core/issuer/root-deadlines.js";
+import type { IssuingOptions } from "../issuing/issuing.js";
 import { entityTag } from "../revocation/x509-files.js";
 import { fileAnswer } from "../revocation/x509-routes.js";
 import type { ChainStore } from "./chain-store.js";
@@ -29,37 +23,21 @@ export interface RootDocumentsPart {
   readonly routes: readonly Route[];
   /** For the plain port. */
   readonly files: readonly FileRoute[];
-  /** Starts the exchanges that are due. Returns immediately. */
-  onFinalised(): void;
   deadlines(): RootDeadline[];
 }
 
-type Host = Pick<DaemonHost, "folder" | "mesh" | "projection" | "atEnd">;
-type Member = Pick<MemberHost, "account" | "channel" | "nowSeconds" | "signingStatus">;
+type Host = Pick<DaemonHost, "folder" | "mesh">;
+type Member = Pick<IssuingOptions, "replication" | "nowSeconds" | "signingStatus">;
 
 /** @throws SwarmkeepError `root-document-damaged` */
 export async function openRootDocuments(host: Host, member: Member): Promise<RootDocumentsPart> {
-  const { folder, mesh, projection } = host;
-  const { account, channel, nowSeconds, signingStatus } = member;
+  const { folder, mesh } = host;
+  const { replication, nowSeconds, signingStatus } = member;
   const open = <T extends Signed>(kind: DocumentKind<T>): Promise<RootDocument<T>> =>
     RootDocument.open(kind, folder.file(kind.file));
   const chain = await open(chainKind(mesh, nativeSignatures));
   const firstRootCrl = await open(firstRootCrlKind(mesh, nativeSignatures));
-
-  // Not the peers of the term: validators without a seat exchange too, and these requests are no duties.
-  let office: { readonly committee: Committee; readonly peers: Peers } | undefined;
-  const stop = new AbortController();
-  host.atEnd(() => {
-    stop.abort(new Error("the validator stops"));
-    office?.peers.close();
-  });
-  function peersOf(committee: Committee): Peers {
-    if (office?.committee === committee) return office.peers;
-    office?.peers.close();
-    const { accounts } = committee;
-    office = { committee, peers: registeredPeers(projection, accounts, seatOf(accounts, account), channel) };
-    return office.peers;
-  }
+  replication.add(chain.store, firstRootCrl.store);
 
   function deadlines(): RootDeadline[] {
     const { committee } = signingStatus;
@@ -75,13 +53,6 @@ export async function openRootDocuments(host: Host, member: Member): Promise<Roo
     chain,
     files,
     routes: [...chain.routes, ...firstRootCrl.routes, ...files.map((file) => ({ ...file, method: "GET" as const }))],
-    onFinalised() {
-      const { committee } = signingStatus;
-      for (const document of [chain, firstRootCrl]) {
-        if (committee === undefined || document.current() === undefined) continue;
-        void document.exchange(peersOf(committee), nowSeconds(), stop.signal);
-      }
-    },
     deadlines,
   };
 }

@@ -16,6 +16,7 @@ import { encodeIssueAnswer } from "../../core/messages.js";
 import { type IssuanceOrder, type IssuanceTrust, type RequestChannel, judgeIssuance } from "../../core/issuance.js";
 import { type IssuanceLedger, type RegisteredDevice } from "../../core/issuance-rules.js";
 import { knownAuthority } from "./authority.js";
+import type { Replicating } from "../replication/replication.js";
 import type { Inheritance } from "./inheritance.js";
 import { FORM, type IssuedBook } from "./issued-book.js";
 import {
@@ -87,6 +88,7 @@ export interface IssuingOptions {
   readonly signingStatus: SigningStatus;
   readonly issued: IssuedBook;
   readonly inheritance: Pick<Inheritance, "learn">;
+  readonly replication: Replicating;
   readonly prover: WordProver;
   readonly checks: SignatureChecks;
   /** Nodes of manifests that devices have presented. */

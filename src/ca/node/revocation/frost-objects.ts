@@ -29,6 +29,7 @@ import {
   topicOf,
 } from "../../../committee/node/published.js";
 import { refusalsIn } from "../issuing/collecting.js";
+import type { Replicating } from "../replication/replication.js";
 import { ListAgreement, type Listed } from "./list-agreement.js";
 import type { RevokedBook } from "./revoked-book.js";
 import type { HeadStore } from "./head-store.js";
@@ -43,16 +44,13 @@ const FILE: Readonly<Partial<Record<ResultKind, FileName>>> = {
   [FROST_KIND.authority]: "authority",
 };
 
-const LEARN_MILLISECONDS = 10_000;
-
 export interface FrostObjectsOptions extends Omit<FrostSigning, "topics"> {
   readonly signingStatus: SigningStatus;
   readonly heads: HeadStore;
   readonly files: X509Files;
   readonly lists: RevocationFiles;
   readonly revoked: RevokedBook;
-  /** Resolves when this member has asked the previous committee for its revoked certificates. */
-  readonly learned: Promise<unknown>;
+  readonly replication: Pick<Replicating, "whenReady" | "refresh">;
   readonly trust: HeadTrust;
   readonly checks: SignatureChecks;
   /** Executes `work` when this member's turn comes, unless it is done by then. */
@@ -76,7 +74,7 @@ export class FrostObjects {
     this.agreement = new ListAgreement({ book: options.revoked, peers: options.peers });
     const list = (kind: ListKind) => ({
       [kind]: async ({ number, seat, request }: FrostCommitRequest) => {
-        await options.learned;
+        await options.replication.whenReady();
         const message = await this.#list(kind, number, await this.agreement.accept(this.#head(number), seat, request));
         if (message !== undefined) return { message };
         throw unknown(`there is no delta CRL ${number}`);
@@ -126,7 +124,7 @@ export class FrostObjects {
   async #takeList(kind: ListKind, number: number, signature: Uint8Array): Promise<void> {
     const { files, trust, checks } = this.#options;
     const name = FILE[kind] as FileName;
-    await this.#options.learned;
+    await this.#options.replication.whenReady();
     for (const single of this.agreement.known(this.#head(number))) {
       const message = await this.#list(kind, number, single);
       if (message === undefined) throw unknown(`there is no delta CRL ${number}`);
@@ -142,9 +140,9 @@ export class FrostObjects {
 
   /** Fetches a list that t others have signed with other records than this member has. */
   async #download(kind: ListKind, number: number): Promise<void> {
-    const { files, peers, trust, checks, revoked, log } = this.#options;
+    const { files, peers, trust, checks, replication, log } = this.#options;
     const name = kind === FROST_KIND.crl ? "crl" : "deltaCrl";
-    void revoked.learn(peers, AbortSignal.timeout(LEARN_MILLISECONDS));
+    void replication.refresh();
     for (const seat of peers.seats) {
       try {
         const list = readCrlFrame(await peers.get(seat, CA_PATH[name], { maximumAnswerBytes: MAXIMUM_CRL_LENGTH }));
@@ -159,7 +157,7 @@ export class FrostObjects {
 
   async #signList(kind: ListKind, head: DrlHead, signal: AbortSignal, isNewer: () => boolean): Promise<void> {
     const { files } = this.#options;
-    await this.#options.learned;
+    await this.#options.replication.whenReady();
     // Built before the first request, and skipped if there is none.
     if ((await this.#list(kind, head.number, this.agreement.propose(head))) === undefined) return;
     const name = FILE[kind] as FileName;
@@ -202,7 +200,6 @@ export class FrostObjects {
 
   /** Repeats the proposal of a list once, with the records that signers have missed in it. */
   async #collect(kind: ResultKind, number: number, signal: AbortSignal): Promise<Uint8Array> {
-    const { revoked, peers } = this.#options;
     const isList = kind === FROST_KIND.crl || kind === FROST_KIND.deltaCrl;
     const sign = async (): Promise<Uint8Array> => {
       const order = { kind, number, request: isList ? this.agreement.propose(this.#head(number)).digest : undefined };
@@ -212,7 +209,7 @@ export class FrostObjects {
       return await sign();
     } catch (error) {
       if (!refusalsIn(error).some(({ code }) => code === "list-incomplete")) throw error;
-      await revoked.learn(peers, signal);
+      await this.#options.replication.refresh();
       return sign();
     }
   }

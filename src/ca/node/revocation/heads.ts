@@ -50,7 +50,7 @@ import type { X509Files } from "./x509-files.js";
 /** Minimum milliseconds between the turns of two members. */
 const TURN_MILLISECONDS = 1_000 * POSTING_TURN.seconds;
 
-export interface HeadMakerOptions extends Pick<FrostObjectsOptions, "revoked" | "learned"> {
+export interface HeadMakerOptions extends Pick<FrostObjectsOptions, "revoked" | "replication"> {
   readonly context: MeshContext;
   readonly projection: Projection;
   readonly signingStatus: SigningStatus;

@@ -1,27 +1,26 @@
-/**
- * The records of revoked certificates that a validator has (docs/protocol.md, section 8.3): on disk, and learned from
- * the members, also while it is not in office.
- */
+/** The records of revoked certificates that a validator has (docs/protocol/certificates.md, section 8.3). */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { overloaded } from "../../../base/net/server-errors.js";
-import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
-import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import type { CalledRoute, Peers } from "../../../committee/node/published.js";
+import { type CalledRoute, notInOffice } from "../../../committee/node/published.js";
 import { CA_PATH } from "../../core/paths.js";
 import {
   MAXIMUM_REVOKED,
   MAXIMUM_REVOKED_LENGTH,
   type RevokedCertificate,
+  decodeRevokedCertificate,
   decodeRevokedCertificates,
+  encodeRevokedCertificate,
   encodeRevokedCertificates,
   revocationToSign,
   revokedDigest,
 } from "../../core/revoked-certificates.js";
+import { listFile } from "../replication/record-files.js";
+import { type RecordKind, RecordStore, isDamaged, lowestFirst } from "../replication/record-store.js";
 
 /** Seconds for which a record stays after its last list: heads have the time of the finalised block, which lags. */
 const KEPT_SECONDS = 86_400;
@@ -34,43 +33,44 @@ export interface RevokedBookOptions {
   /** Returns the group keys in office; undefined before the ledger was read. */
   readonly keys: () => { readonly generation: number; readonly keys: { readonly ed25519: Uint8Array } } | undefined;
   readonly signatures: DeviceSignatures;
-  readonly nowSeconds: () => number;
+  /** Whether this validator is in the committee that it follows. */
+  readonly hasSeat: () => boolean;
 }
 
 /** Serials in certificates lack their leading zeros. */
 export const serialName = (serial: Uint8Array): string => bytesToHex(serial).replace(/^0+/, "").padStart(32, "0");
 
-interface Content {
-  /** By `serialName`, ascending. */
-  readonly records: ReadonlyMap<string, RevokedCertificate>;
-  readonly encoded: Uint8Array;
-  readonly digest: string;
-}
-
-function contentOf(given: readonly RevokedCertificate[]): Content {
-  const named = given.map((record) => [serialName(record.serial), record] as const);
-  const records = new Map(named.toSorted(([a], [b]) => (a < b ? -1 : Number(a > b))));
-  const all = [...records.values()];
-  return { records, encoded: encodeRevokedCertificates(all), digest: bytesToHex(revokedDigest(all)) };
-}
-
 export class RevokedBook {
+  readonly store: RecordStore<RevokedCertificate>;
   readonly #options: RevokedBookOptions;
-  readonly #writes = new WorkQueue(1, () => overloaded(1));
-  #content: Content;
+  /** Computed when needed, after each change. */
+  #cached: { sorted?: RevokedCertificate[]; digest?: string; encoded?: Uint8Array } = {};
 
-  private constructor(options: RevokedBookOptions, stored: readonly RevokedCertificate[]) {
+  private constructor(options: RevokedBookOptions) {
     this.#options = options;
-    this.#content = contentOf(stored);
+    const kind: RecordKind<RevokedCertificate> = {
+      name: "revoked-certificates",
+      decode: decodeRevokedCertificate,
+      keyOf: ({ serial }) => serialName(serial),
+      rankOf: ({ generation, revoked }) => [generation, lowestFirst(revoked)],
+      check: (record) => this.verify(record),
+      isInForce: ({ generation }) => generation === options.keys()?.generation,
+      hasEnded: ({ until }, time) => until + KEPT_SECONDS <= time,
+      withRoom: (records) => records.slice(0, Math.max(0, MAXIMUM_REVOKED - this.store.size)),
+    };
+    this.store = new RecordStore(kind, listFile(options.path, MAXIMUM_REVOKED_LENGTH));
+    this.store.onChange(() => (this.#cached = {}));
   }
 
   /** @throws SwarmkeepError `revoked-file-damaged` */
   static async open(options: RevokedBookOptions): Promise<RevokedBook> {
     const { path } = options;
-    const stored = await readIfPresent(path, MAXIMUM_REVOKED_LENGTH);
+    const book = new RevokedBook(options);
     try {
-      return new RevokedBook(options, stored === undefined ? [] : decodeRevokedCertificates(stored));
+      await book.store.load();
+      return book;
     } catch (cause) {
+      if (!isDamaged(cause)) throw cause;
       throw new SwarmkeepError(`${path} has invalid content`, {
         kind: "environment",
         code: "revoked-file-damaged",
@@ -82,20 +82,20 @@ export class RevokedBook {
   }
 
   has(serial: Uint8Array): boolean {
-    return this.#content.records.has(serialName(serial));
+    return this.#find(serial) !== undefined;
   }
 
   /** Returns the records of the group keys in office that have not ended at this time, ascending by serial. */
   current(time: number): RevokedCertificate[] {
     const generation = this.#options.keys()?.generation;
-    return [...this.#content.records.values()].filter((one) => one.generation === generation && time < one.until);
+    return this.#sorted().filter((one) => one.generation === generation && time < one.until);
   }
 
   /** @throws Refusal `bad-signature` unless the group key in office has signed the record */
   verify(record: RevokedCertificate): void {
     const { externalAad, keys, signatures } = this.#options;
     const [message, key] = [revocationToSign(externalAad, record), keys()?.keys.ed25519];
-    const known = this.#content.records.get(serialName(record.serial));
+    const known = this.#find(record.serial);
     if (known !== undefined && Buffer.from(message).equals(revocationToSign(externalAad, known))) return;
     if (key !== undefined && signatures.verifyEd25519(key, message, record.signature)) return;
     throw new Refusal("bad-signature", "the record of a revoked certificate is not signed by the group key in office");
@@ -103,42 +103,38 @@ export class RevokedBook {
 
   /**
    * Stores records durably. Of two for one serial the earlier one stays, so that all validators keep the same.
+   * @returns whether each serial has a record now, which only a full store prevents
    * @throws Refusal `bad-signature` at the first invalid one, which bounds the work for a dishonest sender
    */
-  async take(records: readonly RevokedCertificate[]): Promise<void> {
-    const { path, nowSeconds } = this.#options;
-    const isKept = ({ until }: RevokedCertificate): boolean => nowSeconds() < until + KEPT_SECONDS;
-    const news = new Map(
-      records.filter((one) => isKept(one) && this.#isNew(one)).map((one) => [serialName(one.serial), one]),
-    );
-    if (news.size === 0) return;
-    for (const record of news.values()) this.verify(record);
-    await this.#writes.run(async () => {
-      const all = [...this.#content.records.values(), ...[...news.values()].filter((one) => this.#isNew(one))];
-      const content = contentOf(all.filter(isKept).slice(0, MAXIMUM_REVOKED));
-      await writeAtomically(path, content.encoded);
-      this.#content = content;
-    });
+  async take(records: readonly RevokedCertificate[]): Promise<boolean> {
+    const isNew = ({ serial, revoked }: RevokedCertificate): boolean =>
+      revoked < (this.#find(serial)?.revoked ?? Infinity);
+    const news = new Map(records.filter(isNew).map((one) => [serialName(one.serial), one]));
+    return !(await this.store.put([...news.values()].map(encodeRevokedCertificate))).includes(undefined);
   }
 
-  #isNew({ serial, generation, revoked }: RevokedCertificate): boolean {
-    const known = this.#content.records.get(serialName(serial));
-    return (
-      known === undefined || (generation === known.generation ? revoked < known.revoked : generation > known.generation)
-    );
+  /**
+   * Stores records as one of the t members that acknowledge them. A validator that has left office refuses, since the
+   * next committee may have read its records already.
+   * @throws SwarmkeepError `not-in-office`, `overloaded`, and as `take`
+   */
+  async acknowledge(records: readonly RevokedCertificate[]): Promise<void> {
+    if (!(await this.take(records))) throw overloaded(KEPT_SECONDS);
+    if (!this.#options.hasSeat()) throw notInOffice();
   }
 
-  /** Stores the records of other validators. Unavailable and dishonest ones change nothing. */
-  async learn(peers: Pick<Peers, "seats" | "get">, signal: AbortSignal): Promise<void> {
-    const path = `${CA_PATH.revokedCertificates}?unless=${this.#content.digest}`;
-    const ask = async (seat: number): Promise<void> => {
-      const answer = await peers.get(seat, path, { signal, maximumAnswerBytes: MAXIMUM_REVOKED_LENGTH });
-      const generation = this.#options.keys()?.generation;
-      await this.take(decodeRevokedCertificates(answer).filter((one) => one.generation === generation));
-    };
-    await Promise.allSettled(peers.seats.map(ask));
+  #find(serial: Uint8Array): RevokedCertificate | undefined {
+    return this.store.find(serialName(serial))?.record;
   }
 
+  #sorted(): RevokedCertificate[] {
+    return (this.#cached.sorted ??= this.store
+      .all()
+      .sort((a, b) => (a.key < b.key ? -1 : 1))
+      .map(({ record }) => record));
+  }
+
+  /** Only validators of Swarmkeep 0.3.0 use the first route. */
   get routes(): CalledRoute[] {
     const path = CA_PATH.revokedCertificates;
     return [
@@ -146,7 +142,8 @@ export class RevokedBook {
         method: "GET",
         path,
         handle: ({ query }) => {
-          const { digest, encoded } = this.#content;
+          const digest = (this.#cached.digest ??= bytesToHex(revokedDigest(this.#sorted())));
+          const encoded = (this.#cached.encoded ??= encodeRevokedCertificates(this.#sorted()));
           return { body: query.get("unless") === digest ? encodeRevokedCertificates([]) : encoded };
         },
       },
@@ -157,7 +154,7 @@ export class RevokedBook {
         handle: async ({ body }) => {
           const records = decodeRevokedCertificates(body);
           const wasKnown = records.every(({ serial }) => this.has(serial));
-          await this.take(records);
+          await this.acknowledge(records);
           return { body: encodeCbor(wasKnown) };
         },
       },

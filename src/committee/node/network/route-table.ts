@@ -92,6 +92,11 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "GET /crl/mesh.crl": openOn("main", "plain"),
   "GET /crl/mesh-delta.crl": openOn("main", "plain"),
 
+  // Replicated records.
+  "GET /v1/replication": VALIDATOR,
+  "POST /v1/replication/listing": VALIDATOR,
+  "POST /v1/replication/records": VALIDATOR,
+
   // EST.
   "GET /ready": openOn("est"),
   "GET /.well-known/est/cacerts": openOn("est"),

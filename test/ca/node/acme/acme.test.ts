@@ -177,7 +177,7 @@ describe("ACME", () => {
         bls: blstBls,
         submitted: new Map(),
         signerOf,
-        revoked: { has: () => false, current: () => [], take: async () => undefined },
+        revoked: { has: () => false, current: () => [], acknowledge: async () => undefined },
         sender: {
           send: async () => {
             throw new Error("no transaction is expected");

@@ -52,6 +52,7 @@ import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { addresses } from "../../../committee/node/addresses.js";
 import { applierTo, registerFleet } from "../../../base/ledger/support/events.js";
 import type { CertifiedKey } from "../../../../src/base/encoding/certified-key.js";
+import { withoutHandover } from "../replication/without-handover.js";
 
 export const BASE = 512;
 export const SCOPE = "grp:city/lamps";
@@ -202,8 +203,7 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
         if (!state.isOutdated) return (await abilitiesRoute.handle({} as never, { kind: "anyone" })).body;
         throw new SwarmkeepError("no such route", { kind: "usage", code: "not-found", advice: "Check the path." });
       }
-      if (state.hostNames === undefined) throw away();
-      return state.hostNames;
+      throw away();
     },
   };
   const away = (): SwarmkeepError =>
@@ -214,6 +214,9 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
     signingStatus,
     issued,
     inheritance: { learn: async () => undefined } as unknown as Inheritance,
+    replication: withoutHandover(
+      async () => state.hostNames && service.hostNames.store.merge([state.hostNames], state.now),
+    ),
     prover: { prove: async () => undefined } as unknown as WordProver,
     checks: { bls: blstBls, device: nativeSignatures },
     nodes: new ManifestNodes(),
@@ -221,7 +224,7 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
     queue: new IssuanceQueue({ fleetOf: () => 1n }),
     nowSeconds: () => state.now,
   };
-  const service = await EstService.open({
+  const service: EstService = await EstService.open({
     ...issuing,
     folder,
     files: await X509Files.open(folder),

@@ -202,7 +202,7 @@ describe("EST with hostile clients", () => {
       [BASE, "right", first.key],
       [BASE + 1, "ends", holders[1].key],
     ]);
-    expect(await world.service.codes.take(codes, world.signingStatus, NOW)).to.equal(2);
+    expect(await world.service.codes.take(codes)).to.equal(2);
     const body = base64(await plainRequest(first));
     const by = (characters: string, position = 0) => ({ user: `${BASE + position}:${characters}` });
     expect(await ask(body, by("wrong"))).to.deep.equal({ status: 401, code: "wrong-code" });
@@ -290,7 +290,7 @@ describe("EST with hostile clients", () => {
   });
 
   it("wrong codes for a device block neither its correct code nor other clients of the same address", async () => {
-    await world.service.codes.take(codesMessage([[BASE, "right", first.key]]), world.signingStatus, NOW);
+    await world.service.codes.take(codesMessage([[BASE, "right", first.key]]));
     const wrong = { user: `${BASE}:wrong` };
     const [elsewhere, body] = [nextAddress(), base64(await plainRequest(first))];
     for (const place of [from, elsewhere]) await untilLimited(() => ({ ...wrong, from: place }));
@@ -402,11 +402,10 @@ describe("EST with hostile clients", () => {
     const DROPPED = { allowed: [], dropsOthers: true };
     const LAMPS = { allowed: ["lamp-*.local"], dropsOthers: false };
     const csr = parseSinglePem(CERTMONGER_CSR, ...REQUEST_LABELS);
-    const checks = () => ({ projection: world.signingStatus.projection, now: world.now });
     /** A request with a code in the format of certmonger. */
     const enrol = async () => {
       const { key } = decodeCertificateRequest(csr);
-      await world.service.codes.take(codesMessage([[BASE, "right", key]]), world.signingStatus, NOW);
+      await world.service.codes.take(codesMessage([[BASE, "right", key]]));
       return ask(base64(csr), { user: `${BASE}:right` });
     };
 
@@ -415,7 +414,7 @@ describe("EST with hostile clients", () => {
       expect(world.asked).to.equal(0);
       for (const [i, rule] of [DROPPED, LAMPS].entries()) {
         const signed = hostNamesMessage(rule, { issued: NOW + i });
-        await world.service.hostNames.take(signed, checks());
+        await world.service.hostNames.take(signed);
         expect(await enrol()).to.deep.equal(GOOD);
         expect(world.orders.at(-1)?.hostNames).to.deep.equal(signed);
       }
@@ -434,11 +433,7 @@ describe("EST with hostile clients", () => {
     });
 
     it("a signer uses the rule in the request, stores it, and accepts no older one", async () => {
-      await world.service.codes.take(
-        codesMessage([[BASE, "right", decodeCertificateRequest(csr).key]]),
-        world.signingStatus,
-        NOW,
-      );
+      await world.service.codes.take(codesMessage([[BASE, "right", decodeCertificateRequest(csr).key]]));
       const sign = async (hostNames: Uint8Array | undefined) => {
         const code = { index: BASE, characters: "right" };
         const encoded = encodeEstRequest({ period: PERIOD, k: 0, notBefore: NOW, csr, code, hostNames });
@@ -502,7 +497,7 @@ describe("EST with hostile clients", () => {
   });
 
   it("a code that was claimed for one request cannot be used for another, even if that was checked before", async () => {
-    await world.service.codes.take(codesMessage([[BASE, "right", first.key]]), world.signingStatus, NOW);
+    await world.service.codes.take(codesMessage([[BASE, "right", first.key]]));
     const code = { index: BASE, characters: "right" };
     const order = async (csr: Uint8Array, k: number) =>
       world.service.topic({
@@ -520,6 +515,13 @@ describe("EST with hostile clients", () => {
   });
 });
 
+const bookOptions = ({ signingStatus: { projection } }: EstWorld, folder: string) => ({
+  folder,
+  context,
+  projection,
+  nowSeconds: () => NOW,
+});
+
 describe("one-time codes at a validator", () => {
   let world: EstWorld;
   before(async () => void (world = await estWorld(holders)));
@@ -529,58 +531,68 @@ describe("one-time codes at a validator", () => {
   });
 
   it("are accepted from the fleet's registrar, for its devices, for at most 30 days", async () => {
-    const book = await CodeBook.open(await scratchFolder(), context, NOW);
-    const take = (...message: Parameters<typeof codesMessage>) =>
-      codeOf(book.take(codesMessage(...message), world.signingStatus, NOW));
+    const book = await CodeBook.open(bookOptions(world, await scratchFolder()));
+    const take = (...message: Parameters<typeof codesMessage>) => codeOf(book.take(codesMessage(...message)));
     const code = [BASE, "a", first.key] as const;
     expect(await take([code], { expiry: NOW })).to.equal("bad-expiry");
     expect(await take([code], { expiry: NOW + 30 * 86_400 + 1 })).to.equal("bad-expiry");
     expect(await take([code], { by: Wallet.createRandom() })).to.equal("not-registrar");
     expect(await take([code], { fleetId: 2 })).to.equal("not-registrar");
     expect(await take([[BASE + holders.length, "a", first.key]])).to.equal("unknown-device");
-    expect(await codeOf(book.take(encodeCbor([1, 2, 3]), world.signingStatus, NOW))).to.equal("malformed");
+    expect(await codeOf(book.take(encodeCbor([1, 2, 3])))).to.equal("malformed");
     // The credential of an ACME client would take the place of a code.
     expect(await take([[BASE, "a", "none"]])).to.equal("malformed");
-    expect(book.find(BASE, "a", NOW, world.signingStatus.projection)).to.equal(undefined);
+    expect(book.find(BASE, "a", NOW)).to.equal(undefined);
     expect(await take([code])).to.equal("done");
-    expect(book.find(BASE, "a", NOW, world.signingStatus.projection)).to.include({ index: BASE, expiry: NOW + 600 });
-    expect(book.find(BASE + 1, "a", NOW, world.signingStatus.projection), "of another device").to.equal(undefined);
-    expect(book.find(BASE, "a", NOW + 600, world.signingStatus.projection), "once it has ended").to.equal(undefined);
+    expect(book.find(BASE, "a", NOW)).to.include({ index: BASE, expiry: NOW + 600 });
+    expect(book.find(BASE + 1, "a", NOW), "of another device").to.equal(undefined);
+    expect(book.find(BASE, "a", NOW + 600), "once it has ended").to.equal(undefined);
   });
 
   it("are kept after a restart, and deleted from disk when they have expired; of each device the newest four are valid", async () => {
     const folder = await scratchFolder();
-    const book = await CodeBook.open(folder, context, NOW);
+    const book = await CodeBook.open(bookOptions(world, folder));
     const names = ["one", "two", "three", "four", "five"];
     for (const [i, name] of names.entries()) {
-      await book.take(codesMessage([[BASE, name, first.key]], { expiry: NOW + 600 + i }), world.signingStatus, NOW);
+      await book.take(codesMessage([[BASE, name, first.key]], { expiry: NOW + 600 + i }));
     }
-    const open = (one: CodeBook): string[] =>
-      names.filter((name) => one.find(BASE, name, NOW, world.signingStatus.projection) !== undefined);
+    const open = (one: CodeBook): string[] => names.filter((name) => one.find(BASE, name, NOW) !== undefined);
     expect(open(book)).to.deep.equal(names.slice(1));
-    expect(open(await CodeBook.open(folder, context, NOW))).to.have.length(4);
-    expect(open(await CodeBook.open(folder, context, NOW + 603))).to.deep.equal(["five"]);
+    expect(open(await CodeBook.open(bookOptions(world, folder)))).to.have.length(4);
+    await book.store.sweep(NOW + 603);
+    expect(open(await CodeBook.open(bookOptions(world, folder)))).to.deep.equal(["five"]);
     expect(await readdir(folder)).to.have.length(1);
+  });
+
+  it("are refused beyond the room of their fleet", async () => {
+    const book = await CodeBook.open(bookOptions(world, await scratchFolder()));
+    const send = (i: number) =>
+      book.take(
+        codesMessage(
+          holders.map(({ key }, at) => [BASE + at, `${i}`, key]),
+          { expiry: NOW + 600 + i },
+        ),
+      );
+    const room = Math.ceil(1_024 / holders.length) + 8;
+    for (let i = 0; i < room; i++) await send(i);
+    expect(await codeOf(send(room))).to.equal("too-many-codes");
+    await book.store.sweep(NOW);
+    expect(await codeOf(send(room))).to.equal("done");
   });
 
   it("are deleted from disk when newer ones replaced them, and do not replace newer ones when they are sent again", async () => {
     const folder = await scratchFolder();
-    const book = await CodeBook.open(folder, context, NOW);
+    const book = await CodeBook.open(bookOptions(world, folder));
     const names = Array.from({ length: 8 }, (_, i) => `code ${i}`);
     const send = (i: number) =>
-      book.take(
-        codesMessage([[BASE, names[i] as string, first.key]], { expiry: NOW + 600 + i }),
-        world.signingStatus,
-        NOW,
-      );
+      book.take(codesMessage([[BASE, names[i] as string, first.key]], { expiry: NOW + 600 + i }));
     for (const [i] of names.entries()) await send(i);
+    await book.store.sweep(NOW);
     expect(await readdir(folder)).to.have.length(4);
-    for (let i = 0; i < 4; i++) await send(i);
+    for (let i = 0; i < 4; i++) expect(await codeOf(send(i))).to.equal("too-many-codes");
     expect(await readdir(folder)).to.have.length(4);
-    for (const one of [book, await CodeBook.open(folder, context, NOW)]) {
-      expect(
-        names.filter((name) => one.find(BASE, name, NOW, world.signingStatus.projection) !== undefined),
-      ).to.deep.equal(names.slice(4));
+    for (const one of [book, await CodeBook.open(bookOptions(world, folder))]) {
+      expect(names.filter((name) => one.find(BASE, name, NOW) !== undefined)).to.deep.equal(names.slice(4));
     }
   });
 });
@@ -595,9 +607,8 @@ describe("rules on host names at a validator", () => {
 
   it("are accepted from the fleet's registrar, the latest applies, and they are kept after a restart", async () => {
     const folder = await scratchFolder();
-    const book = await RuleBook.ofHostNames(folder, context, () => world.signingStatus.projection);
-    const take = (...message: Parameters<typeof hostNamesMessage>) =>
-      codeOf(book.take(hostNamesMessage(...message), { projection: world.signingStatus.projection, now: NOW }));
+    const book = await RuleBook.ofHostNames(bookOptions(world, folder));
+    const take = (...message: Parameters<typeof hostNamesMessage>) => codeOf(book.take(hostNamesMessage(...message)));
     const [first, second] = [
       { allowed: ["a-*"], dropsOthers: false },
       { allowed: [], dropsOthers: true },
@@ -609,9 +620,7 @@ describe("rules on host names at a validator", () => {
     expect(await take(second, { issued: NOW + 1 })).to.equal("done");
     expect(await take(first)).to.equal("done");
     expect(book.find(1)?.rule, "an older one changes nothing").to.deep.include(second);
-    expect((await RuleBook.ofHostNames(folder, context, () => world.signingStatus.projection)).find(1)).to.deep.equal(
-      book.find(1),
-    );
+    expect((await RuleBook.ofHostNames(bookOptions(world, folder))).find(1)?.rule).to.deep.equal(book.find(1)?.rule);
   });
 });
 

@@ -171,7 +171,7 @@ describe("keys of EST clients", () => {
         const written = Buffer.from(pem("CERTIFICATE REQUEST", csr));
         expect((await errorOf(readPublicKeys(written, "manifest"))).message).to.contain("expected Ed25519 or P-256");
         const key = (await readKeyToCertify(written, "csr")) ?? "none";
-        await world.service.codes.take(codesMessage([[BASE, "code", key]]), world.signingStatus, NOW);
+        await world.service.codes.take(codesMessage([[BASE, "code", key]]));
         world.isOutdated = true;
         expect(await send("simpleenroll", csr, { auth: `${BASE}:code` })).to.equal("members-outdated");
         expect(world.issuing.issued.count).to.equal(0);

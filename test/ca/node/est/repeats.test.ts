@@ -102,7 +102,7 @@ describe("a repeated request of an EST client", () => {
     const proof: EstProof = by === "code" ? { code: { index, characters: `code ${index}` } } : {};
     if (by === "code") {
       const codes = codesMessage([[index, `code ${index}`, holder.key]], { expiry: START + 86_400 });
-      for (const seat of SEATS) await at(seat).service.codes.take(codes, world.signingStatus, START);
+      for (const seat of SEATS) await at(seat).service.codes.take(codes);
     }
     const ask = (seat: number, request = csr, signal = new AbortController().signal) =>
       at(seat).service.enrol(request, proof, signal);
@@ -223,7 +223,7 @@ describe("a repeated request of an EST client", () => {
     const [first, { index }] = [await newDevice("code"), await newDevice()];
     await first.ask(1);
     const codes = codesMessage([[index, "again", first.holder.key]], { expiry: START + 86_400 });
-    for (const seat of SEATS) await at(seat).service.codes.take(codes, world.signingStatus, START);
+    for (const seat of SEATS) await at(seat).service.codes.take(codes);
     const proof = { code: { index, characters: "again" } };
     const certificate = await at(1).service.enrol(first.csr, proof, new AbortController().signal);
     expect(decodeDeviceCertificate(certificate).index).to.equal(index);

@@ -31,7 +31,6 @@ describe("fleets' choices of issuer in a validator", () => {
   const projection = new Projection();
   registerFleet(projection, { fleetId: 1, base: 256, count: 4, registrar: registrar.address });
   registerFleet(projection, { fleetId: 2, base: 512, count: 4, registrar: stranger.address });
-  let now = NOW;
   let path: string;
   let open: () => Promise<FleetIssuers>;
   let book: FleetIssuers;
@@ -39,8 +38,7 @@ describe("fleets' choices of issuer in a validator", () => {
 
   beforeEach(async () => {
     path = join(await scratchFolder(), "fleet-issuers.cbor");
-    now = NOW;
-    open = () => FleetIssuers.open({ path, separator, projection, nowSeconds: () => now });
+    open = () => FleetIssuers.open({ path, separator, projection, nowSeconds: () => NOW });
     book = await open();
   });
   after(removeScratchFolders);
@@ -89,14 +87,14 @@ describe("fleets' choices of issuer in a validator", () => {
     expect(book.ofDevice(257)).to.equal(undefined);
   });
 
-  it("are learned from other members, of which dishonest and silent ones change nothing", async () => {
-    const answers = [
-      encodeFleetIssuers([signed({ issued: NOW + 5, issuer: "ed25519" }, stranger)]),
-      Uint8Array.of(1, 2, 3),
-      encodeFleetIssuers([signed(), signed({ fleetId: 2 }, stranger)]),
+  it("are learned from other members, whose invalid ones change nothing", async () => {
+    const theirs = [
+      signed({ issued: NOW + 5, issuer: "ed25519" }, stranger),
+      signed(),
+      signed({ fleetId: 2 }, stranger),
     ];
-    const get = async (seat: number): Promise<Uint8Array> => answers[seat] ?? Promise.reject(new Error("silent"));
-    await book.learn({ seats: [0, 1, 2, 3], get }, new AbortController().signal);
+    const skipped = await book.store.merge([Uint8Array.of(1, 2, 3), ...theirs.map(encodeFleetIssuer)], NOW);
+    expect(skipped).to.deep.equal({ invalid: 2, unneeded: 0 });
     book = await open();
     expect([257, 513].map((index) => book.ofDevice(index)?.issuer)).to.deep.equal(["p256", "p256"]);
   });
@@ -106,16 +104,12 @@ describe("fleets' choices of issuer in a validator", () => {
     for (const fleetId of own) {
       registerFleet(projection, { fleetId, base: 256 * fleetId, count: 1, registrar: registrar.address });
     }
-    // Stored choices are not verified again, so one signature serves for all.
+    // Stored choices keep their places until a sweep, so one signature serves for all.
     const stored = signed();
     await writeFile(path, encodeFleetIssuers(own.slice(2).map((fleetId) => ({ ...stored, fleetId }))));
     book = await open();
-    const theirs = encodeFleetIssuers([
-      signed({ fleetId: 10 }),
-      signed({ fleetId: 11 }),
-      signed({ fleetId: 2 }, stranger),
-    ]);
-    await book.learn({ seats: [1], get: async () => theirs }, new AbortController().signal);
+    const theirs = [signed({ fleetId: 10 }), signed({ fleetId: 11 }), signed({ fleetId: 2 }, stranger)];
+    await book.store.merge(theirs.map(encodeFleetIssuer), NOW);
     expect([10, 11, 2].map((fleetId) => book.ofDevice(256 * fleetId)?.issuer)).to.deep.equal([
       "p256",
       undefined,
@@ -123,38 +117,5 @@ describe("fleets' choices of issuer in a validator", () => {
     ]);
     expect(await codeOf(take(signed({ fleetId: 11 })))).to.equal("too-many-fleet-issuers");
     expect((await take(signed({ fleetId: 12, issued: NOW + 1, issuer: "ed25519" }))).issuer).to.equal("ed25519");
-  });
-
-  it("are requested once in each new committee, and then every five minutes", () => {
-    let requests = 0;
-    const committee = () => ({ seats: [1], get: async () => (requests++, encodeFleetIssuers([])) });
-    const [first, second] = [committee(), committee()];
-    const counts = (
-      [
-        [first, 0],
-        [first, 299],
-        [second, 299],
-        [second, 598],
-        [second, 599],
-      ] as const
-    ).map(([peers, later]) => {
-      now = NOW + later;
-      book.keepUp(peers, new AbortController().signal);
-      return requests;
-    });
-    expect(counts).to.deep.equal([1, 1, 2, 2, 3]);
-  });
-
-  it("are requested once after 15 s if members seem to differ", () => {
-    let requests = 0;
-    const peers = { seats: [1], get: async () => (requests++, encodeFleetIssuers([])) };
-    const at = (later: number): number => {
-      now = NOW + later;
-      book.keepUp(peers, new AbortController().signal);
-      return requests;
-    };
-    at(0);
-    book.learnSoon();
-    expect([14, 15, 314, 315].map(at)).to.deep.equal([1, 2, 2, 3]);
   });
 });

@@ -1,4 +1,4 @@
-/** The issuer chain in validators: storage, exchange with committees, and warnings. */
+/** The issuer chain in validators: storage and warnings. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -11,14 +11,12 @@ import { chainKind } from "../../../../src/ca/core/issuer/document-kinds.js";
 import { rootDeadlines } from "../../../../src/ca/core/issuer/root-deadlines.js";
 import { issuerHealth } from "../../../../src/ca/node/issuer/health.js";
 import { RootDocument } from "../../../../src/ca/node/issuer/root-document.js";
-import type { Peers } from "../../../../src/committee/node/network/peers.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 import { madeChain, plainKey } from "../../core/issuer/made-chain.js";
 
 const now = 1_800_000_000;
 const meshId = new Uint8Array(32).fill(7);
-const { signal } = new AbortController();
 
 describe("a document of a root in validators", () => {
   let [older, newer, forged] = [] as unknown as [IssuerChain, IssuerChain, IssuerChain];
@@ -34,18 +32,6 @@ describe("a document of a root in validators", () => {
   afterEach(removeScratchFolders);
 
   const open = (name: string) => RootDocument.open(kind, join(folder, name));
-  /** A committee of these stores, which counts its requests; undefined is a member that is down. */
-  function committee(stores: (RootDocument<IssuerChain> | undefined)[]) {
-    const asked: number[] = [];
-    const at = (seat: number) => (asked.push(seat), stores[seat] ?? expect.fail("down"));
-    const peers: Peers = {
-      seats: [...stores.keys()],
-      post: async (seat, _, body) => (await at(seat).take(body)).encoded,
-      get: async (seat) => at(seat).expect().encoded,
-      close: () => undefined,
-    };
-    return { peers, asked };
-  }
 
   it("keeps the newest valid version through a restart, in whatever order they arrive", async () => {
     const store = await open("a");
@@ -57,36 +43,6 @@ describe("a document of a root in validators", () => {
     expect([changes, (await open("a")).current()?.sequence]).to.deep.equal([[2], 2]);
     await writeFile(join(folder, "a"), forged.encoded);
     expect(await codeOf(open("a"))).to.equal("root-document-damaged");
-  });
-
-  it("sends nothing without one, and then reaches each member of each committee once", async () => {
-    const [own, next, late] = [await open("a"), await open("b"), await open("c")];
-    const stores = [next, undefined];
-    const { peers, asked } = committee(stores);
-    await own.exchange(peers, now, signal);
-    expect(asked).to.deep.equal([]);
-    await own.take(older.encoded);
-    for (let second = 0; second < 20; second++) await own.exchange(peers, now + second, signal);
-    expect(asked).to.deep.equal([0, 1, 1, 1, 1]);
-    stores[1] = late;
-    await own.exchange(peers, now + 30, signal);
-    expect([next, late].map((store) => store.current()?.sequence)).to.deep.equal([1, 1]);
-
-    // A later committee, of which one member has a newer version.
-    const newcomer = await open("d");
-    await late.take(newer.encoded);
-    const later = committee([newcomer, late]);
-    for (const second of [31, 32]) await own.exchange(later.peers, now + second, signal);
-    expect([own, newcomer].map((store) => store.current()?.sequence)).to.deep.equal([2, 2]);
-  });
-
-  it("asks members when a message refers to a newer one, at a limited rate", async () => {
-    const [own, other] = [await open("a"), await open("b")];
-    await other.take(newer.encoded);
-    const { peers, asked } = committee([undefined, other]);
-    expect((await own.learn(peers, now))?.sequence).to.equal(2);
-    await own.learn(peers, now + 4);
-    expect(asked).to.deep.equal([0, 1]);
   });
 
   it("has its end and a failed handover in health and metrics, and nothing in a mesh without it", async () => {

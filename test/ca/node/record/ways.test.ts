@@ -96,7 +96,7 @@ describe("the sender of a refused request", () => {
         metrics: createMetrics(false),
         explain: () => undefined,
       });
-      await service.codes.take(codesMessage([[BASE, "right", holder.key]]), signingStatus, NOW);
+      await service.codes.take(codesMessage([[BASE, "right", holder.key]]));
       const send = (csr: Uint8Array, more: Record<string, string>) =>
         new Promise((resolve, reject) => {
           const options = {

@@ -40,15 +40,15 @@ describe("the lists of a head with a dishonest member", () => {
   const honest = (): Member[] => members.slice(0, 3);
 
   async function start(member: TestMember) {
-    const { signingStatus, checks, nowSeconds } = world.issuing;
+    const { signingStatus, checks } = world.issuing;
     const path = await scratchFolder();
     const book = await RevokedBook.open({
       path: join(path, "revoked"),
       externalAad: context.separators.anchor,
       keys: () => signingStatus.committee,
       signatures: checks.device,
-      nowSeconds,
-    } as never);
+      hasSeat: () => true,
+    });
     const files = await X509Files.open({ file: (name: string) => join(path, name) } as DataFolder);
     const ticks = { parameters: { tickSeconds: 100, headSeconds: 100 }, referenceBlock: async () => 1 } as never;
     const { projection } = signingStatus;
@@ -59,7 +59,6 @@ describe("the lists of a head with a dishonest member", () => {
       files,
       lists,
       revoked: book,
-      replication: { whenReady: async () => undefined, refresh: async () => undefined },
       heads: { newest: { head } },
       trust: { keys: member.committee.keys },
       inTurn: async (...[, , done, work]: Parameters<FrostObjectsOptions["inTurn"]>) => done() || work(),

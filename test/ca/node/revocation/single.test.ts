@@ -25,10 +25,10 @@ import {
   revokeServer,
 } from "../../../../src/ca/node/acme/revoking.js";
 import { abilitiesRoute } from "../../../../src/ca/node/issuing/abilities.js";
+import { replicationRoutes } from "../../../../src/ca/node/replication/serving.js";
 import { FrostObjects, type FrostObjectsOptions } from "../../../../src/ca/node/revocation/frost-objects.js";
 import { RevocationFiles } from "../../../../src/ca/node/revocation/revocation-files.js";
 import { RevokedBook } from "../../../../src/ca/node/revocation/revoked-book.js";
-import { RevokedLearning } from "../../../../src/ca/node/revocation/revoked-learning.js";
 import { coSignRevocation } from "../../../../src/ca/node/revocation/revoking.js";
 import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
 import { FROST_KIND, decodeFrostResult } from "../../../../src/committee/core/member-messages.js";
@@ -39,6 +39,7 @@ import { NOW, certificateFields, hex, meshId, p256Holder, seed } from "../../cor
 import { AcmeClient, signerOf } from "../acme/acme-client.js";
 import { BASE, type EstWorld, SCOPE, context, estWorld } from "../est/est-world.js";
 import { type TestMember, certified, fourMembers } from "../four-members.js";
+import { readOthers, withoutHandover } from "../replication/without-handover.js";
 
 const NAME = `shop.${scopeDomain(meshLabel(meshId), SCOPE)}`;
 const PERIOD = Math.floor(NOW / 3_600);
@@ -64,18 +65,19 @@ describe("revocation of one certificate", () => {
   let head: { number: number; issued: number; expires: number; blockNumber: number };
   /** Names that the members have verified for `other`. */
   let controlled: string[];
+  let unseated: number[];
   const at = (seat: number): Member => members[seat - 1] as Member;
 
   /** Starts a member from its folder. */
   async function start(member: TestMember, folder: DataFolder): Promise<Member> {
-    const { signingStatus, checks, nowSeconds } = world.issuing;
+    const { signingStatus, checks } = world.issuing;
     const keys = () => signingStatus.committee;
     const book = await RevokedBook.open({
       path: folder.file("revoked"),
       externalAad: context.separators.anchor,
       keys,
       signatures: checks.device,
-      nowSeconds,
+      hasSeat: () => !unseated.includes(member.signer.seat),
     });
     const files = await X509Files.open(folder);
     const ticks = {
@@ -91,7 +93,7 @@ describe("revocation of one certificate", () => {
       lists,
       checks,
       revoked: book,
-      learned: Promise.resolve(),
+      replication: withoutHandover(() => readOthers(member.peers, book.store, world.now)),
       heads: {
         get newest() {
           return { head };
@@ -113,6 +115,7 @@ describe("revocation of one certificate", () => {
     member.routes = [
       abilitiesRoute,
       ...book.routes,
+      ...replicationRoutes([book.store], () => ({ term: 1, readyTerm: 1 })),
       {
         method: "GET",
         path: `${CA_PATH.revokedCertificates}/:digest`,
@@ -161,6 +164,7 @@ describe("revocation of one certificate", () => {
   beforeEach(async () => {
     world = await estWorld([p256Holder()]);
     [head, controlled] = [{ number: 0, issued: NOW, expires: NOW, blockNumber: 1 }, []];
+    unseated = [];
     const path = await scratchFolder();
     folders = await Promise.all([1, 2, 3, 4].map((seat) => openDataFolder(join(path, `${seat}`), "validator")));
     members = await Promise.all(fourMembers(world).map((member, i) => start(member, folders[i] as DataFolder)));
@@ -230,24 +234,10 @@ describe("revocation of one certificate", () => {
     expect(await nextList(2), "the others fetch its record").to.deep.equal(everywhere(0));
   });
 
-  it("reaches a new validator from the previous committee", async () => {
-    at(4).member.isAway = true;
-    await revoke(1, request(0));
-    const { book, member } = at(4);
-    let isReachable = false;
-    const [previous, next] = [new Map([[1, "previous"]]), new Map([[1, "next"]])];
-    const learning = new RevokedLearning({
-      book,
-      connect: (accounts) => ({ ...member.peers, seats: isReachable && accounts === previous ? [1] : [] }),
-      nowSeconds: () => NOW,
-      signal: NEVER,
-    });
-    await learning.keepUp(previous);
-    isReachable = true;
-    await learning.keepUp(previous);
-    expect(book.has(serialOf(0))).to.equal(false);
-    await learning.keepUp(next);
-    expect(book.has(serialOf(0))).to.equal(true);
+  it("is not acknowledged by members that have left office", async () => {
+    unseated = [3, 4];
+    expect(await codeOf(revoke(1, request(0)))).to.equal("too-few-validators");
+    expect(await codeOf(revoke(4, request(1)))).to.equal("not-in-office");
   });
 
   it("is listed once and for good while its device is held, and in delta lists since their base", async () => {

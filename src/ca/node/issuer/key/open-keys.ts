@@ -4,11 +4,11 @@ import { failpoint } from "../../../../base/runtime/failpoint.js";
 import {
   type CalledRoute,
   type DaemonHost,
-  type MemberHost,
   type Peers,
   registeredPeers,
 } from "../../../../committee/node/published.js";
 import type { IssuerChain } from "../../../core/issuer/chain.js";
+import type { IssuingHost } from "../../issuing/issuing.js";
 import type { ChainStore } from "../chain-store.js";
 import type { IssuerSigning, IssuerTopic } from "../signing.js";
 import { uncertified } from "./errors.js";
@@ -25,19 +25,16 @@ const STEP_MILLISECONDS = 1_000;
 /** Pause after the keys could not be opened. */
 const RETRY_MILLISECONDS = 30_000;
 
-export function openKeys(host: DaemonHost, member: MemberHost, chains: ChainStore): KeysPart {
+export function openKeys(host: DaemonHost, member: IssuingHost, chains: ChainStore): KeysPart {
   const { folder, projection, clock, log } = host;
-  const { signingStatus, source, context, channel, nowSeconds } = member;
+  const { signingStatus, source, context, channel } = member;
   const topics = new Map<number, IssuerTopic>();
   const stop = new AbortController();
   let keys: IssuerKeys | undefined;
   let running: Promise<void> | undefined;
   let failure: string | undefined;
 
-  function onBehind(): void {
-    const peers = member.term().office?.peers;
-    if (peers !== undefined) void chains.learn(peers, nowSeconds(), stop.signal);
-  }
+  const onBehind = (): void => void member.issuing.replication.refresh();
 
   async function open(first: IssuerChain): Promise<IssuerKeys> {
     const { openIssuerKeys } = await import("./issuer-keys.js");

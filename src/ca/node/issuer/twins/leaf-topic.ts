@@ -39,10 +39,10 @@ const VERIFIED = 1_024;
 
 export interface OriginalsOptions extends Pick<
   IssuingOptions,
-  "signingStatus" | "issued" | "prover" | "checks" | "nowSeconds"
+  "signingStatus" | "replication" | "issued" | "prover" | "checks" | "nowSeconds"
 > {
   readonly chain: Pick<ChainStore, "current">;
-  readonly fleets: Pick<FleetIssuers, "ofDevice" | "learnSoon">;
+  readonly fleets: Pick<FleetIssuers, "ofDevice">;
 }
 
 export class Originals {
@@ -97,7 +97,7 @@ export class Originals {
   }
 
   readonly topic: IssuerTopic = async (request, issuer, owner) => {
-    const { chain, fleets, issued, nowSeconds } = this.#options;
+    const { chain, replication, issued, nowSeconds } = this.#options;
     const { certificate, ...names } = decodeLeafOrder(request);
     const now = nowSeconds();
     const inCharge = leafIssuer(chain.current() ?? { issuers: [] }, issuer.generation, now);
@@ -118,7 +118,7 @@ export class Originals {
       if (holder.kind !== "member") issued.certificates.mark(holder.index, { ...leaf, way: "twin" });
       return tbs;
     }
-    fleets.learnSoon();
+    void replication.refresh();
     throw refused(
       "uri-name-differs",
       `the order of a twin for serial ${serial} differs in the URI name from the fleet's choice that this member has`,

@@ -116,7 +116,7 @@ export class LeafTwins {
       return { twin: signedByIssuer(message, signature), issuer };
     } catch (cause) {
       // The signers may have a newer choice of the fleet.
-      this.#options.fleets.learnSoon();
+      void this.#options.replication.refresh();
       if (!late.aborted) throw cause;
       throw new HttpError(`the committee has not signed the twin within ${SIGNING_MILLISECONDS / 1000} s`, {
         status: 503,

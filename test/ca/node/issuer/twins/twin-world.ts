@@ -31,6 +31,7 @@ import { ledgerEvent, registerFleet } from "../../../../base/ledger/support/even
 import { scratchFolder } from "../../../../base/runtime/scratch.js";
 import { NOW, makeCrossCertificate, makeRoot, meshId, trust } from "../../../core/fixtures.js";
 import { authority, issuerKey, madeTwins } from "../../../core/issuer/made-twins.js";
+import { withoutHandover } from "../../replication/without-handover.js";
 
 export const made = await madeTwins(NOW);
 export const cross = await makeCrossCertificate(await makeRoot(), { crlUrl: authority.crlUrl });
@@ -141,9 +142,9 @@ export class TwinWorld {
     const options = {
       originals,
       chain: { current: () => this.chain },
+      replication: withoutHandover(async () => this.learning.add(seat)),
       fleets: {
         ofDevice: () => (this.uninformed.has(seat) ? undefined : this.choice),
-        learnSoon: () => this.learning.add(seat),
       },
       own: Object.defineProperty({}, "credentials", { get: () => this.own }),
       takeOriginal: (result: FrostResult) => this.#takeOriginal(originals, result),

@@ -1,0 +1,124 @@
+/** Messages with which a validator reads the records of another validator (docs/protocol/replication.md). */
+import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
+
+/** Length in bytes of a record's id, and of a digest over ids and ranks. */
+export const ID_LENGTH = 16;
+/** Records are compared in groups, by the first byte of their ids. */
+export const GROUP_COUNT = 256;
+
+export const REPLICATION_LIMITS = {
+  kinds: 64,
+  entriesPerPage: 1_024,
+  idsPerFetch: 64,
+  recordBytes: 1 << 20,
+  requestBytes: 4_352,
+  /** A list of records ends with the record that takes it beyond `recordBytes`. */
+  answerBytes: (2 << 20) + 1_024,
+} as const;
+
+/** Of two records with the same key, the one with the higher rank wins. The second number decides a tie in the first. */
+export type Rank = readonly [number, number];
+
+export function outranks(a: Rank, b: Rank): boolean {
+  return a[0] === b[0] ? a[1] > b[1] : a[0] > b[0];
+}
+
+export interface RecordSummary {
+  /** The number of the term that the validator follows. It acknowledges and signs nothing more for earlier terms. */
+  readonly term: number;
+  /** The last term for which the validator has taken over the records of earlier committees. */
+  readonly readyTerm: number;
+  readonly kinds: readonly { readonly name: string; readonly digest: Uint8Array }[];
+}
+
+export interface ListingRequest {
+  readonly kind: string;
+  /** The reader's digest of each group. Only groups with a different digest are listed. */
+  readonly digests: Uint8Array;
+  /** The last id of the previous page. */
+  readonly after: Uint8Array | null;
+}
+
+export interface ListingEntry {
+  readonly id: Uint8Array;
+  readonly rank: Rank;
+}
+
+export interface FetchRequest {
+  readonly kind: string;
+  readonly ids: readonly Uint8Array[];
+}
+
+/** The records for the first ids of a request; null where the validator has none. */
+export type FetchedRecords = readonly (Uint8Array | null)[];
+
+const SHORT: CborLimits = { maximumLength: REPLICATION_LIMITS.requestBytes, maximumDepth: 3 };
+const LONG: CborLimits = { maximumLength: REPLICATION_LIMITS.answerBytes, maximumDepth: 3 };
+
+const readName = text("the name of a kind of record", (name) => /^[a-z0-9.-]{1,32}$/.test(name));
+const readId = bytes(ID_LENGTH);
+
+const readSummary = tuple<RecordSummary>({
+  term: uint(),
+  readyTerm: uint(),
+  kinds: list(tuple({ name: readName, digest: readId }), 0, REPLICATION_LIMITS.kinds),
+});
+
+export function encodeRecordSummary({ term, readyTerm, kinds }: RecordSummary): Uint8Array {
+  return encodeCbor([term, readyTerm, kinds.map(({ name, digest }) => [name, digest])]);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeRecordSummary(encoded: Uint8Array): RecordSummary {
+  return readSummary(decodeCbor(encoded, "recordSummary", SHORT), "recordSummary");
+}
+
+const readListingRequest = tuple<ListingRequest>({
+  kind: readName,
+  digests: bytes(GROUP_COUNT * ID_LENGTH),
+  after: nullable(readId),
+});
+
+export function encodeListingRequest({ kind, digests, after }: ListingRequest): Uint8Array {
+  return encodeCbor([kind, digests, after]);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeListingRequest(encoded: Uint8Array): ListingRequest {
+  return readListingRequest(decodeCbor(encoded, "listingRequest", SHORT), "listingRequest");
+}
+
+const readListing = list(tuple({ id: readId, first: uint(), second: uint() }), 0, REPLICATION_LIMITS.entriesPerPage);
+
+export function encodeRecordListing(entries: readonly ListingEntry[]): Uint8Array {
+  return encodeCbor(entries.map(({ id, rank }) => [id, ...rank]));
+}
+
+/** @throws Refusal `malformed` */
+export function decodeRecordListing(encoded: Uint8Array): readonly ListingEntry[] {
+  const entries = readListing(decodeCbor(encoded, "recordListing", LONG), "recordListing");
+  return entries.map(({ id, first, second }) => ({ id, rank: [first, second] }));
+}
+
+const readFetchRequest = tuple<FetchRequest>({ kind: readName, ids: list(readId, 1, REPLICATION_LIMITS.idsPerFetch) });
+
+export function encodeFetchRequest({ kind, ids }: FetchRequest): Uint8Array {
+  return encodeCbor([kind, ids]);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeFetchRequest(encoded: Uint8Array): FetchRequest {
+  return readFetchRequest(decodeCbor(encoded, "fetchRequest", SHORT), "fetchRequest");
+}
+
+const readFetched = list(nullable(bytes(1, REPLICATION_LIMITS.recordBytes)), 1, REPLICATION_LIMITS.idsPerFetch);
+
+export function encodeFetchedRecords(records: FetchedRecords): Uint8Array {
+  return encodeCbor(records);
+}
+
+/** @throws Refusal `malformed` */
+export function decodeFetchedRecords(encoded: Uint8Array): FetchedRecords {
+  return readFetched(decodeCbor(encoded, "fetchedRecords", LONG), "fetchedRecords");
+}

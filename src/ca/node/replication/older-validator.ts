@@ -1,0 +1,77 @@
+/**
+ * Reads records from a validator that runs Swarmkeep 0.3.0 or earlier. Such a validator has a route for each kind
+ * instead of the routes of `serving.ts`, and none for one-time codes.
+ */
+import type { Projection } from "../../../base/ledger/projection.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { CHAIN_PATH } from "../../core/issuer/chain.js";
+import { FLEET_ISSUER_PATH } from "../../core/issuer/fleet-issuer.js";
+import { pageOf } from "../../core/names/serial-page.js";
+import { CA_PATH } from "../../core/paths.js";
+import { MAXIMUM_REVOKED_LENGTH } from "../../core/revoked-certificates.js";
+import type { Ask, Intake } from "./reading.js";
+import { splitRecordList } from "./record-files.js";
+
+/** The longest answer is the list of revoked certificates. */
+export const OLDER_ANSWER_BYTES = MAXIMUM_REVOKED_LENGTH;
+/** Rules can only be requested one by one, so each reading asks for this many of a kind, and the next one continues. */
+const RULES_PER_READING = 64;
+const ABSENT = new Set(["not-found", "no-host-names", "no-serials", "no-root-document"]);
+
+type Fleets = Pick<Projection, "fleets">;
+
+/** By the name of the kind. */
+const LISTS: Readonly<Record<string, string>> = {
+  "revoked-certificates": CA_PATH.revokedCertificates,
+  "fleet-issuers": FLEET_ISSUER_PATH.choices,
+};
+const DOCUMENTS: Readonly<Record<string, string>> = {
+  "issuer-chain": CHAIN_PATH.chain,
+  "root-crl": CHAIN_PATH.firstRootCrl,
+};
+const RULES: Readonly<Record<string, (projection: Fleets) => string[]>> = {
+  "host-names": ({ fleets }) => [...fleets.keys()].map((fleetId) => `${CA_PATH.hostNames}/${fleetId}`),
+  serials: ({ fleets }) =>
+    [...fleets.values()]
+      .flatMap(({ batches }) => batches)
+      .flatMap(({ base, count }) => {
+        const first = pageOf(Number(base));
+        const length = pageOf(Number(base + count) - 1) - first + 1;
+        return Array.from({ length }, (_, i) => `${CA_PATH.serials}/${first + i}`);
+      }),
+};
+
+export class OlderValidator {
+  readonly #projection: Fleets;
+  /** The number of readings that have succeeded. */
+  #readings = 0;
+
+  constructor(projection: Fleets) {
+    this.#projection = projection;
+  }
+
+  /** @returns whether every rule has been requested by now @throws errors of requests, and of `Intake` */
+  async read(ask: Ask, intakes: readonly Intake[]): Promise<boolean> {
+    const askIfPresent = (path: string, body?: Uint8Array): Promise<Uint8Array[]> =>
+      ask(path, body).then(
+        (answer) => [answer],
+        (error: unknown) => (error instanceof SwarmkeepError && ABSENT.has(error.code) ? [] : Promise.reject(error)),
+      );
+    let isWhole = true;
+    for (const intake of intakes) {
+      const { name } = intake.store.kind;
+      const [list, document, rules] = [LISTS[name], DOCUMENTS[name], RULES[name]?.(this.#projection) ?? []];
+      if (list !== undefined) {
+        await intake.take((await askIfPresent(list)).flatMap((all) => splitRecordList(all, OLDER_ANSWER_BYTES)));
+      }
+      // An older validator never asks for its first root document, so it is sent this validator's version.
+      if (document !== undefined) await intake.take(await askIfPresent(document, intake.store.all()[0]?.encoded));
+      const parts = Math.max(1, Math.ceil(rules.length / RULES_PER_READING));
+      const first = (this.#readings % parts) * RULES_PER_READING;
+      for (const path of rules.slice(first, first + RULES_PER_READING)) await intake.take(await askIfPresent(path));
+      isWhole &&= this.#readings + 1 >= parts;
+    }
+    this.#readings++;
+    return isWhole;
+  }
+}

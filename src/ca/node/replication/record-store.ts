@@ -1,0 +1,279 @@
+/**
+ * The records of one kind in a validator (docs/protocol/replication.md). Every record carries its own proof, so it may
+ * come from any source. The store has all records in memory, and shows a record only once it is on disk.
+ */
+import { createHash } from "node:crypto";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { Pace } from "../../../base/runtime/pace.js";
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { GROUP_COUNT, ID_LENGTH, type Rank, outranks } from "../../core/replication.js";
+import type { RecordFiles } from "./record-files.js";
+
+/** What a kind of record supplies: its key, its check and its merge rule. */
+export interface RecordKind<T> {
+  /** Names the kind between validators. */
+  readonly name: string;
+  /** @throws Refusal */
+  decode(encoded: Uint8Array): T;
+  /** A store has one record for each key. The key must be a safe file name. */
+  keyOf(record: T): string;
+  /** The merge rule. A rank must not depend on bytes that others can change, such as those of a signature. */
+  rankOf(record: T): Rank;
+  /**
+   * Verifies a record before it is stored.
+   * @param tolerance seconds by which a time may exceed its limits, because another validator's clock has accepted it
+   * @throws SwarmkeepError
+   */
+  check(record: T, tolerance: number): void;
+  /** Whether the signer of a stored record still has authority. A record without it is ignored, and any valid one replaces it. */
+  isInForce?(record: T): boolean;
+  /** Whether a record can never count again after this time, in seconds since 1970. It is then deleted. */
+  hasEnded?(record: T, time: number): boolean;
+  /** Returns those of some records with new keys that are within the kind's limits. */
+  withRoom?(records: readonly T[]): readonly T[];
+}
+
+export interface Stored<T> {
+  readonly key: string;
+  /** A hash of the key, in hexadecimal. */
+  readonly id: string;
+  readonly rank: Rank;
+  readonly record: T;
+  readonly encoded: Uint8Array;
+}
+
+/** The numbers of merged records that were not stored. */
+export interface Skipped {
+  readonly invalid: number;
+  /** Records that have ended, are outranked, or exceed a limit. */
+  readonly unneeded: number;
+}
+
+interface Group<T> {
+  readonly byId: Map<string, Stored<T>>;
+  sorted?: { readonly entries: readonly Stored<T>[]; readonly digest: Uint8Array } | undefined;
+}
+
+const shortHash = (content: string | Uint8Array): Buffer =>
+  createHash("sha256").update(content).digest().subarray(0, ID_LENGTH);
+
+const EMPTY_GROUP = { entries: [], digest: shortHash("") };
+
+export const groupOf = (id: string): number => Number.parseInt(id.slice(0, 2), 16);
+
+/** Returns a part of a rank by which the lower number wins. */
+export const lowestFirst = (value: number): number => Number.MAX_SAFE_INTEGER - value;
+
+export const isDamaged = (error: unknown): boolean =>
+  error instanceof SwarmkeepError && error.code === "record-damaged";
+
+export class RecordStore<T> {
+  readonly kind: RecordKind<T>;
+  readonly files: RecordFiles;
+  readonly #byKey = new Map<string, Stored<T>>();
+  readonly #groups = Array.from({ length: GROUP_COUNT }, (): Group<T> => ({ byId: new Map() }));
+  readonly #listeners = new Set<{ changed(added: T | undefined, removed: T | undefined): void }>();
+  readonly #writes = new WorkQueue();
+  #digest: Uint8Array | undefined;
+  /** Records that arrive while the disk is busy are written together. */
+  #waiting: { readonly entries: Stored<T>[]; readonly written: Promise<void> } | undefined;
+
+  constructor(kind: RecordKind<T>, files: RecordFiles) {
+    this.kind = kind;
+    this.files = files;
+  }
+
+  /** Reads the files, whose records were checked when they were stored. @throws SwarmkeepError `record-damaged` */
+  async load(): Promise<void> {
+    for (const path of await this.files.list(this.files.path)) {
+      try {
+        for (const encoded of await this.files.read(path)) {
+          const entry = this.#decode(encoded);
+          this.#set(entry, entry);
+        }
+      } catch (cause) {
+        if (cause instanceof SwarmkeepError && cause.kind === "environment") throw cause;
+        throw new SwarmkeepError(`${path} has no valid records of the kind ${this.kind.name}`, {
+          kind: "environment",
+          code: "record-damaged",
+          advice: "Delete the file and start again: the validator fetches the record from the other members.",
+          details: { path },
+          cause,
+        });
+      }
+    }
+  }
+
+  /** The number of stored records, in force or not. */
+  get size(): number {
+    return this.#byKey.size;
+  }
+
+  /** Returns all stored records, in force or not. */
+  all(): Stored<T>[] {
+    return [...this.#byKey.values()];
+  }
+
+  /** Returns the record of a key, if it is in force. */
+  find(key: string): Stored<T> | undefined {
+    return this.#ifInForce(this.#byKey.get(key));
+  }
+
+  /** As `find`, by id. */
+  findId(id: string): Stored<T> | undefined {
+    return this.#ifInForce(this.#group(groupOf(id)).byId.get(id));
+  }
+
+  /** Returns whether a valid record with this id and rank would replace what the store has. */
+  wants(id: string, rank: Rank): boolean {
+    const own = this.findId(id);
+    return own === undefined || outranks(rank, own.rank);
+  }
+
+  /** Calls `changed` after each change is on disk. @returns a function that ends this */
+  onChange(changed: (added: T | undefined, removed: T | undefined) => void): () => void {
+    const listener = { changed };
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Returns the records of a group in the order of their ids, and a digest of the ids and ranks. */
+  group(number: number): NonNullable<Group<T>["sorted"]> {
+    const group = this.#group(number);
+    if (group.byId.size === 0) return EMPTY_GROUP;
+    if (group.sorted !== undefined) return group.sorted;
+    const entries = [...group.byId.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
+    const digest = shortHash(entries.map(({ id, rank }) => `${id} ${rank[0]} ${rank[1]}\n`).join(""));
+    return (group.sorted = { entries, digest });
+  }
+
+  groupDigests(): Uint8Array {
+    return Buffer.concat(this.#groups.map((_, number) => this.group(number).digest));
+  }
+
+  digest(): Uint8Array {
+    return (this.#digest ??= shortHash(this.groupDigests()));
+  }
+
+  /**
+   * Checks records that their author sends, and stores those that win the merge.
+   * @returns for each record the one that its key has on disk afterwards; undefined if there was no room
+   * @throws the error of the first invalid record, before anything is stored
+   */
+  async put(records: readonly Uint8Array[]): Promise<(T | undefined)[]> {
+    const entries = records.map((encoded) => this.#decode(encoded));
+    for (const { record } of entries) this.kind.check(record, 0);
+    await this.#store(entries.filter(({ id, rank }) => this.wants(id, rank)));
+    return entries.map(({ key }) => this.find(key)?.record);
+  }
+
+  /**
+   * Stores records that another validator has. An invalid record does not keep the others out.
+   * @param now seconds since 1970
+   * @throws errors of the disk
+   */
+  async merge(records: readonly Uint8Array[], now: number): Promise<Skipped> {
+    const pace = new Pace("urgent");
+    const valid: Stored<T>[] = [];
+    let invalid = 0;
+    for (const encoded of records) {
+      await pace.step();
+      try {
+        const entry = this.#decode(encoded);
+        if (!this.wants(entry.id, entry.rank)) continue;
+        this.kind.check(entry.record, CLOCK_SKEW_SECONDS);
+        if (!this.kind.hasEnded?.(entry.record, now)) valid.push(entry);
+      } catch (error) {
+        if (!(error instanceof SwarmkeepError)) throw error;
+        invalid++;
+      }
+    }
+    await this.#store(valid);
+    const stored = valid.filter((entry) => this.#byKey.get(entry.key) === entry).length;
+    return { invalid, unneeded: records.length - invalid - stored };
+  }
+
+  /** Deletes the records that have ended at this time, in seconds since 1970. */
+  sweep(time: number): Promise<void> {
+    return this.#writes.run(async () => {
+      const pace = new Pace("urgent");
+      const ended: Stored<T>[] = [];
+      for (const entry of this.kind.hasEnded ? this.all() : []) {
+        if (this.kind.hasEnded?.(entry.record, time)) ended.push(entry);
+        await pace.step();
+      }
+      await this.#write(new Map(ended.map(({ key }) => [key, undefined])));
+      for (const entry of ended) this.#set(entry, undefined);
+    });
+  }
+
+  #group(number: number): Group<T> {
+    return this.#groups[number] as Group<T>;
+  }
+
+  #ifInForce(entry: Stored<T> | undefined): Stored<T> | undefined {
+    return entry !== undefined && this.kind.isInForce?.(entry.record) !== false ? entry : undefined;
+  }
+
+  #decode(given: Uint8Array): Stored<T> {
+    // Copied, because a view would keep the whole message in memory.
+    const encoded = Uint8Array.from(given);
+    const record = this.kind.decode(encoded);
+    const key = this.kind.keyOf(record);
+    return { key, id: bytesToHex(shortHash(key)), rank: this.kind.rankOf(record), record, encoded };
+  }
+
+  async #store(entries: readonly Stored<T>[]): Promise<void> {
+    if (entries.length === 0) return;
+    if (this.#waiting === undefined) {
+      const batch: Stored<T>[] = [];
+      const written = this.#writes.run(() => {
+        this.#waiting = undefined;
+        return this.#storeWinners(batch);
+      });
+      this.#waiting = { entries: batch, written };
+    }
+    for (const entry of entries) this.#waiting.entries.push(entry);
+    await this.#waiting.written;
+  }
+
+  async #storeWinners(entries: readonly Stored<T>[]): Promise<void> {
+    const best = new Map<string, Stored<T>>();
+    for (const entry of entries) {
+      const rival = best.get(entry.key) ?? this.find(entry.key);
+      // The ledger may have changed since the record was checked.
+      if (this.#ifInForce(entry) && (rival === undefined || outranks(entry.rank, rival.rank)))
+        best.set(entry.key, entry);
+    }
+    const added = [...best.values()].filter(({ key }) => !this.#byKey.has(key)).map(({ record }) => record);
+    const admitted = new Set(this.kind.withRoom?.(added) ?? added);
+    const winners = [...best.values()].filter(({ key, record }) => this.#byKey.has(key) || admitted.has(record));
+    await this.#write(new Map(winners.map(({ key, encoded }) => [key, encoded])));
+    for (const entry of winners) this.#set(entry, entry);
+  }
+
+  async #write(changes: Map<string, Uint8Array | undefined>): Promise<void> {
+    if (changes.size === 0) return;
+    await this.files.write(changes, () => [
+      ...this.all().flatMap(({ key, encoded }) => (changes.has(key) ? [] : [encoded])),
+      ...[...changes.values()].filter((encoded) => encoded !== undefined),
+    ]);
+  }
+
+  #set({ key, id }: Stored<T>, entry: Stored<T> | undefined): void {
+    const [group, removed] = [this.#group(groupOf(id)), this.#byKey.get(key)];
+    if (entry === undefined) {
+      this.#byKey.delete(key);
+      group.byId.delete(id);
+    } else {
+      this.#byKey.set(key, entry);
+      group.byId.set(id, entry);
+    }
+    [group.sorted, this.#digest] = [undefined, undefined];
+    for (const { changed } of this.#listeners) changed(entry?.record, removed?.record);
+  }
+}

@@ -1,0 +1,266 @@
+/**
+ * Keeps a validator's records equal to those of the committee (docs/protocol/replication.md). Every validator reads the
+ * members in office regularly. A member also reads earlier committees, and signs nothing that depends on records until
+ * it has theirs.
+ */
+import { setMaxListeners } from "node:events";
+import { join } from "node:path";
+
+import { ZeroAddress } from "ethers";
+
+import type { Office, Projection } from "../../../base/ledger/projection.js";
+import { HttpError } from "../../../base/net/error-body.js";
+import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import { retry } from "../../../base/runtime/retry.js";
+import { WorkQueue } from "../../../base/runtime/work-queue.js";
+import type { CalledRoute, Peers } from "../../../committee/node/published.js";
+import { hasCarried, mergeCarried } from "./carrying.js";
+import { type TermMembers, hasEarlierRecords } from "./completeness.js";
+import type { RecordStore } from "./record-store.js";
+import { replicationRoutes } from "./serving.js";
+import { Source } from "./source.js";
+
+const MILLISECONDS = {
+  /** Between a member's readings of the current and the previous committee. */
+  member: 60_000,
+  /** Between the readings of a validator without a seat. */
+  candidate: 300_000,
+  /** For the remaining members of the previous committee, once enough have been read. */
+  grace: 1_000,
+  /** The shortest wait for earlier committees. */
+  leastPatience: 10_000,
+  /** How long a request waits for the handover, or for `refresh`. Its sender waits longer. */
+  request: 2_000,
+  afterDiskError: 5_000,
+} as const;
+const SWEEP_SECONDS = 60;
+const EARLIER_TERMS = 8;
+/** Has the number of the last term for which this validator took over the records of earlier committees. */
+const READY_FILE = "records-term";
+
+export interface ReplicationOptions {
+  /** The path of the validator's data folder. */
+  readonly folder: string;
+  readonly account: string;
+  readonly projection: Projection;
+  readonly connect: (accounts: ReadonlyMap<number, string>) => Peers;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export interface TermStart {
+  readonly office: Office;
+  /** Seconds from the block in which the committee took office to the last finalised block. */
+  readonly age: number;
+  /** Whether another process signed for this validator in the previous term, so that this folder may lack records. */
+  readonly isDisputed: boolean;
+}
+
+/** What the parts that use records need. */
+export type Replicating = Pick<Replication, "add" | "term" | "refresh" | "whenReady" | "expectReady">;
+
+export class Replication {
+  readonly #options: ReplicationOptions;
+  readonly #stores: RecordStore<unknown>[] = [];
+  /** Work on this validator's own files, which `close` waits for. */
+  readonly #disk = new WorkQueue();
+  #term = 0;
+  #readyTerm: number;
+  #sources: readonly Source[] = [];
+  #inOffice: readonly Source[] = [];
+  #stop = new AbortController();
+  /** Aborted when the handover ends; undefined from then on. */
+  #pending: AbortController | undefined;
+  #swept = -Infinity;
+
+  private constructor(options: ReplicationOptions, readyTerm: number) {
+    this.#options = options;
+    this.#readyTerm = readyTerm;
+  }
+
+  static async open(options: ReplicationOptions): Promise<Replication> {
+    const stored = await readIfPresent(join(options.folder, READY_FILE), 64);
+    const term = /^\d{1,15}$/.exec(
+      Buffer.from(stored ?? [])
+        .toString()
+        .trim(),
+    );
+    return new Replication(options, Number(term?.[0] ?? 0));
+  }
+
+  /** Adds stores, before the first term. They are read in this order, so a record may refer to one of an earlier store. */
+  add(...stores: readonly RecordStore<unknown>[]): void {
+    this.#stores.push(...stores);
+  }
+
+  /** The number of the term that this validator follows; 0 until it has read the ledger. */
+  get term(): number {
+    return this.#term;
+  }
+
+  get routes(): CalledRoute[] {
+    return replicationRoutes(this.#stores, () => ({ term: this.#term, readyTerm: this.#readyTerm }));
+  }
+
+  /** Called at each start and each change of committee, once this validator signs nothing more for the previous one. */
+  begin(start: TermStart): void {
+    const { folder, projection, connect, clock, log } = this.#options;
+    const own = this.#options.account.toLowerCase();
+    this.#stop.abort(new Error("another committee took office"));
+    const { signal } = (this.#stop = new AbortController());
+    setMaxListeners(0, signal);
+    const terms = termsUpTo(start.office, projection);
+    const [current, previous] = terms as [TermMembers, TermMembers?];
+    const isMember = current.accounts.includes(own);
+    const needsHandover = isMember && this.#readyTerm !== current.number;
+    this.#term = current.number;
+    if (needsHandover || hasCarried(folder)) setMaxListeners(0, (this.#pending ??= new AbortController()).signal);
+    else this.#release();
+
+    const accounts = new Set((isMember ? terms : [current]).flatMap((term) => term.accounts));
+    accounts.delete(own);
+    const bySeat = new Map([...accounts].map((account, i) => [i + 1, account]));
+    const peers = connect(bySeat);
+    signal.addEventListener("abort", () => peers.close());
+    const sources = new Map<string, Source>();
+    const [enough, all] = [new AbortController(), new AbortController()];
+    const ownReadyTerm = start.isDisputed ? undefined : this.#readyTerm;
+    const onRead = (): void => {
+      if (!hasEarlierRecords(terms, (one) => (one === own ? ownReadyTerm : sources.get(one)?.readyTerm))) return;
+      enough.abort();
+      const remaining = (previous?.accounts ?? []).flatMap((account) => sources.get(account) ?? []);
+      if (remaining.every(({ readyTerm, isFailing }) => readyTerm !== undefined || isFailing)) all.abort();
+    };
+    const isUrgent = (): boolean => needsHandover && !enough.signal.aborted && this.#pending !== undefined;
+    const common = { peers, stores: this.#stores, projection, term: this.#term, isUrgent, onRead, clock, log, signal };
+    const regular = isMember ? MILLISECONDS.member : MILLISECONDS.candidate;
+    for (const [seat, account] of bySeat) {
+      const isRecent = [current, previous].some((term) => term?.accounts.includes(account));
+      sources.set(account, new Source({ ...common, seat, account, interval: isRecent ? regular : Infinity }));
+    }
+    this.#sources = [...sources.values()];
+    this.#inOffice = current.accounts.flatMap((account) => sources.get(account) ?? []);
+    onRead();
+    for (const source of this.#sources) void source.run();
+    if (this.#pending === undefined) return;
+    const handover = needsHandover ? this.#waitForEarlier(start, enough.signal, all.signal, signal) : undefined;
+    // Rejects only when the term ends.
+    this.#becomeReady(handover, signal).catch(() => undefined);
+  }
+
+  /** Resolves when this member has the records of earlier committees, or has waited as long as it may. */
+  whenReady(): Promise<void> {
+    const signal = this.#pending?.signal;
+    return new Promise((resolve) => (signal ? signal.addEventListener("abort", () => resolve()) : resolve()));
+  }
+
+  /** Waits a moment for the handover, since few clients repeat a request. @throws HttpError 503 `counters-pending` */
+  async expectReady(): Promise<void> {
+    if (this.#pending !== undefined) await pause(MILLISECONDS.request, this.#pending.signal, this.#options.clock);
+    if (this.#pending === undefined) return;
+    throw new HttpError("this validator has not read the codes and rules of the previous committee yet", {
+      status: 503,
+      kind: "network",
+      // Device agents of all versions wait for a handover when they get this code.
+      code: "counters-pending",
+      advice: "Try again in a few seconds.",
+      retryAfter: 2,
+    });
+  }
+
+  /** Reads the members in office now, after a sign that a record is missing. Waits only briefly, and never rejects. */
+  async refresh(): Promise<void> {
+    const done = new AbortController();
+    void Promise.all(this.#inOffice.map((source) => source.refresh())).then(() => done.abort());
+    await pause(MILLISECONDS.request, done.signal, this.#options.clock);
+  }
+
+  /** Deletes records that have ended, once a minute. @param blockTime that of the last finalised block, in seconds */
+  sweep(blockTime: number): void {
+    const { clock, log } = this.#options;
+    // The earlier of two clocks, so that one clock that jumps ahead deletes nothing.
+    const time = Math.min(blockTime, seconds(clock));
+    if (Math.abs(time - this.#swept) < SWEEP_SECONDS || this.#term === 0 || this.#stop.signal.aborted) return;
+    this.#swept = time;
+    this.#disk
+      .run(async () => {
+        for (const store of this.#stores) await store.sweep(time);
+      })
+      .catch((error: unknown) => log.warn({ error }, "expired records were not deleted"));
+  }
+
+  /** Resolves when the readings and writes that are in progress have ended. */
+  async idle(): Promise<void> {
+    await Promise.all(this.#sources.map(({ reading }) => reading));
+    await this.#disk.run(() => undefined);
+  }
+
+  close(): Promise<void> {
+    this.#stop.abort(new Error("the validator stops"));
+    return this.idle();
+  }
+
+  #release(): void {
+    this.#pending?.abort();
+    this.#pending = undefined;
+  }
+
+  /** Waits for at most a quarter of a revocation list's lifetime, so that no list expires if earlier members are gone. */
+  async #waitForEarlier(
+    { office, age }: TermStart,
+    enough: AbortSignal,
+    all: AbortSignal,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { projection, clock, log } = this.#options;
+    // The members of a committee that was removed from office, or replaced by the root CA, are not expected to answer.
+    const before = projection.takeoverOf(office)?.before;
+    const isGone = office.ceremony < (before?.ceremony ?? 0n) || projection.recoveries.has(office.ceremony);
+    const left = isGone ? 0 : Number(projection.genesis?.parameters.headLifetimeSeconds ?? 0n) / 4 - age;
+    await pause(Math.max(MILLISECONDS.leastPatience, 1_000 * left), AbortSignal.any([signal, enough]), clock);
+    if (enough.aborted) await pause(MILLISECONDS.grace, AbortSignal.any([signal, all]), clock);
+    else if (!signal.aborted) {
+      log.warn(
+        {},
+        "too few earlier members answer: codes, rules and revoked certificates may be missing until they do",
+      );
+    }
+  }
+
+  async #becomeReady(handover: Promise<void> | undefined, signal: AbortSignal): Promise<void> {
+    const { folder, clock, log } = this.#options;
+    const term = this.#term;
+    const delayAfter = (error: unknown): number => {
+      log.error({ error }, "the handover of records could not be stored");
+      return MILLISECONDS.afterDiskError;
+    };
+    const onDisk = <T>(work: () => Promise<T>): Promise<T> => {
+      signal.throwIfAborted();
+      return retry(() => this.#disk.run(work), { delayAfter, clock, signal });
+    };
+    if (hasCarried(folder)) {
+      const rejected = await onDisk(() => mergeCarried(folder, this.#stores, seconds(clock)));
+      log[rejected === 0 ? "info" : "warn"]({ rejected }, "records of the folder before the restore were merged");
+    }
+    if (handover !== undefined) {
+      await handover;
+      await onDisk(() => writeAtomically(join(folder, READY_FILE), `${term}\n`));
+      this.#readyTerm = term;
+    }
+    signal.throwIfAborted();
+    this.#release();
+  }
+}
+
+/** Returns the term of a committee, and the terms before it that the projection still has, newest first. */
+function termsUpTo(latest: Office, projection: Projection): TermMembers[] {
+  const terms: TermMembers[] = [];
+  let office: Office | undefined = latest;
+  for (; office !== undefined && terms.length <= EARLIER_TERMS; office = projection.takeoverOf(office)?.before) {
+    const accounts = office.committee.filter((one) => one !== ZeroAddress).map((one) => one.toLowerCase());
+    terms.push({ number: projection.termOf(office), seats: office.committee.length, accounts });
+  }
+  return terms;
+}

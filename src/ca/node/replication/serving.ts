@@ -1,0 +1,94 @@
+/** The routes on which other validators read this validator's records. `reading.ts` is their client. */
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { malformed } from "../../../base/encoding/refusal.js";
+import { Pace } from "../../../base/runtime/pace.js";
+import type { CalledRoute } from "../../../committee/node/published.js";
+import { CA_PATH } from "../../core/paths.js";
+import {
+  type FetchedRecords,
+  GROUP_COUNT,
+  ID_LENGTH,
+  type ListingEntry,
+  type ListingRequest,
+  REPLICATION_LIMITS,
+  type RecordSummary,
+  decodeFetchRequest,
+  decodeListingRequest,
+  encodeFetchedRecords,
+  encodeRecordListing,
+  encodeRecordSummary,
+} from "../../core/replication.js";
+import { type RecordStore, groupOf } from "./record-store.js";
+
+export function replicationRoutes(
+  stores: readonly RecordStore<unknown>[],
+  terms: () => Pick<RecordSummary, "term" | "readyTerm">,
+): CalledRoute[] {
+  function storeOf(name: string): RecordStore<unknown> {
+    const store = stores.find(({ kind }) => kind.name === name);
+    if (store === undefined) throw malformed("kind", `is ${name}, which this validator's summary does not name`);
+    return store;
+  }
+  const bodyBytes = REPLICATION_LIMITS.requestBytes;
+  return [
+    {
+      method: "GET",
+      path: CA_PATH.replicationSummary,
+      handle() {
+        const kinds = stores.map((store) => ({ name: store.kind.name, digest: store.digest() }));
+        return { body: encodeRecordSummary({ ...terms(), kinds }) };
+      },
+    },
+    {
+      method: "POST",
+      path: CA_PATH.replicationListing,
+      bodyBytes,
+      async handle({ body }) {
+        const request = decodeListingRequest(body);
+        return { body: encodeRecordListing(await listingOf(storeOf(request.kind), request)) };
+      },
+    },
+    {
+      method: "POST",
+      path: CA_PATH.replicationRecords,
+      bodyBytes,
+      handle({ body }) {
+        const { kind, ids } = decodeFetchRequest(body);
+        return { body: encodeFetchedRecords(recordsOf(storeOf(kind), ids)) };
+      },
+    },
+  ];
+}
+
+/** Returns one page of the records in force, from the groups in which the reader differs. */
+async function listingOf(store: RecordStore<unknown>, { digests, after }: ListingRequest): Promise<ListingEntry[]> {
+  const last = after === null ? "" : bytesToHex(after);
+  const page: ListingEntry[] = [];
+  // The first use of a record after a start recovers its signer, which takes milliseconds.
+  const pace = new Pace("urgent");
+  for (let number = after === null ? 0 : groupOf(last); number < GROUP_COUNT; number++) {
+    const { entries, digest } = store.group(number);
+    if (equalBytes(digest, digests.subarray(number * ID_LENGTH, (number + 1) * ID_LENGTH))) continue;
+    for (const { id } of entries.filter((entry) => entry.id > last)) {
+      const rank = store.findId(id)?.rank;
+      if (rank !== undefined) page.push({ id: hexToBytes(id), rank });
+      if (page.length === REPLICATION_LIMITS.entriesPerPage) return page;
+      await pace.step();
+    }
+  }
+  return page;
+}
+
+function recordsOf(store: RecordStore<unknown>, ids: readonly Uint8Array[]): FetchedRecords {
+  const records: (Uint8Array | null)[] = [];
+  let length = 0;
+  for (const id of ids) {
+    const encoded = store.findId(bytesToHex(id))?.encoded ?? null;
+    records.push(encoded);
+    length += encoded?.length ?? 0;
+    if (length > REPLICATION_LIMITS.recordBytes) break;
+  }
+  return records;
+}

@@ -1,0 +1,151 @@
+/** Another validator as a source of records during one term: when it is read, and what the readings have shown. */
+import type { Projection } from "../../../base/ledger/projection.js";
+import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import { backoff } from "../../../base/runtime/retry.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
+import type { Peers } from "../../../committee/node/published.js";
+import { CA_PATH } from "../../core/paths.js";
+import { REPLICATION_LIMITS, type RecordSummary, decodeRecordSummary } from "../../core/replication.js";
+import { OLDER_ANSWER_BYTES, OlderValidator } from "./older-validator.js";
+import { type Ask, Intake, readRecords } from "./reading.js";
+import type { RecordStore } from "./record-store.js";
+
+const MILLISECONDS = {
+  firstRetry: 100,
+  longestRetry: 300_000,
+  /** The longest pause during a handover, and the pause that `refresh` cannot shorten. */
+  urgent: 1_000,
+  request: 15_000,
+  /** The limit for one reading. The next reading continues, since stored records are not fetched again. */
+  reading: 120_000,
+} as const;
+
+export interface SourceOptions {
+  readonly account: string;
+  readonly peers: Peers;
+  /** The validator's number in `peers`. */
+  readonly seat: number;
+  readonly stores: readonly RecordStore<unknown>[];
+  readonly projection: Pick<Projection, "fleets">;
+  /** The number of the term that the reader follows. */
+  readonly term: number;
+  /** Milliseconds between complete readings; Infinity if one is enough. */
+  readonly interval: number;
+  /** Whether requests wait for the handover. */
+  readonly isUrgent: () => boolean;
+  /** Called after each reading, also a failed one. */
+  readonly onRead: () => void;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly signal: AbortSignal;
+}
+
+export class Source {
+  /** What the validator's summary said in the last reading that succeeded after the validator had entered the term. */
+  readyTerm: number | undefined;
+  /** Whether the last reading failed. */
+  isFailing = false;
+  /** The reading in progress, or the last one. Never rejects. */
+  reading: Promise<unknown> = Promise.resolve();
+  readonly #options: SourceOptions;
+  readonly #older: OlderValidator;
+  /** Aborted to end the pause before the next reading. */
+  #wake = new AbortController();
+  #requested: { readonly done: Promise<void>; readonly resolve: () => void } | undefined;
+
+  constructor(options: SourceOptions) {
+    this.#options = options;
+    this.#older = new OlderValidator(options.projection);
+    options.signal.addEventListener("abort", () => this.#wake.abort(), { once: true });
+  }
+
+  /** Reads until the signal is aborted. A reading that fails or leaves a record out is repeated without limit. */
+  async run(): Promise<void> {
+    const { interval, isUrgent, onRead, clock, signal } = this.#options;
+    for (let failures = 0; !signal.aborted;) {
+      const requested = this.#requested;
+      [this.#requested, this.#wake] = [undefined, new AbortController()];
+      const reading = this.#attempt().finally(onRead);
+      this.reading = reading;
+      failures = (await reading) ? 0 : failures + 1;
+      requested?.resolve();
+      const longest = isUrgent() ? MILLISECONDS.urgent : Math.min(interval, MILLISECONDS.longestRetry);
+      const range = { firstMilliseconds: MILLISECONDS.firstRetry, longestMilliseconds: longest };
+      // During a handover, a validator that was read may still become ready itself.
+      const afterSuccess = isUrgent() ? MILLISECONDS.urgent : interval;
+      const delay = failures === 0 ? afterSuccess : backoff(failures - 1, range, 0.5);
+      if (delay === Infinity) return;
+      await Promise.all([
+        pause(Math.min(delay, MILLISECONDS.urgent), signal, clock),
+        pause(delay, this.#wake.signal, clock),
+      ]);
+    }
+  }
+
+  /** Brings the next reading forward, and resolves when it has ended. */
+  refresh(): Promise<void> {
+    if (this.#requested === undefined) {
+      let resolve = (): void => undefined;
+      const done = new Promise<void>((end) => (resolve = end));
+      this.#requested = { done, resolve };
+    }
+    this.#wake.abort();
+    return this.#requested.done;
+  }
+
+  /** @returns whether this validator now has all records of the other */
+  async #attempt(): Promise<boolean> {
+    const { account, log, signal } = this.#options;
+    try {
+      const isComplete = await this.#read();
+      this.isFailing = false;
+      return isComplete;
+    } catch (error) {
+      const isAway = error instanceof SwarmkeepError && error.kind === "network";
+      const level = isAway || this.isFailing || signal.aborted ? "debug" : "warn";
+      log[level]({ account, error }, "the records of another validator could not be read");
+      this.isFailing = true;
+      return false;
+    }
+  }
+
+  async #read(): Promise<boolean> {
+    const { stores, term, clock } = this.#options;
+    const intakes = stores.map((store) => new Intake(store, () => seconds(clock)));
+    const ask = this.#askWithin(REPLICATION_LIMITS.answerBytes);
+    const summary = await summaryOf(ask);
+    if (summary === undefined) {
+      const isWhole = await this.#older.read(this.#askWithin(OLDER_ANSWER_BYTES), intakes);
+      // An older validator cannot say which term it follows.
+      this.readyTerm = term - 1;
+      return isWhole && intakes.every(({ isClean }) => isClean);
+    }
+    await readRecords(ask, summary, intakes);
+    // A validator that still follows an earlier term may acknowledge further records for that term.
+    if (summary.term < term) return false;
+    this.readyTerm = summary.readyTerm;
+    return intakes.every(({ isClean }) => isClean);
+  }
+
+  #askWithin(maximumAnswerBytes: number): Ask {
+    const { peers, seat, signal } = this.#options;
+    const deadline = AbortSignal.timeout(MILLISECONDS.reading);
+    return async (path, body) => {
+      for (const one of [signal, deadline]) one.throwIfAborted();
+      return body === undefined
+        ? peers.get(seat, path, { signal, maximumAnswerBytes })
+        : peers.post(seat, path, body, signal, { maximumAnswerBytes, timeoutMilliseconds: MILLISECONDS.request });
+    };
+  }
+}
+
+/** Returns undefined for a validator that runs Swarmkeep 0.3.0 or earlier. */
+async function summaryOf(ask: Ask): Promise<RecordSummary | undefined> {
+  try {
+    return decodeRecordSummary(await ask(CA_PATH.replicationSummary));
+  } catch (error) {
+    if (error instanceof SwarmkeepError && error.code === "not-found") return undefined;
+    throw error;
+  }
+}

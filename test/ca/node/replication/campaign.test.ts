@@ -1,0 +1,129 @@
+/**
+ * Every acknowledged record of every kind stays in force while all members are replaced. A seed draws the committees,
+ * the members that acknowledge, lie, lag and are restored, and the lost messages. `SWARMKEEP_RECORD_SEEDS=200` runs more.
+ */
+import { createHash } from "node:crypto";
+
+import { expect } from "chai";
+
+import { quorumOf } from "../../../../src/base/statements/quorum.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
+import * as messages from "../../../../src/ca/core/replication.js";
+import { removeScratchFolders } from "../../../base/runtime/scratch.js";
+import { KIND_NAMES, type TestRecord, acknowledged, missing } from "./record-kinds.js";
+import { type Call, RecordMesh, away } from "./record-mesh.js";
+
+const SEEDS = Number(process.env["SWARMKEEP_RECORD_SEEDS"] ?? 4);
+const ROTATIONS = 3;
+const LOST = 0.2;
+
+/** Each name has its own sequence, so that concurrent requests do not change one another's draws. */
+function drawsOf(seed: number) {
+  const counts = new Map<string, number>();
+  function draw(name = "scenario"): number {
+    counts.set(name, (counts.get(name) ?? 0) + 1);
+    return (
+      createHash("sha256")
+        .update(`${seed} ${name} ${counts.get(name)}`)
+        .digest()
+        .readUInt32BE() /
+      2 ** 32
+    );
+  }
+  const pick = <T>(items: readonly T[], count: number): T[] =>
+    items
+      .map((item) => [draw(), item] as const)
+      .sort(([a], [b]) => a - b)
+      .slice(0, count)
+      .map(([, item]) => item);
+  return { draw, pick };
+}
+
+/** Ways in which a member answers after it has acknowledged every record. None of them gives a record away. */
+const LIES: readonly ((call: Call) => Promise<Uint8Array>)[] = [
+  () => Promise.reject(away()),
+  async () => messages.encodeRecordSummary({ term: 99, readyTerm: 99, kinds: [] }),
+  async function forges({ path, answer }) {
+    const honest = await answer();
+    if (path === CA_PATH.replicationSummary) return honest;
+    if (path === CA_PATH.replicationListing) {
+      return messages.encodeRecordListing(
+        messages.decodeRecordListing(honest).map(({ id }) => ({ id, rank: [2 ** 53 - 1, 0] })),
+      );
+    }
+    return messages.encodeFetchedRecords(
+      messages.decodeFetchedRecords(honest).map((one) => one && one.with(6, (one[6] ?? 0) ^ 1)),
+    );
+  },
+];
+
+async function campaign(mesh: RecordMesh, seed: number): Promise<void> {
+  const { draw, pick } = drawsOf(seed);
+  const { n, f, t } = quorumOf(mesh.committee.length);
+  const liars = new Map<number, (typeof LIES)[number]>();
+  const honestOf = (members: readonly number[]) => members.filter((number) => !liars.has(number));
+  const corrupt = (members: readonly number[], count: number) => {
+    for (const number of pick(members, count)) liars.set(number, pick(LIES, 1)[0] as (typeof LIES)[number]);
+  };
+  corrupt(mesh.committee, f);
+  mesh.network = (call) =>
+    draw(`${call.from} ${call.to}`) < LOST ? Promise.reject(away()) : (liars.get(call.to)?.(call) ?? call.answer());
+
+  const records: TestRecord[] = [];
+  const restoredIn = 1 + Math.floor(draw() * ROTATIONS);
+  let highest = n;
+  for (let round = 1; round <= ROTATIONS; round++) {
+    const old = mesh.committee;
+    const [restored] = round === restoredIn ? pick(honestOf(old), 1) : [];
+    if (restored !== undefined) await mesh.backUp(restored);
+    // The smallest quorum, with all dishonest members in it.
+    const quorum = () => [...old.filter((number) => liars.has(number)), ...pick(honestOf(old), t - f)];
+    const late = pick(KIND_NAMES, 3);
+    for (const kind of KIND_NAMES)
+      if (!late.includes(kind)) records.push(await acknowledged(mesh, kind, round, quorum()));
+    if (restored !== undefined) {
+      await mesh.stop(restored);
+      await mesh.restore(restored, false);
+      await mesh.follow(restored);
+    }
+
+    // At least a third of the members leave, the oldest first.
+    const staying = old.slice(Math.ceil(n / 3 + (draw() * 2 * n) / 3));
+    const joining = Array.from({ length: n - staying.length }, () => ++highest);
+    corrupt(joining, f - staying.filter((number) => liars.has(number)).length);
+    const behind = quorum();
+    await mesh.rotate([...staying, ...joining], behind);
+    await mesh.pass(4, 4);
+    for (const kind of late) records.push(await acknowledged(mesh, kind, round, behind));
+    await mesh.follow(...behind);
+
+    // A restored member is one fault more than f. Its records then arrive later, from the last member that has them.
+    if (restored !== undefined) await mesh.pass(2_400, 40);
+    const waiting = new Set(mesh.committee);
+    for (let second = 0; waiting.size > 0; second++) {
+      expect(second, "seconds of the handover").to.be.below(120);
+      const ready = [...waiting].filter((number) => mesh.at(number).isReady && waiting.delete(number));
+      expect(await missing(mesh, records, honestOf(ready)), `when members begin term ${round + 1}`).to.deep.equal([]);
+      await mesh.pass(1);
+    }
+    await mesh.stop(...old.filter((number) => !staying.includes(number)));
+  }
+
+  expect(Math.min(...mesh.committee), "no first member is left").to.be.above(n);
+  mesh.network = () => Promise.reject(away());
+  await mesh.stop(...mesh.committee);
+  await mesh.follow(...mesh.committee);
+  expect(await missing(mesh, records, honestOf(mesh.committee)), "after a restart").to.deep.equal([]);
+}
+
+describe("acknowledged records, while all members are replaced", () => {
+  afterEach(removeScratchFolders);
+
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const seats = seed % 4 === 0 ? 7 : 4;
+    it(`stay in force with lost messages, a restored member and f dishonest ones (${seats} seats, seed ${seed})`, async () => {
+      const mesh = await RecordMesh.found(Array.from({ length: seats }, (_, i) => i + 1));
+      await campaign(mesh, seed).finally(() => mesh.close());
+    });
+  }
+});

@@ -1,0 +1,204 @@
+/** Validators in one process, each with its own folder, its real stores and its replication. They share a ledger and a clock. */
+import { createReadStream } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+
+import { getAddress, toBeHex } from "ethers";
+
+import type { Office } from "../../../../src/base/ledger/projection.js";
+import { TokenBuckets } from "../../../../src/base/net/token-buckets.js";
+import { writeAtomically } from "../../../../src/base/runtime/atomic-file.js";
+import { FakeClock, seconds } from "../../../../src/base/runtime/clock.js";
+import { openDataFolder } from "../../../../src/base/runtime/data-folder.js";
+import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
+import { silentLogger } from "../../../../src/base/runtime/log.js";
+import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
+import { hostNameRoutes } from "../../../../src/ca/node/est/host-name-routes.js";
+import { EstService } from "../../../../src/ca/node/est/service.js";
+import { FleetIssuers } from "../../../../src/ca/node/issuer/fleet-issuers.js";
+import { openRootDocuments } from "../../../../src/ca/node/issuer/root-documents.js";
+import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
+import { RECORD_PATHS } from "../../../../src/ca/node/replication/carrying.js";
+import { Replication } from "../../../../src/ca/node/replication/replication.js";
+import { RevokedBook } from "../../../../src/ca/node/revocation/revoked-book.js";
+import { backUp } from "../../../../src/cli/folders/backup.js";
+import { restore } from "../../../../src/cli/folders/restore.js";
+import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
+import type { CalledRoute, Peers } from "../../../../src/committee/node/published.js";
+import { ledgerEvent } from "../../../base/ledger/support/events.js";
+import { scratchFolder } from "../../../base/runtime/scratch.js";
+import { NOW, meshId, p256Holder } from "../../core/fixtures.js";
+import { madeChain } from "../../core/issuer/made-chain.js";
+import { type EstWorld, context, estWorld } from "../est/est-world.js";
+import { type TestMember, callRoute, fourMembers } from "../four-members.js";
+
+export const holder = p256Holder();
+export const { trust, first: root } = await madeChain({ meshId, now: NOW });
+const DEVICES = 300;
+
+const accountOf = (number: number): string => getAddress(toBeHex(number, 20));
+export const away = () => new SwarmkeepError("away", { kind: "network", code: "connection-refused", advice: "Wait." });
+
+export interface Call {
+  readonly from: number;
+  readonly to: number;
+  readonly path: string;
+  /** Returns the honest answer. */
+  answer(): Promise<Uint8Array>;
+}
+
+export type RecordValidator = Awaited<ReturnType<RecordMesh["open"]>>;
+
+export class RecordMesh {
+  readonly clock = new FakeClock(1_000 * NOW);
+  readonly world: EstWorld;
+  readonly running = new Map<number, RecordValidator>();
+  /** Validators that behave as those of Swarmkeep 0.3.0: they have no routes for replication, and read nobody. */
+  readonly older = new Set<number>();
+  readonly warnings: string[] = [];
+  committee: readonly number[] = [];
+  network = (call: Call): Promise<Uint8Array> => call.answer();
+  readonly #top: string;
+  readonly #seats: TestMember[];
+  #epoch = 0n;
+  #rotatedAt = NOW;
+
+  private constructor(world: EstWorld, top: string) {
+    [this.world, this.#top, this.#seats] = [world, top, fourMembers(world)];
+  }
+
+  static async found(committee: readonly number[]): Promise<RecordMesh> {
+    const mesh = new RecordMesh(await estWorld(Array.from({ length: DEVICES }, () => holder)), await scratchFolder());
+    await mesh.rotate(committee);
+    return mesh;
+  }
+
+  at(number: number): RecordValidator {
+    return this.running.get(number) as RecordValidator;
+  }
+
+  pathOf(number: number): string {
+    return join(this.#top, `${number}`);
+  }
+
+  async open(number: number) {
+    const { clock, world } = this;
+    const { projection } = world.signingStatus;
+    const folder = await openDataFolder(this.pathOf(number), "validator");
+    const issued = await IssuedBook.open(await folder.folder("issued"));
+    const log = { ...silentLogger, warn: (_: unknown, message = "") => void this.warnings.push(message) };
+    const connect = (accounts: ReadonlyMap<number, string>): Peers => {
+      const call = (seat: number, path: string, body?: Uint8Array) =>
+        this.#call(number, Number(accounts.get(seat)), path, body);
+      return { seats: [...accounts.keys()], get: (seat, path) => call(seat, path), post: call, close: () => undefined };
+    };
+    const replication = await Replication.open({
+      folder: folder.path,
+      account: accountOf(number),
+      projection,
+      connect,
+      clock,
+      log,
+    });
+    const issuing = { ...world.issuing, issued, replication, devices: new TokenBuckets({ perSecond: 99, burst: 999 }) };
+    const office = () => ({ signing: this.#seats[this.committee.indexOf(number)] });
+    const est = await EstService.open({ ...issuing, folder, office } as never);
+    const state = { hasSeat: false, isReady: false };
+    const revoked = await RevokedBook.open({
+      path: folder.file(RECORD_PATHS.revokedCertificates),
+      externalAad: context.separators.anchor,
+      keys: () => world.signingStatus.committee,
+      signatures: nativeSignatures,
+      hasSeat: () => state.hasSeat,
+    });
+    const path = folder.file(RECORD_PATHS.fleetIssuers);
+    const issuers = await FleetIssuers.open({ ...issuing, path, separator: context.separators.fleets, projection });
+    replication.add(revoked.store, issuers.store);
+    const documents = await openRootDocuments({ folder, mesh: trust as never }, issuing);
+    const limited = () => undefined;
+    const routes = [
+      ...replication.routes,
+      ...revoked.routes,
+      ...issuers.routes(limited),
+      ...documents.routes,
+      ...hostNameRoutes({ book: est.hostNames, serials: est.serials, limited }),
+    ] as CalledRoute[];
+    const request = (target: string, body?: Uint8Array) => callRoute(routes, body ? "POST" : "GET", target, body);
+    return Object.assign(state, { number, folder, issued, replication, est, revoked, issuers, documents, request });
+  }
+
+  #call(from: number, to: number, path: string, body?: Uint8Array): Promise<Uint8Array> {
+    const target = this.older.has(to) && path.startsWith(CA_PATH.replicationSummary) ? "/unknown" : path;
+    const answer = () => this.running.get(to)?.request(target, body) ?? Promise.reject(away());
+    return this.older.has(from) ? Promise.reject(away()) : this.network({ from, to, path, answer });
+  }
+
+  /** Lets validators read the block in which the current committee took office. Starts those that do not run. */
+  async follow(...numbers: readonly number[]): Promise<void> {
+    for (const number of numbers) if (!this.running.has(number)) this.running.set(number, await this.open(number));
+    for (const validator of numbers.map((number) => this.at(number))) {
+      const seat = this.committee.indexOf(validator.number);
+      Object.assign(validator, { hasSeat: seat >= 0, isReady: false });
+      Object.assign(this.#seats[seat] ?? {}, { topics: { [FROST_KIND.est]: validator.est.topic } });
+      const office = this.world.signingStatus.projection.office as Office;
+      validator.replication.begin({ office, age: this.world.now - this.#rotatedAt, isDisputed: false });
+      void validator.replication.whenReady().then(() => (validator.isReady = true));
+    }
+    await this.pass(0);
+    await this.pass(1);
+  }
+
+  /** @param behind validators that have not read the block yet */
+  async rotate(committee: readonly number[], behind: readonly number[] = []): Promise<void> {
+    const epoch = ++this.#epoch;
+    const office = { generation: 1n, epoch, ceremony: epoch, committee: committee.map(accountOf) };
+    this.world.signingStatus.projection.apply({
+      ...ledgerEvent("groupKeys", "OfficeTaken", office),
+      blockNumber: Number(epoch),
+    });
+    [this.committee, this.#rotatedAt] = [committee, this.world.now];
+    await this.follow(...[...new Set([...this.running.keys(), ...committee])].filter((one) => !behind.includes(one)));
+  }
+
+  /** Advances the clock in steps, and lets the readings that are due in each step end. */
+  async pass(duration: number, steps = 1): Promise<void> {
+    for (let step = 0; step < steps; step++) {
+      this.clock.set(this.clock.now() + (1_000 * duration) / steps);
+      this.world.now = seconds(this.clock);
+      Object.assign(this.world.signingStatus.finalised ?? {}, { timestamp: this.world.now });
+      await this.clock.advance(0);
+      // Readings, then carried records, then the end of the handover.
+      for (let stage = 0; stage < 3; stage++) {
+        await Promise.all([...this.running.values()].map(({ replication }) => replication.idle()));
+        await nextTurn();
+      }
+    }
+  }
+
+  async stop(...numbers: readonly number[]): Promise<void> {
+    for (const { number, replication, issued, folder } of numbers.map((one) => this.at(one))) {
+      this.running.delete(number);
+      for (const part of [replication, issued, folder]) await part.close();
+    }
+  }
+
+  async backUp(number: number): Promise<void> {
+    await backUp(this.pathOf(number), `${this.pathOf(number)}.backup`, true);
+  }
+
+  /** Restores a stopped validator, over its folder or after the loss of its disk. */
+  async restore(number: number, replace: boolean): Promise<void> {
+    const path = this.pathOf(number);
+    if (!replace) await rm(path, { recursive: true });
+    await restore(createReadStream(`${path}.backup`), path, { name: "backup", replace });
+    // The command notes the time of the system's clock.
+    await writeAtomically(join(path, "restored.json"), JSON.stringify({ restoredAt: this.world.now }));
+  }
+
+  async close(): Promise<void> {
+    await this.stop(...this.running.keys());
+    await this.world.close();
+  }
+}

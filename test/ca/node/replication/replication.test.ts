@@ -1,0 +1,233 @@
+/** Records in single situations: handovers, restores, and validators of an older version. */
+import { existsSync } from "node:fs";
+import { readdir, rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { Wallet } from "ethers";
+
+import { encodeCodeUse } from "../../../../src/ca/core/est/code-use.js";
+import { HANDOVER_RETRY_SECONDS } from "../../../../src/ca/node/est/code-uses.js";
+import { removeScratchFolders } from "../../../base/runtime/scratch.js";
+import { codeOf } from "../../../errors.js";
+import { NOW } from "../../core/fixtures.js";
+import { BASE, FLEET, hostNamesMessage, plainRequest } from "../est/est-world.js";
+import { KIND_NAMES, type TestRecord, acknowledged, codeFor, judge, missing } from "./record-kinds.js";
+import { RecordMesh, away, holder } from "./record-mesh.js";
+
+const FIRST = [1, 2, 3, 4];
+const SECOND = [5, 6, 7, 8];
+const THIRD = [9, 10, 11, 12];
+
+describe("replication of records", () => {
+  let mesh: RecordMesh;
+  beforeEach(async () => void (mesh = await RecordMesh.found(FIRST)));
+  afterEach(() => mesh.close());
+  after(removeScratchFolders);
+
+  async function oneOfEach(by: readonly number[], kinds = KIND_NAMES, version = 1): Promise<TestRecord[]> {
+    const records = [];
+    for (const kind of kinds) records.push(await acknowledged(mesh, kind, version, by));
+    return records;
+  }
+  const readyOf = () => mesh.committee.filter((number) => mesh.at(number).isReady);
+  const cutOff = (...numbers: readonly number[]) => {
+    mesh.network = ({ to, answer }) => (numbers.includes(to) ? Promise.reject(away()) : answer());
+  };
+  const SIGNED = KIND_NAMES.filter((kind) => kind !== "use");
+
+  describe("within a term", () => {
+    it("reaches a member within a minute and a candidate within five, and then costs one request to each member", async () => {
+      await mesh.follow(5);
+      const records = await oneOfEach([1, 2, 3], SIGNED);
+      expect(await missing(mesh, records, [4, 5])).to.have.length(2 * SIGNED.length);
+      await mesh.pass(60);
+      expect(await missing(mesh, records)).to.deep.equal([]);
+      await mesh.pass(240);
+      expect(await missing(mesh, records, [5])).to.deep.equal([]);
+      const asked: number[] = [];
+      mesh.network = ({ from, to, answer }) => (from === 1 && asked.push(to), answer());
+      await mesh.pass(60, 60);
+      expect(asked).to.deep.equal([2, 3, 4]);
+    });
+
+    it("reads at once on request, and at most once a second", async () => {
+      await mesh.pass(2, 2);
+      const records = await oneOfEach([1, 2, 3], ["chain", "issuer"]);
+      await mesh.at(4).replication.refresh();
+      expect(await missing(mesh, records, [4])).to.deep.equal([]);
+      let requests = 0;
+      mesh.network = ({ answer }) => (requests++, answer());
+      for (let tenth = 0; tenth < 10; tenth++) {
+        void mesh.at(4).replication.refresh();
+        await mesh.pass(0.1);
+      }
+      expect(requests).to.equal(3);
+    });
+
+    it("ends with the same rule in all members if two have the same time", async () => {
+      for (const number of FIRST) {
+        await mesh.at(number).est.hostNames.take(hostNamesMessage({ allowed: [`a${number}`], dropsOthers: false }));
+      }
+      await mesh.pass(60);
+      expect(new Set(FIRST.map((one) => mesh.at(one).est.hostNames.find(FLEET)?.rule.allowed[0])).size).to.equal(1);
+    });
+
+    it("deletes codes and their uses only when both the clock and the ledger are past their expiry", async () => {
+      await oneOfEach([1], ["use"]);
+      const filesAfter = async (blockTime: number) => {
+        mesh.at(1).replication.sweep(blockTime);
+        await mesh.pass(0);
+        return (await readdir(join(mesh.pathOf(1), "codes"))).length;
+      };
+      expect(await filesAfter(2 * NOW)).to.equal(2);
+      await mesh.pass(8 * 86_400);
+      expect([await filesAfter(NOW + 600), await filesAfter(mesh.world.now)]).to.deep.equal([2, 0]);
+    });
+  });
+
+  describe("at a handover", () => {
+    it("waits for n - f previous members, and repeats failed requests", async () => {
+      const records = await oneOfEach([1, 2, 3]);
+      cutOff(1, 2);
+      await mesh.rotate(SECOND);
+      const refusal = codeOf(judge(mesh, mesh.at(5), BASE));
+      await mesh.pass(100, 10);
+      expect([readyOf(), await refusal]).to.deep.equal([[], "counters-pending"]);
+      cutOff(1);
+      await mesh.pass(2, 2);
+      expect(await missing(mesh, records)).to.deep.equal([]);
+    });
+
+    it("includes what members acknowledge while they are a block behind", async () => {
+      await mesh.rotate(SECOND, FIRST);
+      await mesh.pass(20, 4);
+      expect(readyOf()).to.deep.equal([]);
+      const records = await oneOfEach([1, 2, 3]);
+      await mesh.follow(...FIRST);
+      expect(await missing(mesh, records)).to.deep.equal([]);
+    });
+
+    it("goes back to the committee before one that never had the records", async () => {
+      const records = await oneOfEach([1, 2, 3]);
+      cutOff(...FIRST);
+      for (const committee of [SECOND, THIRD]) await mesh.rotate(committee);
+      await mesh.pass(20, 4);
+      expect(readyOf()).to.deep.equal([]);
+      cutOff();
+      await mesh.pass(2, 2);
+      expect(await missing(mesh, records)).to.deep.equal([]);
+    });
+
+    it("serves with a warning before lists expire, and gets the records when one holder returns a day later", async () => {
+      const records = await oneOfEach([1, 2, 3]);
+      await mesh.stop(...FIRST);
+      await mesh.rotate(SECOND);
+      await mesh.pass(900 / 4);
+      expect(readyOf()).to.deep.equal(SECOND);
+      expect(mesh.warnings.join()).to.include("too few earlier members answer");
+      await mesh.rotate(THIRD);
+      await mesh.pass(86_400, 16);
+      await mesh.follow(2);
+      await mesh.pass(300);
+      expect(await missing(mesh, records)).to.deep.equal([]);
+    });
+  });
+
+  describe("of one-time codes", () => {
+    const give = () => Promise.all(mesh.committee.map((number) => mesh.at(number).est.codes.take(codeFor(BASE))));
+    async function enrol(number: number, name: string): Promise<string> {
+      const proof = { code: { index: BASE, characters: `code ${BASE}` } };
+      return codeOf(mesh.at(number).est.enrol(await plainRequest(holder, name), proof, new AbortController().signal));
+    }
+    beforeEach(give);
+
+    it("gives one certificate after a rotation, and none after the next, although the code is sent again", async () => {
+      await mesh.rotate([1, 2, 5, 6]);
+      expect([await enrol(5, "a"), await enrol(1, "b")]).to.deep.equal(["done", "code-used"]);
+      await mesh.rotate(THIRD);
+      await give();
+      expect(await enrol(9, "b")).to.equal("code-used");
+      await mesh.pass(HANDOVER_RETRY_SECONDS);
+      expect(await enrol(9, "a")).to.equal("code-used");
+    });
+
+    it("lets the next committee finish a request that the handover interrupted", async () => {
+      await (await judge(mesh, mesh.at(1), BASE)).claim?.();
+      await mesh.rotate(SECOND);
+      expect([await enrol(5, "another"), await enrol(5, "first")]).to.deep.equal(["code-used", "done"]);
+    });
+
+    it("leaves a code usable in a term in which only one member has signed for it", async () => {
+      await (await judge(mesh, mesh.at(1), BASE)).claim?.();
+      await mesh.pass(600);
+      expect(await enrol(2, "another")).to.equal("done");
+    });
+
+    it("lets a member neither spend a code that it has not seen, nor revive one", async () => {
+      const plant = async (number: number, characters: string, term: number) => {
+        await mesh.stop(number);
+        const use = encodeCodeUse({ index: BASE, characters, request: new Uint8Array(32), term, time: mesh.world.now });
+        await writeFile(join(mesh.pathOf(number), "codes", "z.code-use.cbor"), use);
+        await mesh.follow(number);
+        await mesh.pass(60);
+      };
+      await plant(4, "a guess", 0);
+      expect(await readdir(join(mesh.pathOf(1), "codes"))).to.have.length(1);
+      expect(await enrol(1, "a")).to.equal("done");
+      await plant(4, `code ${BASE}`, 99);
+      await mesh.rotate(SECOND);
+      expect(await enrol(5, "b")).to.equal("code-used");
+    });
+
+    it("keeps a code of Swarmkeep 0.3.0 valid, and hands it to nobody who could not know of its use", async () => {
+      await mesh.stop(...FIRST);
+      for (const folder of FIRST.map((number) => join(mesh.pathOf(number), "codes"))) {
+        const [name = ""] = await readdir(folder);
+        await rename(join(folder, name), join(folder, name.replace(".code-list.", ".codes.")));
+      }
+      await mesh.follow(...FIRST);
+      await give();
+      expect(await enrol(1, "a")).to.equal("done");
+      await mesh.rotate(SECOND);
+      expect(await enrol(5, "b")).to.equal("wrong-code");
+    });
+  });
+
+  describe("after a restore", () => {
+    it("onto an empty disk, fetches what the others have", async () => {
+      await mesh.backUp(1);
+      const records = await oneOfEach([1, 2, 3]);
+      await mesh.stop(1);
+      await mesh.restore(1, false);
+      await mesh.follow(1);
+      expect(await missing(mesh, records, [1])).to.deep.equal([]);
+    });
+
+    it("of all members, keeps the valid records of the replaced folders, also through a second restore", async () => {
+      const before = await oneOfEach(FIRST);
+      for (const number of FIRST) await mesh.backUp(number);
+      const later = await oneOfEach(FIRST, KIND_NAMES, 2);
+      await mesh.stop(...FIRST);
+      const forged = hostNamesMessage({ allowed: ["*"], dropsOthers: false }, { by: Wallet.createRandom() });
+      await writeFile(join(mesh.pathOf(1), "host-names", "forged.host-names.cbor"), forged);
+      await writeFile(join(mesh.pathOf(1), "codes", "damaged.code-list.cbor"), "damaged");
+      for (const number of [...FIRST, 1]) await mesh.restore(number, true);
+      cutOff(...FIRST);
+      await mesh.follow(...FIRST);
+      expect(await missing(mesh, [...before, ...later])).to.deep.equal([]);
+      expect(mesh.at(1).est.hostNames.find(FLEET)?.rule.allowed).to.deep.equal(["host2"]);
+      expect(existsSync(join(mesh.pathOf(1), "carried-records"))).to.equal(false);
+    });
+  });
+
+  it("takes records over from members of Swarmkeep 0.3.0, and sends them the roots' documents", async () => {
+    for (const number of [...FIRST, 8]) mesh.older.add(number);
+    const documents = await oneOfEach([1, 2, 3], ["chain", "rootCrl"]);
+    const others = await oneOfEach([1, 2, 3], ["hostNames", "serials", "issuer", "revocation"]);
+    await mesh.rotate(SECOND);
+    expect(await missing(mesh, [...documents, ...others], [5, 6, 7])).to.deep.equal([]);
+    await mesh.pass(60);
+    expect(await Promise.all(documents.map((one) => one.isInForce(mesh.at(8))))).to.deep.equal([true, true]);
+  });
+});
