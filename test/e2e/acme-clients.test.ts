@@ -183,7 +183,7 @@ describe("ACME clients at their defaults, behind one address", function () {
     });
 
     withTool("certbot", "ACME by certbot", () => {
-      it("certbot issues, revokes and renews", async () => {
+      it("certbot issues, revokes, renews and changes its contact", async () => {
         const env = await customer("certbot");
         const folders = ["config", "work", "logs"].map((name) => `--${name}-dir=${env.FOLDER}`);
         const certbot = (...words: string[]) =>
@@ -201,6 +201,13 @@ describe("ACME clients at their defaults, behind one address", function () {
           revoke: () => certbot("revoke", "--cert-name", env.NAME, "--no-delete-after-revoke"),
           renew: () => certbot("renew", "--no-random-sleep-on-renew"),
         });
+        // Another account at the same address takes the link in its nonces, so certbot has to repeat its second change.
+        const other = (...words: string[]) =>
+          client(env, "certbot", ...words, "-n", `--server=${directory}`, ...folders.map((one) => `${one}/other`));
+        await other("register", "--no-eff-email", ...account);
+        for (const [i, one] of [certbot, other, certbot].entries())
+          await one("update_account", "--no-eff-email", "-m", `ops${i}@${DOMAIN}`);
+        expect(readFileSync(join(env.FOLDER, "letsencrypt.log"), "utf8")).to.include("badNonce");
       });
     });
 
@@ -233,14 +240,14 @@ describe("ACME clients at their defaults, behind one address", function () {
       });
     });
 
-    it("acme-client of npm issues, revokes and renews", async function () {
+    it("acme-client of npm issues, changes its key, revokes and renews", async function () {
       if (process.env["SWARMKEEP_ACME_CLIENT"] === undefined) this.skip();
       const env = await customer("node");
       const step = (name: string) => () =>
         client(env, process.execPath, inCheckout("test/e2e/clients/acme-client.mjs"), name);
       await life(env.NAME, join(env.FOLDER, "chain.pem"), {
         issue: step("order"),
-        revoke: step("revoke"),
+        revoke: () => step("change-key")().then(step("revoke")),
         renew: step("order"),
       });
     });

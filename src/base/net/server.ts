@@ -109,7 +109,7 @@ export interface Route {
    */
   handle(exchange: Exchange): Promise<Answer> | Answer;
   /** Replaces `ServerOptions.errors` for all paths with the same first segment, also for those that do not exist. */
-  readonly answerError?: (error: SwarmkeepError) => Answer;
+  readonly answerError?: (error: SwarmkeepError, peerAddress: string) => Answer;
 }
 
 export interface ServerLimits extends LoadLimits {
@@ -266,7 +266,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     const own = options.routes.find(
       (one) => one.answerError !== undefined && segment(one.path) === segment(request.url),
     );
-    const answer = own?.answerError?.(error);
+    const answer = own?.answerError?.(error, request.ip);
     if (answer !== undefined)
       return send(reply.headers(answer.headers ?? {}).code(answer.status ?? status), answer.body, answer.type);
     return send(reply.code(status), encode(error), type);

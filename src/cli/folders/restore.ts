@@ -56,6 +56,7 @@ export async function restore(
     await makeFolder(parent);
     draft = await mkdtemp(join(parent, UNPACKING));
     const manifest = await unpackChecked(archive, draft, options);
+    await prepareAcme(folder, draft);
     failpoint("restore.before-rename");
     if (isTaken) {
       await expectRole(folder, manifest.role);
@@ -113,6 +114,18 @@ async function carryRevocations(folder: string, draft: string): Promise<void> {
     await SeenRevocations.carry(join(folder, inner, name), join(draft, inner, name));
     const { carryRecords } = await import("../../ca/node/replication/carrying.js");
     await carryRecords(join(folder, inner), join(draft, inner));
+  }
+}
+
+/** Keeps validators from serving ACME accounts as they were at the time of the backup. */
+async function prepareAcme(folder: string, draft: string): Promise<void> {
+  for (const [inner, role] of await rolesWithin(draft)) {
+    if (role !== "validator") continue;
+    const [restored, replaced] = [join(draft, inner, "acme"), join(folder, inner, "acme")];
+    // A validator without this folder reads all accounts from the other members.
+    if (!existsSync(restored) && !existsSync(replaced)) continue;
+    const { restoreAcmeFolder } = await import("../../ca/node/acme/records/folder.js");
+    await restoreAcmeFolder(restored, replaced);
   }
 }
 

@@ -99,7 +99,16 @@ describe("a former registrar's", () => {
     const account = (n: number, index = BASE): History => {
       const grant = Object.defineProperty(grantOf(credential), "credential", { get: () => (checked++, credential) });
       const held = { id: `${n}`, digest: `${n}`, names: [], fleetId: FLEET, index, encoded: new Uint8Array(1) };
-      return { ...held, keys: [], changes: [], status: "valid", origin: grant, grant } as unknown as History;
+      return {
+        ...held,
+        key: "",
+        keys: [],
+        givenUp: [],
+        changes: [],
+        status: "valid",
+        origin: grant,
+        grant,
+      } as unknown as History;
     };
     const room = { fleet: { records: 200, bytes: 200 }, device: { records: 50, bytes: 50 } };
     const book = new AccountBook(folder, () => ({ context, projection, now: NOW, signatures: checks.device }), room);

@@ -1,4 +1,4 @@
-// A program with the npm package acme-client at its defaults: `node acme-client.mjs order|revoke`, with the environment of
+// A program with the npm package acme-client at its defaults: `node acme-client.mjs order|change-key|revoke`, with the environment of
 // cert-manager/main.go, NODE_EXTRA_CA_CERTS, and the package below SWARMKEEP_ACME_CLIENT.
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -17,6 +17,11 @@ const client = new acme.Client({
 if (process.argv[2] === "revoke") {
   await client.createAccount({ onlyReturnExisting: true });
   await client.revokeCertificate(readFileSync(chainFile));
+} else if (process.argv[2] === "change-key") {
+  const next = await acme.crypto.createPrivateEcdsaKey();
+  await client.createAccount({ onlyReturnExisting: true });
+  await client.updateAccountKey(next);
+  writeFileSync(keyFile, next);
 } else {
   const [, csr] = await acme.crypto.createCsr({ altNames: [NAME] });
   const chain = await client.auto({

@@ -41,7 +41,7 @@ export function accountRoutes(requests: Requests, accounts: Accounts, orders: Or
         // Some clients send the whole account back.
         const isEnd = payload["status"] === "deactivated";
         const [contact, wanted] = [accounts.contactOf(subscriber), isEnd ? undefined : contactsOf(payload)];
-        if (isEnd || (wanted !== undefined && wanted.join(" ") !== contact.join(" "))) {
+        if (isEnd || (wanted !== undefined && !(await accounts.hasContact(subscriber, wanted)))) {
           return answer(subscriber.account, await accounts.change(subscriber, signed, nonces));
         }
         await accounts.adopt(subscriber, signed);

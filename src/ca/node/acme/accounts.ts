@@ -1,4 +1,5 @@
 /** Finds, creates and changes accounts for the clients of this validator (RFC 8555, section 7.3), in office or not. */
+import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
@@ -6,29 +7,51 @@ import { type AcmeAccount, decodeAcmeAccount, encodeAcmeAccount } from "../../co
 import { RECORD_LIMITS } from "../../core/acme/records.js";
 import type { Bindings } from "./bindings.js";
 import { contactsOf } from "./contacts.js";
-import { credentialIn, grantOf } from "./grants.js";
+import { type Grant, credentialIn, grantOf } from "./grants.js";
 import { type Jws, accountIn, badRequest, expectSignedBy, parseJws, payloadOf, unknownAccount } from "./jws.js";
 import type { Nonces } from "./nonces.js";
 import { tooFew } from "./problems.js";
-import { type Change, type History, historyOf, readChange, stepsAt } from "./records/account-history.js";
+import {
+  CONSENT,
+  type Change,
+  type History,
+  compareChanges,
+  consentOf,
+  historyOf,
+  isOrphaned,
+  readChange,
+  stepsAt,
+} from "./records/account-history.js";
+import { mayReplace, settingOf, settingsAt } from "./records/account-settings.js";
 import type { AcmeRecords } from "./records/index.js";
 import type { Shared } from "./records/sharing.js";
 import { digestOf } from "./records/shelf.js";
-import { type Subscriber, expectInUse, expectSubscriber } from "./subscriber.js";
+import { type Subscriber, expectInUse, expectOpen, expectSubscriber } from "./subscriber.js";
 
 /** Changes of one account, each of which all members verify and write. */
 const CHANGING = { perSecond: 0.1, burst: 20 } as const;
+/** Many clients register again at each start, which need not cost the members a request. */
+const KEPT_ACKNOWLEDGED = 4_096;
 
 /** A client's request, as sent and decoded. */
 export interface Sent {
   readonly body: Uint8Array;
   readonly jws: Jws;
+  /** The address that it came from. */
+  readonly client: string;
+}
+
+interface Registered {
+  readonly history: History;
+  readonly isNew: boolean;
 }
 
 export class Accounts {
   readonly #records: AcmeRecords;
   readonly #bindings: Pick<Bindings, "accountOf">;
   readonly #changing = new TokenBuckets(CHANGING);
+  /** Digests of the records whose key and credential t members are known to have. */
+  readonly #acknowledged = new BoundedMap<string, true>(KEPT_ACKNOWLEDGED);
 
   constructor(records: AcmeRecords, bindings: Pick<Bindings, "accountOf">) {
     this.#records = records;
@@ -72,60 +95,117 @@ export class Accounts {
   async withKey(key: string, { isCertain }: { readonly isCertain: boolean }): Promise<History | undefined> {
     const { sharing, accounts } = this.#records;
     const shared = await sharing.lookUp(accounts, digestOf(key), "stranger");
-    const [history] = accounts.withKey(key);
+    const all = accounts.withKey(key);
+    const history = all.find((one) => !isOrphaned(one, this.#records.checks)) ?? all[0];
     if (history === undefined && isCertain && shared?.isComplete !== true) throw tooFew(undefined);
     return history;
   }
 
   /**
    * Answers a verified request to newAccount.
-   * @throws HttpError `account-unknown`; the errors of `expectInUse`, `contactsOf`, `Bindings.accountOf` and `AccountBook.add`
+   * @throws HttpError `account-unknown`, `too-few-validators`; the errors of `expectOpen`, `contactsOf`, `Bindings.accountOf` and `AccountBook.add`
    */
-  async register(sent: Sent, key: string, nonces: Nonces): Promise<{ history: History; isNew: boolean }> {
+  async register(sent: Sent, key: string, nonces: Nonces): Promise<Registered> {
     const { accounts, checks } = this.#records;
     const payload = payloadOf(sent.jws);
     const { externalAccountBinding: binding, onlyReturnExisting } = payload;
     const isLookUp = onlyReturnExisting === true;
     const found = await this.withKey(key, { isCertain: isLookUp });
     if (found?.key === key || !isLookUp) expectInUse(key, checks);
-    if (found?.key === key)
-      return { history: isLookUp ? found : await this.#rebind(found, sent, nonces), isNew: false };
+    if (found?.key === key && !isLookUp) return this.#registerAgain(found, sent, nonces);
+    if (found?.key === key) {
+      expectOpen(found, checks);
+      return { history: found, isNew: false };
+    }
     if (isLookUp) throw unknownAccount("no account has this key");
     const contact = contactsOf(payload) ?? [];
     const bound = await this.#bindings.accountOf(binding, key, String(sent.jws.header["url"]));
     // Another request may have been faster.
     expectInUse(key, checks);
     const [other] = accounts.withKey(key);
-    if (other !== undefined) return { history: other, isNew: false };
-    const history = historyOf({ account: encodeAcmeAccount(bound), contact }, []);
-    accounts.add(history);
-    // Its URL works without a record, and each order passes the record on again.
-    await this.#share(history);
+    if (other !== undefined) return this.#registerAgain(other, sent, nonces);
+    return this.#create(historyOf({ account: encodeAcmeAccount(bound), contact }, []));
+  }
+
+  async #create(history: History): Promise<Registered> {
+    this.#records.accounts.add(history);
+    if (!(await this.#isAcknowledged(history))) throw tooFew(undefined);
     return { history, isNew: true };
   }
 
   /** Moves an account to the device and scope of another valid credential. Any other binding is ignored (RFC 8555, section 7.3.1). */
-  async #rebind(history: History, sent: Sent, nonces: Nonces): Promise<History> {
-    const { externalAccountBinding: binding } = payloadOf(sent.jws);
-    let bound: AcmeAccount;
-    try {
-      const { index, scope } = grantOf(credentialIn(parseJws(binding)));
-      if (index === history.grant.index && scope === history.grant.scope) return history;
-      bound = await this.#bindings.accountOf(binding, history.key, String(sent.jws.header["url"]));
-    } catch (error) {
-      if (error instanceof SwarmkeepError && error.kind !== "network") return history;
-      throw error;
+  async #registerAgain(history: History, sent: Sent, nonces: Nonces): Promise<Registered> {
+    const { key, creation, origin } = history;
+    const { checks } = this.#records;
+    const registrarOf = ({ fleetId }: Grant) => checks.projection.fleets.get(BigInt(fleetId))?.registrar;
+    // Another tenant may have bound the key, and could end that account at any time.
+    const isForeign = (grant: Grant): boolean =>
+      consentOf(history) === CONSENT.none && registrarOf(grant) !== registrarOf(origin);
+    const isMove = ({ index, scope }: Grant): boolean => index !== history.grant.index || scope !== history.grant.scope;
+    // This validator may be alone with the result of an attempt that failed.
+    const isAcknowledged = await this.#isAcknowledged(history);
+    const bound = await this.#bindingOf(sent, key, (grant) => !isAcknowledged || isMove(grant) || isForeign(grant));
+    if (bound !== undefined && isForeign(grantOf(bound.credential))) {
+      expectStorable(sent);
+      const account = encodeAcmeAccount(bound);
+      const consent = readChange(account, key, { position: 0, request: sent.body, proof: bound.proof ?? null }, checks);
+      return this.#create(historyOf({ account, contact: contactsOf(payloadOf(sent.jws)) ?? [] }, [consent]));
     }
-    return this.change({ account: history.creation.account, key: history.key }, sent, nonces, bound.proof);
+    expectOpen(history, checks);
+    if (bound !== undefined && (isMove(grantOf(bound.credential)) || history.grant !== origin)) {
+      return {
+        history: await this.change({ account: creation.account, key }, sent, nonces, bound.proof),
+        isNew: false,
+      };
+    }
+    if (!isAcknowledged) throw tooFew(undefined);
+    return { history, isNew: false };
   }
 
-  /** Stores an account that a version before 0.3.0 has created, with a request that shows its use. Without room it works on by its URL. */
+  /** Returns the verified binding of a request to newAccount; undefined if it is missing, invalid or not wanted. */
+  async #bindingOf({ jws }: Sent, key: string, isWanted: (grant: Grant) => boolean): Promise<AcmeAccount | undefined> {
+    const { externalAccountBinding: binding } = payloadOf(jws);
+    try {
+      if (!isWanted(grantOf(credentialIn(parseJws(binding))))) return undefined;
+      return await this.#bindings.accountOf(binding, key, String(jws.header["url"]));
+    } catch (error) {
+      if (error instanceof SwarmkeepError && error.kind !== "network") return undefined;
+      throw error;
+    }
+  }
+
+  /** Whether t members have an account on disk, with this key and credential. */
+  async #isAcknowledged(history: History): Promise<boolean> {
+    const { id, digest, key, grant } = history;
+    if (this.#acknowledged.has(digest)) return true;
+    const shared = await this.#share(history);
+    const isAccepted = shared.isAccepted((one) => one.id === id && one.key === key && one.grant.name === grant.name);
+    if (isAccepted) this.#acknowledged.set(digest, true);
+    return isAccepted;
+  }
+
+  /** Whether an account has these contacts already. Those of an attempt that reached fewer than t members do not count. */
+  async hasContact(subscriber: Subscriber, wanted: readonly string[]): Promise<boolean> {
+    const { accounts, sharing } = this.#records;
+    const isWanted = (contact: readonly string[]): boolean => contact.join(" ") === wanted.join(" ");
+    if (!isWanted(this.contactOf(subscriber))) return false;
+    const history = accounts.at(subscriber.account);
+    if (history?.changes.some(({ contact }) => contact !== undefined) !== true) return true;
+    const shared = await sharing.lookUp(accounts, digestOf(history.key), "account");
+    return shared?.isHeld(({ id, contact }) => id === history.id && isWanted(contact)) === true;
+  }
+
+  /**
+   * Stores the first request with an account's URL, which sets the account apart from those that others bind to its key. An account of a
+   * version before 0.3.0 gets its record in this way; without room it works on by its URL.
+   */
   async adopt({ account, key }: Subscriber, { body }: Sent): Promise<void> {
     const { accounts, checks } = this.#records;
-    if (accounts.at(account) !== undefined) return;
+    const known = accounts.at(account);
     const requests = body.length > RECORD_LIMITS.requestBytes ? [] : [{ position: 0, request: body, proof: null }];
+    if (known !== undefined && (consentOf(known) === CONSENT.url || requests.length === 0)) return;
     const changes = requests.map((one) => readChange(account, key, one, checks));
-    const history = historyOf({ account, contact: [] }, changes);
+    const history = historyOf(known?.creation ?? { account, contact: [] }, [...(known?.changes ?? []), ...changes]);
     if (!accounts.hasRoomFor(history)) return;
     accounts.add(history);
     await this.#share(history);
@@ -137,35 +217,56 @@ export class Accounts {
    */
   async change(
     { account, key }: Pick<Subscriber, "account" | "key">,
-    { body }: Sent,
+    sent: Sent,
     nonces: Nonces,
     proof: Uint8Array | null = null,
   ): Promise<History> {
     const { accounts } = this.#records;
     const current = (): History => accounts.at(account) ?? historyOf({ account, contact: [] }, []);
-    if (body.length > RECORD_LIMITS.requestBytes)
-      throw badRequest(`a change of an account has at most ${RECORD_LIMITS.requestBytes} bytes`);
+    expectStorable(sent);
     expectToken(this.#changing.take(current().id), "to change this account");
     // A change that is stored by some members spreads, so none begins that cannot be completed.
-    const { canStore, isComplete } = await this.#share(current());
-    if (!canStore) throw isComplete ? unsupported() : tooFew(undefined);
+    const earlier = await this.#share(current());
+    if (!earlier.canStore) throw earlier.isComplete ? unsupported() : tooFew(undefined);
     const { checks } = this.#records;
     expectInUse(key, checks);
     const before = current();
-    const change = readChange(account, key, { position: before.keys.length - 1, request: body, proof }, checks);
+    const change = readChange(account, key, { position: before.keys.length - 1, request: sent.body, proof }, checks);
     if (change.next !== undefined && before.keys.includes(change.next))
       throw badRequest("the account has had this key before");
     const history = historyOf(before.creation, [...before.changes, change]);
-    if (!shows(history, change)) throw nonces.outdated(Math.max(...before.changes.map(({ time }) => time)));
+    const replaced = replacedBy(change, before, earlier);
+    if (!shows(history, change) || !mayReplace(change, replaced)) {
+      if (replaced !== undefined) nonces.link(sent.client, replaced.request);
+      throw nonces.outdated(Math.max(...before.changes.map(({ time }) => time)));
+    }
     accounts.add(history);
     const shared = await this.#share(history);
     if (!shared.isHeld((one) => one.id === history.id && shows(one, change))) throw tooFew(undefined);
+    // Saves the client a refused nonce at its next change.
+    if (settingOf(change) !== undefined) nonces.link(sent.client, change.request);
     return history;
   }
 
   #share({ keys: [first = ""] }: History): Promise<Shared<History>> {
     return this.#records.sharing.share(this.#records.accounts, digestOf(first));
   }
+}
+
+function expectStorable({ body }: Sent): void {
+  if (body.length <= RECORD_LIMITS.requestBytes) return;
+  throw badRequest(`a change of an account has at most ${RECORD_LIMITS.requestBytes} bytes`);
+}
+
+/** Returns the request that a setting has to follow: the one that t members have in force, or else this validator's. */
+function replacedBy(change: Change, own: History, shared: Shared<History>): Change | undefined {
+  const setting = settingOf(change);
+  if (setting === undefined) return undefined;
+  const lastOf = (one: History): Change[] =>
+    one.id === own.id ? settingsAt(one, change.position, setting).slice(-1) : [];
+  const isAgreed = (last: Change): boolean =>
+    shared.isHeld((one) => lastOf(one).some((other) => compareChanges(last, other) === 0));
+  return shared.reported.flatMap(lastOf).find(isAgreed) ?? lastOf(own)[0];
 }
 
 /** Whether a change is in effect. */

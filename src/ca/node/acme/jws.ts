@@ -1,6 +1,8 @@
 /** JSON Web Signatures of ACME clients (RFC 7515, flattened; RFC 8555, section 6.2), verified by node:crypto. */
 import { type JsonWebKey, createHash, createHmac, createPublicKey, timingSafeEqual, verify } from "node:crypto";
 
+import { normalizeP384Signature } from "../../../base/encoding/p384-signature.js";
+import { normalizeP256Signature } from "../../../base/encoding/public-key-info.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { isJsonObject } from "../../../base/statements/json.js";
 
@@ -182,9 +184,14 @@ export function unknownAccount(problem = "there is no account for this request")
   });
 }
 
-/** The shortest encoding of a request. Anybody can add spaces and fields to it, since the signature covers neither. */
-export function shortestJws({ signedText, signature }: Jws): Uint8Array {
+/**
+ * Returns the one encoding in which a verified request is stored and compared. Anybody can add spaces and fields to a request, or replace
+ * s of an ECDSA signature by n - s. Clients send both forms of s, so neither is refused.
+ */
+export function canonicalJws({ header: { alg }, signedText, signature }: Jws): Uint8Array {
   const [head, payload] = signedText.split(".");
-  const fields = { protected: head, payload, signature: Buffer.from(signature).toString("base64url") };
+  const normalize = alg === "ES256" ? normalizeP256Signature : alg === "ES384" ? normalizeP384Signature : undefined;
+  const canonical = Buffer.from(normalize?.(signature) ?? signature);
+  const fields = { protected: head, payload, signature: canonical.toString("base64url") };
   return new TextEncoder().encode(JSON.stringify(fields));
 }

@@ -1,8 +1,12 @@
 /**
- * Nonces of ACME requests (RFC 8555, section 6.5): each is accepted once, by the validator that issued it. A nonce begins with its time,
- * which the client signs with it: members order the changes of an account by that.
+ * Nonces of ACME requests (RFC 8555, section 6.5): each is accepted once, by the validator that issued it. The client signs the nonce, so
+ * members order an account's contacts and credentials by two fields in it: a time, and a link to the request that is replaced.
+ * A dishonest validator can choose any time, but cannot link to a request that the client has not signed yet.
  */
 import { randomBytes } from "node:crypto";
+
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { HttpError } from "../../../base/net/error-body.js";
@@ -10,17 +14,38 @@ import { HttpError } from "../../../base/net/error-body.js";
 /** Nonces that were issued and not used; the oldest is dropped first, after which its client gets a new one. */
 const MAXIMUM_NONCES = 65_536;
 
-/** u64 microseconds since 1970 | 16 random bytes */
-const NONCE_BYTES = 24;
+/** Addresses of clients whose nonces have a link. */
+const MAXIMUM_LINKS = 4_096;
 
-/** Returns the time in a nonce, in microseconds; 0 for a nonce of another form. */
-export function timeOfNonce(nonce: unknown): number {
+/** u64 microseconds since 1970 | mark 2 | link 6 | 8 random bytes. Swarmkeep 0.3.0 has only random bytes after the time. */
+const NONCE = { mark: 8, link: 10, random: 16, bytes: 24 } as const;
+const MARK = 0x4c31;
+
+/** The place of a request among those of its account, according to its nonce. */
+export interface Stamp {
+  /** Microseconds since 1970; 0 for a nonce of another form. */
+  readonly time: number;
+  /** `linkTo` of the request that it may replace; undefined for a nonce of an earlier release. */
+  readonly link: string | undefined;
+}
+
+export function stampOf(nonce: unknown): Stamp {
   const bytes = Buffer.from(typeof nonce === "string" ? nonce : "", "base64url");
-  return bytes.length === NONCE_BYTES ? Number(bytes.readBigUInt64BE()) : 0;
+  if (bytes.length !== NONCE.bytes) return { time: 0, link: undefined };
+  const link =
+    bytes.readUInt16BE(NONCE.mark) === MARK ? bytesToHex(bytes.subarray(NONCE.link, NONCE.random)) : undefined;
+  return { time: Number(bytes.readBigUInt64BE()), link };
+}
+
+/** @param request in its canonical encoding */
+export function linkTo(request: Uint8Array): string {
+  return bytesToHex(sha256(request).subarray(0, NONCE.random - NONCE.link));
 }
 
 export class Nonces {
   readonly #open = new BoundedMap<string, true>(MAXIMUM_NONCES);
+  /** By the client's address: a request for a nonce names no account, and some clients discard the nonce of an error. */
+  readonly #links = new BoundedMap<string, string>(MAXIMUM_LINKS);
   readonly #nowSeconds: () => number;
   #time = 0;
 
@@ -28,10 +53,13 @@ export class Nonces {
     this.#nowSeconds = nowSeconds;
   }
 
-  issue(): string {
+  /** @param client its address */
+  issue(client: string): string {
     this.#time = Math.max(this.#time + 1, Math.floor(this.#nowSeconds() * 1e6));
-    const bytes = randomBytes(NONCE_BYTES);
+    const bytes = randomBytes(NONCE.bytes);
     bytes.writeBigUInt64BE(BigInt(this.#time));
+    bytes.writeUInt16BE(MARK, NONCE.mark);
+    bytes.set(hexToBytes(this.#links.get(client) ?? ""), NONCE.link);
     const nonce = bytes.toString("base64url");
     this.#open.set(nonce, true);
     return nonce;
@@ -43,10 +71,15 @@ export class Nonces {
     throw badNonce("is missing, was used before, or was not issued by this validator");
   }
 
-  /** Returns the error for a change whose nonce is older than the account's last change, and issues later ones from now on. */
+  /** Lets the next requests from an address replace this one. */
+  link(client: string, request: Uint8Array): void {
+    this.#links.set(client, linkTo(request));
+  }
+
+  /** Returns the error for a change whose nonce does not follow the account's last change, and issues later ones from now on. */
   outdated(time: number): HttpError {
     this.#time = Math.max(this.#time, time);
-    return badNonce("is older than the last change of the account");
+    return badNonce("does not follow the last change of the account");
   }
 }
 

@@ -26,6 +26,7 @@ import type { CertificateFacts } from "../record/certificate-log.js";
 import type { ChallengeVerifier } from "./challenges.js";
 import { namesInRequest } from "./identifiers.js";
 import { accountIn, badRequest, canonicalKeyOf, isSignedBy, parseJson, parseJws } from "./jws.js";
+import { CONSENT, consentOf } from "./records/account-history.js";
 import type { AcmeRecords } from "./records/index.js";
 import { type Subscriber, type SubscriberChecks, expectSubscriber } from "./subscriber.js";
 
@@ -156,15 +157,22 @@ export class Proofs {
     const { crlUrl } = neededAuthority(projection, committee.generation).facts;
     const authority = meshAuthority({ meshId, keys: committee.keys, crlUrl });
     const { generation } = committee;
-    const account = new Uint8Array(Buffer.from(subscriber.owner, "base64url"));
     const expires = Math.min(issuance.request.expires, this.namesEnd(subscriber, names), order.expires ?? Infinity);
     if (expires <= notBefore) throw badRequest("the certificate would end before it begins");
     const message = serverCertificateToSign(
-      { ...issuance.request, expires, serial, generation, account },
+      { ...issuance.request, expires, serial, generation, account: subscriber.firstKey },
       names,
       authority,
     );
     return { subscriber, names, message, facts: { way: "acme", serial, key: csr.key, notBefore, expires } };
+  }
+
+  /** Ignores an account that another fleet has bound to the key without its holder: that would block the renewals of any server. */
+  #isAccountKey(key: string, subscriber: Subscriber): boolean {
+    const { accounts, projection } = this.checks;
+    const fleetId = Number(projection.batchOf(BigInt(subscriber.index))?.fleetId);
+    const others = accounts().withKey(key);
+    return key === subscriber.key || others.some((one) => one.fleetId === fleetId || consentOf(one) !== CONSENT.none);
   }
 
   /** Returns the certificate request in a signed request to finalize. @throws HttpError `bad-jws`, `account-unknown`, `bad-csr` */
@@ -181,7 +189,7 @@ export class Proofs {
       const request = verifyCertificateRequest(encoded, this.#options.checks.device, MAXIMUM_SERVER_LENGTH);
       // RFC 8555, section 11.1: a TLS server signs what its clients choose.
       const key = canonicalKeyOf(subjectPublicKeyInfo(request.key));
-      if (key !== subscriber.key && this.checks.accounts().withKey(key).length === 0) return request;
+      if (!this.#isAccountKey(key, subscriber)) return request;
       throw new Refusal("wrong-kind", "the key to certify is that of an ACME account", {
         advice: "Generate a key for the server.",
       });

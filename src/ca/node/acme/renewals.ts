@@ -72,7 +72,7 @@ export class Renewals {
    */
   async expectReplaceable(
     identifier: unknown,
-    { owner }: Subscriber,
+    { owns }: Subscriber,
     names: readonly string[],
     isOrdered: () => boolean,
   ): Promise<void> {
@@ -81,7 +81,7 @@ export class Renewals {
     await sharing.lookUp(certificates, id, "account");
     const issued = certificates.get(id);
     if (issued === undefined) return;
-    if (issued.owner !== owner) {
+    if (!owns(issued)) {
       throw refused(
         "not-its-certificate",
         "another account has ordered the certificate to replace",
@@ -90,7 +90,7 @@ export class Renewals {
     }
     if (!issued.identifiers.some((name) => names.includes(name)))
       throw badRequest("the certificate to replace has none of the names");
-    if (!isOrdered() && !certificates.named(id).some((one) => one.replaces === id && one.owner === owner)) return;
+    if (!isOrdered() && !certificates.named(id).some((one) => one.replaces === id && owns(one))) return;
     throw new HttpError("another order replaces this certificate", {
       status: 409,
       kind: "usage",
@@ -100,10 +100,10 @@ export class Renewals {
   }
 
   /** Returns the certificates of an account for exactly these names that are not due for renewal, the newest first. */
-  current({ owner, index }: Subscriber, names: readonly string[]): Issued[] {
+  current({ firstKey, index }: Subscriber, names: readonly string[]): Issued[] {
     const { certificates, checks } = this.#options.records;
     return certificates
-      .named(seriesOf(owner, names))
+      .named(seriesOf(firstKey, names))
       .filter((one) => one.index === index && !this.#isWithdrawn(one) && checks.now < windowOf(one).start)
       .sort((a, b) => b.x509.notAfter - a.x509.notAfter);
   }

@@ -83,19 +83,24 @@ export class Requests {
     return {
       method,
       path: `/acme/${path}`,
-      handle: async (exchange) => this.#completed(await handle(exchange)),
-      answerError: (error) => this.#completed(problemAnswer(error)),
+      handle: async (exchange) => this.#completed(await handle(exchange), exchange.peer.address),
+      answerError: (error, address) => this.#completed(problemAnswer(error), address),
     };
   }
 
   /** Gives an answer a nonce. */
-  #completed(answer: Answer): Answer {
+  #completed(answer: Answer, address: string): Answer {
     const link = [`<${this.url("directory")}>;rel="index"`, answer.headers?.["link"] ?? []].flat().join(", ");
-    const headers = { "replay-nonce": this.nonces.issue(), "cache-control": "no-store", ...answer.headers, link };
+    const headers = {
+      "replay-nonce": this.nonces.issue(addressKey(address)),
+      "cache-control": "no-store",
+      ...answer.headers,
+      link,
+    };
     return { ...answer, headers };
   }
 
-  #read(pattern: string, { body, parameters, query }: Exchange): Sent {
+  #read(pattern: string, { body, parameters, query, peer }: Exchange): Sent {
     const jws = jwsIn(body);
     const { url, nonce, kid, jwk } = jws.header;
     expectAlgorithm(jws);
@@ -108,7 +113,7 @@ export class Requests {
     const id = query.get("id");
     const path = pattern.replace(/:(\w+)/g, (_, name: string) => parameters[name] ?? "");
     const own = this.url(id === undefined ? path : `${path}?id=${id}`);
-    if (url === own) return { body, jws };
+    if (url === own) return { body, jws, client: addressKey(peer.address) };
     throw refused(
       "wrong-url",
       `the request is signed for another address than ${own.slice(0, 200)}`,

@@ -29,8 +29,8 @@ export interface ServerTrust extends GenerationTrust {
   readonly externalAad: Uint8Array;
   /** Seconds since 1970. */
   readonly now: number;
-  /** Returns the current key of an account, and the thumbprint in its certificates. @throws as `expectSubscriber` */
-  readonly signerOf: (account: Uint8Array) => Pick<Subscriber, "key" | "owner">;
+  /** Returns the current key of an account, and the test for its certificates. @throws as `expectSubscriber` */
+  readonly signerOf: (account: Uint8Array) => Pick<Subscriber, "key" | "owns">;
   /** Returns whether an account has valid authorizations for all of these names; by default none has. */
   readonly controls?: ((account: Uint8Array, names: readonly string[]) => boolean) | undefined;
 }
@@ -66,13 +66,13 @@ export function expectServerRevocation(
   checkSignedBySwarm(x509, keysOf(generation, trust, trust.now).ed25519, signatures, "certificate");
 
   const { kid, jwk } = jws.header;
-  const { key, owner } =
-    kid === undefined ? { key: canonicalKey(jwk), owner: undefined } : trust.signerOf(accountIn(kid));
+  const { key, owns } =
+    kid === undefined ? { key: canonicalKey(jwk), owns: undefined } : trust.signerOf(accountIn(kid));
   const spki = { key: Buffer.from(subjectPublicKeyInfo(x509.key)), format: "der", type: "spki" } as const;
   const isOwner =
-    kid === undefined
+    owns === undefined
       ? key === canonicalKey(createPublicKey(spki).export({ format: "jwk" }))
-      : owner === Buffer.from(account).toString("base64url");
+      : owns({ account, index });
   const isEntitled = (): boolean =>
     isOwner || (kid !== undefined && trust.controls?.(accountIn(kid), namesOf(x509)) === true);
   if (!isSignedBy(key, jws) || !isEntitled()) {

@@ -1,6 +1,4 @@
 /** The route on which a registrar reads the certificates and refusals of its fleets (docs/protocol.md, section 13.7). */
-import { recoverAddress } from "ethers";
-
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import type { Fleet } from "../../../base/ledger/projection.js";
@@ -12,7 +10,7 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import type { CalledRoute, SigningStatus } from "../../../committee/node/published.js";
+import { type CalledRoute, type SigningStatus, recover } from "../../../committee/node/published.js";
 import { CA_PATH } from "../../core/paths.js";
 import { type Entry, RECORD_KEPT } from "../../record/entries.js";
 import {
@@ -127,7 +125,7 @@ function rangesOf({ batches }: Fleet, { from, to }: DeviceRange): DeviceRange[] 
 /** Returns the account in lower case; an empty text for bytes that are not a signature. */
 function signerOf(digest: Uint8Array, signature: Uint8Array): string {
   try {
-    return recoverAddress(digest, toHex0x(signature)).toLowerCase();
+    return recover(digest, signature);
   } catch {
     return "";
   }

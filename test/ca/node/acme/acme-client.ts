@@ -6,6 +6,7 @@ import { p256 } from "@noble/curves/nist.js";
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { decodeAcmeAccount } from "../../../../src/ca/core/acme/acme.js";
 import { thumbprintOf } from "../../../../src/ca/node/acme/jws.js";
+import type { Subscriber } from "../../../../src/ca/node/acme/subscriber.js";
 
 const base64url = (value: object | string): string =>
   Buffer.from(typeof value === "string" ? value : JSON.stringify(value)).toString("base64url");
@@ -44,7 +45,7 @@ export class AcmeClient {
 }
 
 /** Stands for the records of accounts that have never changed their key. */
-export function signerOf(account: Uint8Array): { readonly key: string; readonly owner: string } {
+export function signerOf(account: Uint8Array): Pick<Subscriber, "key" | "owns"> {
   const { key } = decodeAcmeAccount(account);
-  return { key, owner: thumbprintOf(key) };
+  return { key, owns: (one) => Buffer.from(one.account).toString("base64url") === thumbprintOf(key) };
 }

@@ -16,12 +16,15 @@ import { overloaded, typed } from "../../../../src/base/net/server-errors.js";
 import { type Exchange, type RunningServer, startServer } from "../../../../src/base/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
-import { systemClock } from "../../../../src/base/runtime/clock.js";
+import { type Clock, systemClock } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { CREDENTIAL_FORM, derivedSecret } from "../../../../src/ca/core/acme/credential.js";
+import { decodeRecordExchange, encodeRecordList } from "../../../../src/ca/core/acme/records.js";
 import { encodeCodeList, encodeEnrolmentCodes } from "../../../../src/ca/core/est/enrolment-codes.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
+import { accountIn } from "../../../../src/ca/node/acme/jws.js";
+import type { History } from "../../../../src/ca/node/acme/records/account-history.js";
 import { AcmeRecords, type RecordsOptions } from "../../../../src/ca/node/acme/records/index.js";
 import { AcmeService, type AcmeServiceOptions } from "../../../../src/ca/node/acme/service.js";
 import type { CertificateOrder } from "../../../../src/ca/node/issuing/collecting.js";
@@ -36,23 +39,29 @@ import { type NameServer, startNameServer } from "../../../e2e/name-server.js";
 import { eventually } from "../../../e2e/waiting.js";
 import { NOW, facts, meshId, p256Holder, signX509 } from "../../core/fixtures.js";
 import { BASE, type EstWorld, SCOPE, context, estWorld, registrar } from "../est/est-world.js";
-import { type AcmeServer, type Binding, type Directory } from "./acme-user.js";
+import { type AcmeServer, type AcmeUser, type Binding, type Directory } from "./acme-user.js";
 
 export const DOMAIN = scopeDomain(meshLabel(meshId), SCOPE);
 const accountOf = (number: number): string => `0x${String(number).padStart(40, "0")}`;
 const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
 
 /** Returns a credential whose MAC key is derived, as Swarmkeep 0.2.0 made them. */
-export function binding({ index = BASE, expiry = NOW + 600, scope = SCOPE } = {}): Binding & {
+export function binding({
+  index = BASE,
+  expiry = NOW + 600,
+  scope = SCOPE,
+  fleetId = 1,
+  by = registrar,
+} = {}): Binding & {
   credential: Uint8Array;
 } {
   const hashes = { codeHash: new Uint8Array(randomBytes(32)), keyHash: new Uint8Array(32) };
   const codes = [{ index, ...hashes, deviceClass: CREDENTIAL_FORM.derived, scope }];
-  const values = { fleetId: 1, codesHash: keccak_256(encodeCodeList(codes)), expiry };
+  const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
   const signature = getBytes(
-    registrar.signingKey.sign(statementDigest(context.separators.fleets, "EnrolmentCodes", values)).serialized,
+    by.signingKey.sign(statementDigest(context.separators.fleets, "EnrolmentCodes", values)).serialized,
   );
-  const credential = encodeEnrolmentCodes({ fleetId: 1, expiry, codes, signature });
+  const credential = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });
   return { credential, keyId: base64url(credential), hmacKey: base64url(derivedSecret(credential)) };
 }
 
@@ -76,12 +85,16 @@ export interface Validator extends AcmeServer {
   readonly issued: IssuedBook;
 }
 
-/** Returns the records of one validator whose fellow members all fail. */
+/** Returns the records of one validator whose fellow members confirm all that it sends. */
 export async function loneRecords({ issuing }: Pick<EstWorld, "issuing">): Promise<AcmeRecords> {
   return AcmeRecords.open({
     ...issuing,
     folder: await scratchFolder(),
-    connect: () => ({ seats: [], post: () => Promise.reject(overloaded(1)), close: () => undefined }),
+    connect: () => ({
+      seats: [2, 3, 4],
+      post: async (_seat, _path, body) => encodeRecordList(decodeRecordExchange(body).records),
+      close: () => undefined,
+    }),
     signatures: issuing.checks.device,
     account: accountOf(1),
     clock: systemClock,
@@ -102,6 +115,19 @@ export class AcmeMesh {
   readonly #validators = new Map<number, Validator>();
   #members: readonly number[] = [];
   #epoch = 0;
+  /** The waits of the validators' handovers, each with the function that ends it. */
+  readonly #waits = new Map<() => void, number>();
+  readonly #clock: Clock = {
+    ...systemClock,
+    sleep: (milliseconds, signal) =>
+      new Promise((resolve, reject) => {
+        this.#waits.set(resolve, milliseconds);
+        void systemClock
+          .sleep(milliseconds, signal)
+          .then(resolve, reject)
+          .finally(() => this.#waits.delete(resolve));
+      }),
+  };
 
   readonly world: EstWorld;
   readonly names: NameServer;
@@ -143,9 +169,15 @@ export class AcmeMesh {
     );
   }
 
-  /** Starts a validator again from its folder, on another port. */
-  async restart(number: number): Promise<void> {
+  /** Ends the waits of handovers that last at least this long. */
+  skipWaits(milliseconds: number): void {
+    for (const [end, length] of this.#waits) if (length >= milliseconds) end();
+  }
+
+  /** Starts a validator again from its folder, on another port. @param meanwhile runs while it is stopped */
+  async restart(number: number, meanwhile?: () => Promise<unknown>): Promise<void> {
     await this.#close(number);
+    await meanwhile?.();
     await this.#open(number);
     this.#follow(number);
     await this.#begin(number);
@@ -172,6 +204,17 @@ export class AcmeMesh {
     return (this.lies.get(to)?.(path, honest) ?? honest()).catch((raised: unknown) => {
       throw decodeError(statusOf(typed(raised)), undefined, encodeError(typed(raised)));
     });
+  }
+
+  /** Returns a validator's record of an account. */
+  recordOf({ kid }: AcmeUser, number: number): History | undefined {
+    return this.at(number).records.accounts.at(accountIn(kid));
+  }
+
+  /** Resolves when all members have the same record of an account as validator 1. */
+  spread(user: AcmeUser): Promise<boolean> {
+    const isSame = (number: number): boolean => this.recordOf(user, number)?.digest === this.recordOf(user, 1)?.digest;
+    return eventually("all members have the record", async () => this.#members.every(isSame) || undefined);
   }
 
   /** Returns what each member would sign for an order, or its error. */
@@ -217,7 +260,7 @@ export class AcmeMesh {
 
   async #open(number: number): Promise<void> {
     const { issuing } = this.world;
-    const folder = join(this.folder, String(number));
+    const folder = join(this.folder, String(number), "acme");
     const signingStatus = new SigningStatus(issuing.signingStatus.projection);
     const connect: RecordsOptions["connect"] = (accounts, own) => ({
       seats: [...accounts.keys()].filter((seat) => seat !== own),
@@ -232,7 +275,7 @@ export class AcmeMesh {
       connect,
       signatures: issuing.checks.device,
       account: accountOf(number),
-      clock: systemClock,
+      clock: this.#clock,
       log: silentLogger,
     });
     const issued = await IssuedBook.open(join(folder, "issued"));

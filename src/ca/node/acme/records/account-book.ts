@@ -2,9 +2,18 @@
 import { HttpError } from "../../../../base/net/error-body.js";
 import type { Quorum } from "../../../../base/statements/quorum.js";
 import { RECORD_KIND, RECORD_LIMITS } from "../../../core/acme/records.js";
-import { type GrantChecks, isOfFormerRegistrar } from "../grants.js";
-import { type History, grantsOf, isOrphaned, readHistory } from "./account-history.js";
-import { mergeHistories } from "./account-merging.js";
+import type { GrantChecks } from "../grants.js";
+import {
+  CONSENT,
+  type History,
+  consentOf,
+  grantsOf,
+  historyOf,
+  isOrphaned,
+  readHistory,
+  withoutEndedMoves,
+} from "./account-history.js";
+import { mergeHistories, withoutRivals } from "./account-merging.js";
 import { type Room, Shelf, digestOf } from "./shelf.js";
 
 /** Of an account that is in use. The rest of a record is reserved for its deactivation. */
@@ -27,12 +36,30 @@ export class AccountBook extends Shelf<History> {
 
   /** @param account as in its URL */
   at(account: Uint8Array): History | undefined {
-    return this.get(digestOf(account));
+    const history = this.get(digestOf(account));
+    return history && withoutEndedMoves(history, this.#checks());
   }
 
-  /** Returns the accounts that have or had a key, the oldest first. Releases made one for each credential. */
+  /** Returns the accounts that have or had a key, in the order of `named`. Releases made one for each credential. */
   withKey(key: string): History[] {
-    return this.named(digestOf(key)).sort((a, b) => (a.changes[0]?.time ?? 0) - (b.changes[0]?.time ?? 0));
+    return this.named(digestOf(key));
+  }
+
+  /** Puts first an account that has given up the key, then those of which the key's holder has signed most, then the oldest. */
+  override named(name: string): History[] {
+    const hasGivenUp = ({ names, givenUp }: History): number => Number(names.indexOf(name) < givenUp.length);
+    const timeOf = ({ changes }: History): number => changes[0]?.time ?? 0;
+    return super
+      .named(name)
+      .map((one) => withoutEndedMoves(one, this.#checks()))
+      .sort((a, b) => hasGivenUp(b) - hasGivenUp(a) || consentOf(b) - consentOf(a) || timeOf(a) - timeOf(b));
+  }
+
+  override take(reports: readonly (readonly History[])[], quorum: Quorum): void {
+    super.take(
+      withoutRivals(reports, (key) => this.withKey(key), quorum),
+      quorum,
+    );
   }
 
   /** Holds a history that a client has just changed. @throws HttpError `too-many-accounts`, `account-full` (429) */
@@ -50,15 +77,24 @@ export class AccountBook extends Shelf<History> {
     return readHistory(encoded, isOwn ? undefined : this.#checks());
   }
 
-  protected settle(own: History | undefined, reports: readonly History[], quorum: Quorum): void {
-    const merged = mergeHistories(own, reports, quorum, this.#checks().now);
+  protected settle(stored: History | undefined, reports: readonly History[], quorum: Quorum): void {
+    const checks = this.#checks();
+    const current = (one: History): History => withoutEndedMoves(one, checks);
+    const own = stored && current(stored);
+    const merged = mergeHistories(own, reports.map(current), quorum, checks.now);
     if (merged === undefined || (own === undefined && this.#isOver(merged))) return;
     // Prevents: a member that binds the key of another account to a credential of its own.
-    const isUnproven = own === undefined && merged.changes.length === 0 && reports.length <= quorum.f;
-    if (isUnproven && this.withKey(merged.key).length > 0) return;
+    const consent = consentOf(merged);
+    const isUnproven = own === undefined && consent < CONSENT.url && reports.length <= quorum.f;
+    if (isUnproven && this.withKey(merged.key).some((one) => consentOf(one) >= consent)) return;
     // A lack of room must not bring back a key that others know to be replaced.
     const isOwed = reports.filter(({ key }) => key === merged.key).length > quorum.f && merged.key !== own?.key;
-    if (this.#refusal(merged, isOwed) === undefined) this.put(merged);
+    if (this.#refusal(merged, isOwed) === undefined) return this.put(merged);
+    if (merged.givenUp.length <= (own?.givenUp.length ?? 0)) return;
+    // The thief of that key can fill the record with requests, or move it to a device without room.
+    const needed = merged.changes.filter((one) => one.next !== undefined || own?.changes.includes(one));
+    const reduced = historyOf(merged.creation, needed);
+    if (this.#refusal(reduced, isOwed) === undefined) this.put(reduced);
   }
 
   /** Whether no request of the account can have an effect any more, so that its keys need not be remembered. */
@@ -80,18 +116,20 @@ export class AccountBook extends Shelf<History> {
       .filter((one) => this.#checked.get(one) !== registrar)
       .sort((a, b) => Number(b.index === index) - Number(a.index === index));
     for (const one of unchecked.slice(0, CHECKS_AT_ONCE)) {
-      if (isOfFormerRegistrar(one.grant, checks)) this.remove(one.id);
-      else this.#checked.set(one, registrar);
+      if (isOrphaned(one, checks)) this.remove(one.id);
+      else this.put(withoutEndedMoves(one, checks));
+      this.#checked.set(one, registrar);
     }
   }
 
   /** @param isOwed lifts the limit on bytes, as a deactivation does */
   #refusal(history: History, isOwed: boolean): HttpError | undefined {
-    const { id, status, encoded, changes, keys, fleetId, index } = history;
+    const { id, status, encoded, changes, key, givenUp, fleetId, index } = history;
     const most = status === "valid" ? OPEN : RECORD_LIMITS;
-    const isCrowded = (key: string): boolean =>
-      this.withKey(key).filter((one) => one.id !== id).length >= RECORD_LIMITS.named;
-    if (encoded.length > most.bytes || changes.length > most.requests || keys.some(isCrowded)) {
+    // Other accounts of a key never keep a member from storing that the key was given up.
+    const isCrowded =
+      givenUp.length === 0 && this.get(id) === undefined && this.withKey(key).length >= RECORD_LIMITS.named;
+    if (encoded.length > most.bytes || changes.length > most.requests || isCrowded) {
       return full(
         "account-full",
         `an account can have ${OPEN.bytes} bytes of key changes and credentials, and a key ${RECORD_LIMITS.named} accounts`,

@@ -11,29 +11,30 @@ import {
   decodeAccountRecord,
   encodeAccountRecord,
 } from "../../../core/acme/records.js";
+import { isRefusal } from "../../issuing/collecting.js";
 import { contactsOf } from "../contacts.js";
 import { type Grant, type GrantChecks, credentialIn, expectGrant, grantOf, isOfFormerRegistrar } from "../grants.js";
 import {
   type Jws,
   accountIn,
   badRequest,
+  canonicalJws,
   canonicalKey,
   expectSignedBy,
   jwsIn,
   parseJws,
   payloadOf,
-  shortestJws,
 } from "../jws.js";
-import { timeOfNonce } from "../nonces.js";
+import { type Stamp, stampOf } from "../nonces.js";
 import { type Held, digestOf } from "./shelf.js";
 
 /** The successor of the key that deactivates its account. */
 export const NO_KEY = "";
+/** Errors of a credential that a member may have accepted: under another registrar, in an earlier release, or before its chain was restored. */
+const ENDED_CREDENTIAL = ["not-registrar", "bad-signature", "unknown-device"];
 
 /** A request of the account, and its effect. One without an effect shows that the key's holder uses the account. */
-export interface Change extends AccountRequest {
-  /** In its nonce. */
-  readonly time: number;
+export interface Change extends AccountRequest, Stamp {
   /** The key after the one that signed, or `NO_KEY`. */
   readonly next?: string;
   readonly grant?: Grant;
@@ -51,6 +52,8 @@ export interface History extends Held {
   /** All that it has had, the current one last. */
   readonly keys: readonly string[];
   readonly key: string;
+  /** The keys that have signed a successor or a deactivation. */
+  readonly givenUp: readonly string[];
   /** `revoked` if its last key has signed two different successors, and the members cannot tell which one counts. */
   readonly status: "valid" | "deactivated" | "revoked";
   /** The credential that applies now. */
@@ -65,10 +68,17 @@ export function readHistory(encoded: Uint8Array, checks: GrantChecks | undefined
   const first = decodeAcmeAccount(account);
   if (checks !== undefined) expectGrant(first, checks);
   const keys = [first.key];
-  const changes = requests.map((one) => {
+  const changes = requests.flatMap((one) => {
     const key = keys[one.position];
     if (key === undefined || key === NO_KEY) throw badRequest("it is signed by a key that the account never had");
-    const change = readChange(account, key, one, checks);
+    let change: Change;
+    try {
+      change = readChange(account, key, one, checks);
+    } catch (error) {
+      // A move ends with its credential. The rest of the record has to stay, or the account's replaced keys would work again.
+      if (ENDED_CREDENTIAL.some((code) => isRefusal(error, code))) return [];
+      throw error;
+    }
     if (change.next !== undefined && keys.includes(change.next))
       throw badRequest("the account has had this key before");
     if (change.next !== undefined && one.position === keys.length - 1) keys.push(change.next);
@@ -82,19 +92,20 @@ export function readChange(account: Uint8Array, key: string, given: AccountReque
   const jws = jwsIn(given.request);
   const { url, kid, nonce } = jws.header;
   if (checks !== undefined) expectSignedBy(key, jws);
-  const time = timeOfNonce(nonce);
+  const { time, link } = stampOf(nonce);
   // Prevents: a validator that issues a nonce from the future, whose request no later one could replace.
   if (checks !== undefined && time > (checks.now + 2 * CLOCK_SKEW_SECONDS) * 1e6)
     throw badRequest("its nonce is from the future");
   const payload = jws.payload.length === 0 ? {} : payloadOf(jws);
   // Prevents: a member that pads requests until the account has no room for a change of its key.
-  const change = { ...given, request: shortestJws(jws), time };
+  const change = { position: given.position, request: canonicalJws(jws), proof: null, time, link };
   const path = /\/acme\/(new-account$|key-change$|account\?)/.exec(String(url))?.[1];
   if (path === "new-account") {
     if (payload["onlyReturnExisting"] === true) throw badRequest("it only looks for an account");
     const credential = credentialIn(parseJws(payload["externalAccountBinding"]));
     const bound = { credential, key, ...(given.proof !== null && { proof: given.proof }) };
-    return { ...change, grant: checks === undefined ? grantOf(credential) : expectGrant(bound, checks) };
+    const grant = checks === undefined ? grantOf(credential) : expectGrant(bound, checks);
+    return { ...change, proof: given.proof, grant };
   }
   if (!equalBytes(accountIn(kid), account)) throw badRequest("it is signed for another account");
   if (path === "key-change") return { ...change, next: newKeyIn(jws, key) };
@@ -125,9 +136,7 @@ export function historyOf(creation: Creation, given: readonly Change[]): History
   const { account } = creation;
   const first = decodeAcmeAccount(account);
   const origin = grantOf(first.credential);
-  const sorted = given.toSorted(
-    (a, b) => a.position - b.position || a.time - b.time || Buffer.compare(a.request, b.request),
-  );
+  const sorted = given.toSorted(compareChanges);
   const keys = [first.key];
   const steps: Change[] = [];
   let status: History["status"] = "valid";
@@ -141,7 +150,8 @@ export function historyOf(creation: Creation, given: readonly Change[]): History
   }
   const others = sorted.filter(({ position, next }) => position < keys.length && next === undefined);
   const bindings = new Map(others.flatMap((one) => (one.grant === undefined ? [] : [[one.grant.name, one] as const])));
-  const [oldest, update] = [others[0], others.findLast(({ contact }) => contact !== undefined)];
+  const oldest = others.find(({ grant }) => grant === undefined);
+  const update = others.findLast(({ contact }) => contact !== undefined);
   const kept = new Set([oldest, update, ...steps, ...bindings.values()]);
   const changes = sorted.filter((one) => kept.delete(one));
   const grant = changes.findLast((one) => one.grant !== undefined)?.grant ?? origin;
@@ -158,10 +168,16 @@ export function historyOf(creation: Creation, given: readonly Change[]): History
     changes,
     keys,
     key: keys.at(-1) as string,
+    givenUp: status === "valid" ? keys.slice(0, -1) : keys,
     status,
     grant,
     contact: update?.contact ?? creation.contact,
   };
+}
+
+/** Orders requests by key, then by time; 0 only for the same request. */
+export function compareChanges(a: Change, b: Change): number {
+  return a.position - b.position || a.time - b.time || Buffer.compare(a.request, b.request);
 }
 
 /** Returns one request for each successor that a key has signed. */
@@ -170,9 +186,24 @@ export function stepsAt(changes: readonly Change[], position: number): Change[] 
   return steps.filter((one, i) => steps.findIndex(({ next }) => next === one.next) === i);
 }
 
-/** Whether a former registrar has given one of its credentials. Members then refuse the account, and its record. */
-export function isOrphaned(history: History, checks: GrantChecks): boolean {
-  return grantsOf(history).some((grant) => isOfFormerRegistrar(grant, checks));
+/** Whether a former registrar has given the credential in its URL. Members then refuse the account, and its record. */
+export function isOrphaned({ origin }: History, checks: GrantChecks): boolean {
+  return isOfFormerRegistrar(origin, checks);
+}
+
+/** Returns a history without its moves to credentials of former registrars, as a new member would read it. */
+export function withoutEndedMoves(history: History, checks: GrantChecks): History {
+  const changes = history.changes.filter(({ grant }) => grant === undefined || !isOfFormerRegistrar(grant, checks));
+  return changes.length === history.changes.length ? history : historyOf(history.creation, changes);
+}
+
+/** What the holder of an account's key has signed of it. Any tenant can bind a credential to a public key that it has only seen. */
+export const CONSENT = { none: 0, credential: 1, url: 2 } as const;
+
+export function consentOf({ changes, origin }: History): number {
+  // A request to newAccount names a credential, but no account. All other requests name the URL.
+  if (changes.some(({ grant }) => grant === undefined)) return CONSENT.url;
+  return changes.some(({ grant }) => grant?.name === origin.name) ? CONSENT.credential : CONSENT.none;
 }
 
 /** Returns all credentials that an account has had. */

@@ -5,6 +5,7 @@
 import type { Quorum } from "../../../../base/statements/quorum.js";
 import type { Grant } from "../grants.js";
 import { type Change, type History, NO_KEY, grantsOf, historyOf, stepsAt } from "./account-history.js";
+import { SETTINGS, mergeSettings, settingOf, settingsAt } from "./account-settings.js";
 
 /**
  * @param reports at most one of each member @param now seconds since 1970
@@ -13,7 +14,7 @@ import { type Change, type History, NO_KEY, grantsOf, historyOf, stepsAt } from 
 export function mergeHistories(
   own: History | undefined,
   reports: readonly History[],
-  { f, t }: Quorum,
+  { f, t }: Pick<Quorum, "f" | "t">,
   now: number,
 ): History | undefined {
   const count = (has: (report: History) => boolean): number => reports.filter(has).length;
@@ -34,23 +35,54 @@ export function mergeHistories(
     const follows = (one: History, { next }: Change): boolean =>
       stepsOf(one).length === 1 && stepsOf(one)[0]?.next === next;
     const all = stepsAt(sources.flatMap(at), position);
-    const voters = sources.slice(own !== undefined && sources[0] === own ? 1 : 0);
+    const held = sources[0] === own ? own : undefined;
+    const voters = sources.slice(held === undefined ? 0 : 1);
     const agreed = all.find((step) => voters.filter((one) => follows(one, step)).length >= t);
     // A member never exchanges a successor for another, unless t members have that: only one successor can have as many.
-    const known = own !== undefined && sources[0] === own ? stepsOf(own) : [];
+    const known = held === undefined ? [] : stepsOf(held);
     const steps = agreed !== undefined ? [agreed] : known.length > 0 ? known : all.slice(0, 2);
-    const [step] = steps;
-    if (step === undefined) {
-      changes.push(...sources.flatMap(at));
-      break;
+    for (const setting of SETTINGS) {
+      const of = (one: History): Change[] => settingsAt(one, position, setting);
+      changes.push(...mergeSettings(held && of(held), voters.map(of), { f, t }, known.length > 0));
     }
-    // A key that has a successor changes nothing more, so its other requests come from one source.
-    const source = sources.find((one) => stepsOf(one).some(({ next }) => next === step.next)) as History;
-    changes.push(...at(source).filter(({ next }) => next === undefined), ...steps);
+    // Requests without an effect. A key that has a successor adds none, so they then come from one source.
+    const uses = (steps.length === 0 ? sources : sources.slice(0, 1)).flatMap(at);
+    changes.push(...uses.filter((one) => one.next === undefined && settingOf(one) === undefined), ...steps);
+    const [step] = steps;
+    if (step === undefined) break;
     sources = steps.length > 1 || step.next === NO_KEY ? [] : sources.filter((one) => follows(one, step));
   }
   return historyOf(
     first.creation,
     changes.filter(({ grant }) => grant === undefined || isTimely(grant)),
   );
+}
+
+/**
+ * Removes the accounts with a key that another account has given up: a client that signs with that key now may be a thief. As with two successors
+ * in one account, a member believes its own records, or t members. Without either it keeps all such accounts, and serves none of them.
+ * @param reports one list of each member
+ * @param heldWith returns this member's accounts that have or had a key
+ */
+export function withoutRivals(
+  reports: readonly (readonly History[])[],
+  heldWith: (key: string) => readonly History[],
+  { t }: Quorum,
+): History[][] {
+  const votes = reports.map((report) => {
+    // A member that has several accounts for a key votes for none.
+    const accounts = new Map<string, string | undefined>();
+    for (const { id, givenUp } of report)
+      for (const key of givenUp) accounts.set(key, accounts.has(key) ? undefined : id);
+    return accounts;
+  });
+  const isRival = (id: string, key: string): boolean => {
+    const named = votes.flatMap((accounts) => accounts.get(key) ?? []);
+    const believed = [
+      ...heldWith(key).flatMap((one) => (one.givenUp.includes(key) ? [one.id] : [])),
+      ...[...new Set(named)].filter((one) => named.filter((other) => other === one).length >= t),
+    ];
+    return believed.length > 0 && !believed.includes(id);
+  };
+  return reports.map((report) => report.filter(({ id, keys }) => !keys.some((key) => isRival(id, key))));
 }

@@ -8,7 +8,7 @@ import { decodeAcmeAccount } from "../../../core/acme/acme.js";
 import { RECORD_KIND, decodeCertificateRecord } from "../../../core/acme/records.js";
 import { type ServerCertificate, decodeServerCertificate } from "../../../core/acme/server-certificate.js";
 import { checkSignedBySwarm } from "../../../core/x509/x509-authority.js";
-import { accountIn, badRequest, isSignedBy, jwsIn, payloadOf, thumbprintOf } from "../jws.js";
+import { accountIn, badRequest, isSignedBy, jwsIn, payloadOf } from "../jws.js";
 import type { GrantChecks } from "../grants.js";
 import type { AccountBook } from "./account-book.js";
 import { type Held, type Room, Shelf, digestOf } from "./shelf.js";
@@ -27,11 +27,10 @@ export function certificateNamed(identifier: unknown): { readonly authority: str
 const idOf = (serial: Uint8Array): string => digestOf(bytesToHex(serial).replace(/^0+/, ""));
 
 /** The name under which the certificates of an account for the same names are found. @param names ascending */
-export const seriesOf = (owner: string, names: readonly string[]): string => digestOf([owner, ...names].join(" "));
+export const seriesOf = (firstKey: Uint8Array, names: readonly string[]): string =>
+  digestOf([bytesToHex(firstKey), ...names].join(" "));
 
-export interface Issued extends Held, Pick<ServerCertificate, "x509" | "generation"> {
-  /** Thumbprint of the account's first key. */
-  readonly owner: string;
+export interface Issued extends Held, Pick<ServerCertificate, "x509" | "generation" | "account"> {
   /** Ascending. */
   readonly identifiers: readonly string[];
   /** Identifier of the record of its predecessor. */
@@ -84,7 +83,6 @@ export class CertificateBook extends Shelf<Issued> {
   protected read(encoded: Uint8Array, isOwn: boolean): Issued {
     const { fleetId, certificate, order } = decodeCertificateRecord(encoded);
     const { x509, generation, index, account } = decodeServerCertificate(certificate);
-    const owner = Buffer.from(account).toString("base64url");
     const jws = order === null ? undefined : jwsIn(order);
     if (!isOwn) {
       const { groupKey = new Uint8Array(32), signatures, projection, book } = this.#checks();
@@ -100,7 +98,8 @@ export class CertificateBook extends Shelf<Issued> {
         const url = accountIn(jws.header["kid"]);
         const { key: first } = decodeAcmeAccount(url);
         const isOwners =
-          thumbprintOf(first) === owner && (book.at(url)?.keys ?? [first]).some((key) => isSignedBy(key, jws));
+          digestOf(first) === bytesToHex(account) &&
+          (book.at(url)?.keys ?? [first]).some((key) => isSignedBy(key, jws));
         if (!isOwners) throw badRequest("the order is not signed by the account of the certificate");
       }
     }
@@ -110,7 +109,7 @@ export class CertificateBook extends Shelf<Issued> {
       "names",
     );
     const [id, identifiers] = [idOf(x509.serial), [...dns, ...ip.map(addressText)].sort()];
-    const names = [id, seriesOf(owner, identifiers), ...(replaces === undefined ? [] : [replaces])];
+    const names = [id, seriesOf(account, identifiers), ...(replaces === undefined ? [] : [replaces])];
     return {
       id,
       names,
@@ -120,7 +119,7 @@ export class CertificateBook extends Shelf<Issued> {
       digest: digestOf(encoded),
       x509,
       generation,
-      owner,
+      account,
       identifiers,
       replaces,
     };

@@ -3,6 +3,8 @@
  * account until it has read n - f members of the previous committee, among whom an honest one has each change that t of them stored.
  */
 import { setMaxListeners } from "node:events";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
 
 import { ZeroAddress } from "ethers";
 
@@ -24,6 +26,7 @@ import {
 } from "../../../core/acme/records.js";
 import { CA_PATH } from "../../../core/paths.js";
 import { isRefusal } from "../../issuing/collecting.js";
+import { ACME_FOLDER } from "./folder.js";
 import type { SharingOptions } from "./sharing.js";
 import { type Held, ROOM, type Shelf } from "./shelf.js";
 
@@ -38,19 +41,19 @@ const MILLISECONDS = {
   request: 4_000,
   /** Before another attempt, after the disk has failed. */
   again: 10_000,
+  /** Between comparisons with the other members, which bring the changes that this member has missed. */
+  compare: 600_000,
 } as const;
 /** Committees that are read, if too few members of the later ones had taken over their predecessors' records. */
 const COMMITTEES = 3;
-/** Of one member. Honest ones have few: those that depend on a block that only they have read. */
-const INVALID_RECORDS = 256;
 
 export interface HandoverOptions extends Pick<SharingOptions, "signingStatus" | "connect"> {
   /** Accounts first: the records of certificates refer to them. */
   readonly shelves: readonly Shelf[];
   /** Of this validator. */
   readonly account: string;
-  /** File with the number of the last term for which this validator has taken over all earlier records. */
-  readonly path: string;
+  /** Has the files of `ACME_FOLDER`. */
+  readonly folder: string;
   readonly clock: Clock;
   readonly nowSeconds: () => number;
   readonly log: Logger;
@@ -68,9 +71,20 @@ interface Report {
   readonly known: number | null;
 }
 
+/** The result of reading a committee. */
+interface Reading {
+  /** Whether t members have answered, and whether n - f have. Both count this one, if it had a seat. */
+  readonly hasQuorum: boolean;
+  readonly isComplete: boolean;
+  /** Whether an honest member among them had all records of earlier committees. */
+  readonly hasEarlier: boolean;
+}
+
 export class Handover {
   readonly #options: HandoverOptions;
   #known: number | null = null;
+  /** Whether the folder is a backup that was not compared with the other members yet. */
+  #isRestored = false;
   #stop = new AbortController();
   /** Aborted when the records of earlier committees have been read; undefined from then on. */
   #pending: AbortController | undefined;
@@ -82,12 +96,13 @@ export class Handover {
 
   /** Called when a committee takes office, and at each start. Returns before the records are read. */
   async begin(term: Term): Promise<void> {
-    const { path, clock, log } = this.#options;
+    const { folder, clock, log } = this.#options;
     await this.close();
-    const stored = await readIfPresent(path, 64);
+    const stored = await readIfPresent(join(folder, ACME_FOLDER.takenOver), 64);
+    this.#isRestored = (await readIfPresent(join(folder, ACME_FOLDER.restored))) !== undefined;
     this.#known = stored === undefined ? null : Number.parseInt(Buffer.from(stored).toString(), 10) || null;
     const isKnown = this.#known === this.#numberOf(term.office);
-    if (term.holdsSeat && !isKnown) this.#pending ??= new AbortController();
+    if (term.holdsSeat && (!isKnown || this.#isRestored)) this.#pending ??= new AbortController();
     else this.#release();
     // Every request that waits listens to it.
     if (this.#pending !== undefined) setMaxListeners(0, this.#pending.signal);
@@ -104,7 +119,7 @@ export class Handover {
   /** @throws SwarmkeepError `accounts-pending` */
   expectReady(): void {
     if (this.#pending === undefined) return;
-    throw new SwarmkeepError("this validator has not read the ACME accounts of the previous committee yet", {
+    throw new SwarmkeepError("this validator has not read the ACME accounts of the other members yet", {
       kind: "network",
       code: "accounts-pending",
       advice: "Try again in a few seconds.",
@@ -137,7 +152,7 @@ export class Handover {
     }
     const page = shelf.page(digests, after);
     await shelf.flush();
-    return encodeHandoverPage({ ...page, known: this.#known });
+    return encodeHandoverPage({ ...page, known: this.#vouchedFor });
   }
 
   /** Resolves when nothing more is written. */
@@ -151,37 +166,60 @@ export class Handover {
     return this.#options.signingStatus.projection.termOf(office);
   }
 
+  /** The last term for which others may rely on this validator to have all earlier records. */
+  get #vouchedFor(): number | null {
+    return this.#isRestored ? null : this.#known;
+  }
+
   #release(): void {
     this.#pending?.abort();
     this.#pending = undefined;
   }
 
-  async #takeOver({ office, time }: Term, signal: AbortSignal): Promise<void> {
-    const { signingStatus, nowSeconds, path } = this.#options;
-    const read = (from: Office, patience = 0): Promise<boolean> =>
-      this.#read(from, office, Math.max(patience, MILLISECONDS.other), signal);
-    const left = MILLISECONDS.previous - 1000 * (nowSeconds() - time);
-    if (this.#pending !== undefined) {
-      let from = signingStatus.projection.takeoverOf(office)?.before;
-      // The members of a committee that was removed from office, or replaced by the root CA, may be gone.
-      const isGone =
-        office.ceremony < (from?.ceremony ?? 0n) || signingStatus.projection.recoveries.has(office.ceremony);
-      for (let count = 0; from !== undefined && count < COMMITTEES; count++) {
-        if (await read(from, count === 0 && !isGone ? left : 0)) break;
-        from = signingStatus.projection.takeoverOf(from)?.before;
+  /** Runs until the term ends. */
+  async #takeOver(term: Term, signal: AbortSignal): Promise<void> {
+    const { folder, clock, log } = this.#options;
+    const number = this.#numberOf(term.office);
+    for (;;) {
+      const hasEarlier = this.#known === number || (await this.#readEarlier(term, signal));
+      // A member that comes late, or has lost its disk, also lacks the changes of this term.
+      let own: Reading;
+      do own = await this.#read(term.office, term.office, MILLISECONDS.other, signal);
+      while (!own.hasQuorum && this.#pending !== undefined);
+      if (!hasEarlier && !own.hasEarlier) {
+        log.warn("too few earlier members have given their records of ACME; they are asked again later");
+      } else if (this.#known !== number) {
+        await writeAtomically(join(folder, ACME_FOLDER.takenOver), `${number}\n`);
+        this.#known = number;
       }
-      // A member that comes late may have found nobody of the previous committee.
-      if (left <= 0) await read(office);
-      await writeAtomically(path, `${this.#numberOf(office)}\n`);
-      this.#known = this.#numberOf(office);
+      if (this.#isRestored) await rm(join(folder, ACME_FOLDER.restored), { force: true });
+      this.#isRestored = false;
       signal.throwIfAborted();
       this.#release();
+      await clock.sleep(own.hasQuorum ? MILLISECONDS.compare : MILLISECONDS.again, signal);
     }
-    await read(office);
   }
 
-  /** Takes the records of a committee. @returns whether an honest member among those that answered had all earlier ones */
-  async #read(from: Office, office: Office, patience: number, signal: AbortSignal): Promise<boolean> {
+  /** Takes the records of earlier committees. @returns whether n - f members of each one have answered */
+  async #readEarlier({ office, time }: Term, signal: AbortSignal): Promise<boolean> {
+    const { signingStatus, nowSeconds } = this.#options;
+    const { projection } = signingStatus;
+    let from = projection.takeoverOf(office)?.before;
+    // The members of a committee that was removed from office, or replaced by the root CA, may be gone.
+    const isGone = office.ceremony < (from?.ceremony ?? 0n) || projection.recoveries.has(office.ceremony);
+    const left = isGone ? 0 : MILLISECONDS.previous - 1000 * (nowSeconds() - time);
+    let isComplete = true;
+    for (let count = 0; from !== undefined && count < COMMITTEES; count++) {
+      const reading = await this.#read(from, office, Math.max(count === 0 ? left : 0, MILLISECONDS.other), signal);
+      isComplete &&= reading.isComplete;
+      if (reading.hasEarlier) break;
+      from = projection.takeoverOf(from)?.before;
+    }
+    return isComplete;
+  }
+
+  /** Takes the records of a committee. */
+  async #read(from: Office, office: Office, patience: number, signal: AbortSignal): Promise<Reading> {
     const { shelves, account, connect, clock } = this.#options;
     const accounts = new Map(from.committee.flatMap((one, i) => (one === ZeroAddress ? [] : [[i + 1, one] as const])));
     const [own, quorum] = [seatOf(accounts, account), quorumOf(from.committee.length)];
@@ -222,28 +260,37 @@ export class Handover {
       );
       await shelf.flush();
     }
-    const known = [...reports.map((report) => report.known), ...(own === undefined ? [] : [this.#known])];
-    return known.filter((number) => number !== null && number >= this.#numberOf(from)).length > quorum.f;
+    const known = [...reports.map((report) => report.known), ...(own === undefined ? [] : [this.#vouchedFor])];
+    return {
+      hasQuorum: known.length >= quorum.t,
+      isComplete: known.length >= quorum.a,
+      hasEarlier: known.filter((number) => number !== null && number >= this.#numberOf(from)).length > quorum.f,
+    };
   }
 
-  /** Reads a member's records of one kind, up to twice the room of all fleets. */
+  /**
+   * Reads a member's records of one kind, up to three times the room of all fleets, which deactivations may exceed. Invalid records are
+   * skipped: an honest member has many after a fleet has changed hands.
+   */
   async #pages(
     shelf: Shelf,
     request: Omit<HandoverRequest, "after">,
     post: (body: Uint8Array) => Promise<Uint8Array>,
   ): Promise<{ items: Held[]; known: number | null }> {
-    const most = 2 * this.#options.signingStatus.projection.fleets.size * ROOM.fleet.bytes;
+    const most = 3 * this.#options.signingStatus.projection.fleets.size * ROOM.fleet.bytes;
     const items: Held[] = [];
-    for (let [after, size, invalid]: [Uint8Array | null, number, number] = [null, 0, 0]; ;) {
+    for (let [after, size]: [Uint8Array | null, number] = [null, 0]; ;) {
       const { records, next, known } = decodeHandoverPage(await post(encodeHandoverRequest({ ...request, after })));
       for (const record of records) {
         const item = shelf.verified(record);
-        if (item === undefined) invalid++;
-        else items.push(item);
+        if (item !== undefined) items.push(item);
         size += record.length;
       }
-      if (invalid > INVALID_RECORDS || size > most || (next !== null && records.length === 0)) {
-        throw malformed("handoverPage.records", `have ${size} bytes by now, and ${invalid} are invalid`);
+      if (size > most || (next !== null && records.length === 0)) {
+        throw malformed(
+          "handoverPage.records",
+          `have ${size} bytes by now, and ${records.length} are in the last page`,
+        );
       }
       if (next === null) return { items, known };
       after = next;

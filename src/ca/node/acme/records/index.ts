@@ -17,13 +17,12 @@ import type { GrantChecks } from "../grants.js";
 import { type Subscriber, type SubscriberChecks, expectSubscriber } from "../subscriber.js";
 import { AccountBook } from "./account-book.js";
 import { CertificateBook } from "./certificate-book.js";
+import { ACME_FOLDER } from "./folder.js";
 import { Handover, type HandoverOptions, type Term } from "./handover.js";
 import { Sharing } from "./sharing.js";
 import { type Room, type Shelf, digestOf } from "./shelf.js";
 
-export interface RecordsOptions
-  extends Omit<HandoverOptions, "shelves" | "path">, Pick<GrantChecks, "context" | "signatures"> {
-  readonly folder: string;
+export interface RecordsOptions extends Omit<HandoverOptions, "shelves">, Pick<GrantChecks, "context" | "signatures"> {
   readonly room?: Room;
 }
 
@@ -37,20 +36,20 @@ export class AcmeRecords {
   private constructor(options: RecordsOptions) {
     const { folder, room, signingStatus } = options;
     this.#options = options;
-    this.accounts = new AccountBook(join(folder, "accounts"), () => this.checks, room);
+    this.accounts = new AccountBook(join(folder, ACME_FOLDER.accounts), () => this.checks, room);
     this.certificates = new CertificateBook(
-      join(folder, "certificates"),
+      join(folder, ACME_FOLDER.certificates),
       () => ({ ...this.checks, groupKey: signingStatus.committee?.keys.ed25519, book: this.accounts }),
       room,
     );
     const shelves = [this.accounts, this.certificates];
-    this.handover = new Handover({ ...options, shelves, path: join(folder, "taken-over") });
+    this.handover = new Handover({ ...options, shelves });
     this.sharing = new Sharing({ ...options, ready: () => this.handover.ready() });
   }
 
   /** @throws SwarmkeepError `record-damaged` */
   static async open(options: RecordsOptions): Promise<AcmeRecords> {
-    for (const name of ["accounts", "certificates"]) await makeFolder(join(options.folder, name));
+    for (const name of [ACME_FOLDER.accounts, ACME_FOLDER.certificates]) await makeFolder(join(options.folder, name));
     const records = new AcmeRecords(options);
     await Promise.all([records.accounts.load(), records.certificates.load()]);
     return records;

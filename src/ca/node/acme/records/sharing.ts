@@ -39,6 +39,10 @@ export interface Shared<Item> {
   readonly isComplete: boolean;
   /** Returns whether t members hold a record of this description. */
   isHeld(has: (item: Item) => boolean): boolean;
+  /** Like `isHeld`, but also counts the members of Swarmkeep 0.2.0, which need no record to serve a new account. */
+  isAccepted(has: (item: Item) => boolean): boolean;
+  /** The records in all answers. */
+  readonly reported: readonly Item[];
   /** Whether t members have answered that store records: those of Swarmkeep 0.2.0 do not. */
   readonly canStore: boolean;
 }
@@ -102,7 +106,9 @@ export class Sharing {
   async #round<Item extends Held>(shelf: Shelf<Item>, name: string): Promise<Shared<Item>> {
     const own = await stored(shelf, name);
     const { committee, signer } = this.#options.signingStatus;
-    if (committee === undefined) return { isComplete: false, canStore: false, isHeld: () => false };
+    if (committee === undefined) {
+      return { isComplete: false, canStore: false, reported: [], isHeld: () => false, isAccepted: () => false };
+    }
     const { epoch, quorum } = committee;
     const records = own.map(({ encoded }) => encoded);
     const body = encodeRecordExchange({ kind: shelf.kind, epoch, name: hexToBytes(name), records });
@@ -126,10 +132,13 @@ export class Sharing {
     const answers = [...reports];
     shelf.take(answers, quorum);
     await shelf.flush();
+    const holders = (has: (item: Item) => boolean): number => answers.filter((report) => report.some(has)).length;
     return {
       isComplete: answers.length + released >= quorum.t,
       canStore: answers.length >= quorum.t,
-      isHeld: (has) => answers.filter((report) => report.some(has)).length >= quorum.t,
+      reported: answers.flat(),
+      isHeld: (has) => holders(has) >= quorum.t,
+      isAccepted: (has) => holders(has) + released >= quorum.t,
     };
   }
 }

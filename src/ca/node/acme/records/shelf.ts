@@ -25,7 +25,7 @@ export const ROOM = {
 export type Room = Readonly<Record<keyof typeof ROOM, { readonly records: number; readonly bytes: number }>>;
 
 const FILE = /^[0-9a-f]{64}\.cbor$/;
-const FILES_AT_ONCE = 16;
+export const FILES_AT_ONCE = 16;
 /** Most members report the same bytes. */
 const KEPT_VERDICTS = 256;
 
@@ -52,7 +52,7 @@ export abstract class Shelf<Item extends Held = Held> {
   readonly #byDigest = new Map<string, Item>();
   readonly #byName = new Map<string, Set<Item>>();
   readonly #byFleet = new Map<number, Set<Item>>();
-  readonly #verified: Pick<BoundedMap<string, Item>, "remember"> = new BoundedMap(KEPT_VERDICTS);
+  readonly #verified: Map<string, Item> = new BoundedMap(KEPT_VERDICTS);
   readonly #unwritten = new Set<string>();
   readonly #writing = new WorkQueue();
 
@@ -98,9 +98,11 @@ export abstract class Shelf<Item extends Held = Held> {
     const digest = digestOf(encoded);
     try {
       // A copy, since a decoded record is a view of its whole message.
-      return (
-        this.#byDigest.get(digest) ?? this.#verified.remember(digest, () => this.read(Uint8Array.from(encoded), false))
-      );
+      const item =
+        this.#byDigest.get(digest) ?? this.#verified.get(digest) ?? this.read(Uint8Array.from(encoded), false);
+      // A part that was left out may be valid after the next block.
+      if (item.encoded.length === encoded.length) this.#verified.set(digest, item);
+      return item;
     } catch (error) {
       if (error instanceof SwarmkeepError) return undefined;
       throw error;

@@ -1,0 +1,51 @@
+/**
+ * The order of the requests that set an account's credential or contacts (docs/protocol.md, section 23.5). A validator can withhold such a
+ * request, and has chosen the time in it, so a later time alone does not let one request replace another.
+ */
+import type { Quorum } from "../../../../base/statements/quorum.js";
+import { linkTo } from "../nonces.js";
+import { type Change, type History, compareChanges } from "./account-history.js";
+
+export const SETTINGS = ["grant", "contact"] as const;
+export type Setting = (typeof SETTINGS)[number];
+
+export function settingOf(change: Change): Setting | undefined {
+  return SETTINGS.find((setting) => change[setting] !== undefined);
+}
+
+/** Returns the requests of one key for one setting, the one in force last. */
+export function settingsAt({ changes }: History, position: number, setting: Setting): Change[] {
+  return changes.filter((one) => one.position === position && one[setting] !== undefined);
+}
+
+/** Whether a request was signed after another one. Only times are compared if an earlier release has taken the other one. */
+export function mayReplace(change: Change, last: Change | undefined): boolean {
+  if (last === undefined) return true;
+  return compareChanges(change, last) > 0 && (last.link === undefined || change.link === linkTo(last.request));
+}
+
+/**
+ * Combines lists of `settingsAt`.
+ * @param own undefined if this member has no record of the key
+ * @param isFinal whether the key is known to have a successor, so that a further request may be a thief's
+ */
+export function mergeSettings(
+  own: readonly Change[] | undefined,
+  reports: readonly (readonly Change[])[],
+  { f, t }: Pick<Quorum, "f" | "t">,
+  isFinal: boolean,
+): Change[] {
+  const kept = [...(own ?? [])];
+  for (const change of reports.flat().sort(compareChanges)) {
+    const isSame = (other: Change): boolean => compareChanges(change, other) === 0;
+    if (kept.some(isSame)) continue;
+    const holders = reports.filter((report) => report.some(isSame)).length;
+    let isTaken: boolean;
+    // One honest member may be the only one to report an acknowledged request, but t members cannot lack it.
+    if (own === undefined) isTaken = reports.length - holders < t;
+    else if (isFinal) isTaken = holders >= t;
+    else isTaken = holders > f || mayReplace(change, kept.toSorted(compareChanges).at(-1));
+    if (isTaken) kept.push(change);
+  }
+  return kept;
+}

@@ -1,0 +1,287 @@
+/** Ownership of ACME accounts, beside a dishonest validator that has another tenant's credentials, seen requests and replaced keys. */
+import { X509Certificate } from "node:crypto";
+
+import { p256 } from "@noble/curves/nist.js";
+import { expect } from "chai";
+import { Wallet } from "ethers";
+
+import { encodeAcmeAccount, encodeAcmeOrder } from "../../../../src/ca/core/acme/acme.js";
+import {
+  RECORD_KIND,
+  encodeAccountRecord,
+  encodeHandoverPage,
+  encodeRecordExchange,
+  encodeRecordList,
+} from "../../../../src/ca/core/acme/records.js";
+import { decodeEnrolmentCodes, encodeEnrolmentCodes } from "../../../../src/ca/core/est/enrolment-codes.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
+import { makeCertificateRequest } from "../../../../src/ca/core/x509/csr-proofs.js";
+import { accountIn, jwsIn } from "../../../../src/ca/node/acme/jws.js";
+import { readHistory } from "../../../../src/ca/node/acme/records/account-history.js";
+import { expectServerRevocation } from "../../../../src/ca/node/acme/server-revocation.js";
+import { expectSubscriber } from "../../../../src/ca/node/acme/subscriber.js";
+import { registerFleet, transferFleet } from "../../../base/ledger/support/events.js";
+import { removeScratchFolders } from "../../../base/runtime/scratch.js";
+import { NOW, checks, p256Holder, trust } from "../../core/fixtures.js";
+import { BASE } from "../est/est-world.js";
+import { AcmeClient } from "./acme-client.js";
+import { AcmeMesh, DOMAIN, binding } from "./acme-mesh.js";
+import { AcmeUser, type Binding, send } from "./acme-user.js";
+
+const NAME = `shop.${DOMAIN}`;
+const [NAMES, MEMBERS, DAY] = [[NAME], [1, 2, 3, 4], 86_400];
+const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
+const tenant = Wallet.createRandom();
+const ofTenant = () => binding({ by: tenant, fleetId: 2, index: 1_024, scope: "grp:a" });
+const ofDevice = (offset: number) => binding({ index: BASE + offset, expiry: NOW + 365 * DAY });
+
+describe("the owner of an ACME account", () => {
+  let mesh: AcmeMesh;
+  let user: AcmeUser;
+  const given = ofDevice(0);
+
+  beforeEach(async () => {
+    mesh = await AcmeMesh.start();
+    const fleet = { fleetId: 2, base: 1_024, count: 1, registrar: tenant.address, expiry: 1n << 40n };
+    registerFleet(mesh.world.signingStatus.projection, fleet);
+    user = new AcmeUser(mesh.at(1));
+    await user.register(given);
+    await mesh.spread(user);
+  });
+  afterEach(() => mesh.close());
+  after(removeScratchFolders);
+
+  const endTenant = () => transferFleet(mesh.world.signingStatus.projection, 2, `0x${"12".repeat(20)}`);
+  const devices = (numbers = MEMBERS) => numbers.map((number) => (mesh.recordOf(user, number)?.index ?? 0) - BASE);
+  const outcomes = (of: AcmeUser, numbers = MEMBERS): Promise<string[]> =>
+    Promise.all(numbers.map(async (number) => (await of.at(mesh.at(number)).order(NAMES)).outcome));
+  /** Returns a client's key under the URL of another credential. */
+  const under = (credential: Uint8Array, { client, key } = user): AcmeUser =>
+    new AcmeUser(
+      mesh.at(1),
+      client,
+      `https://other/acme/account?id=${base64url(encodeAcmeAccount({ credential, key }))}`,
+    );
+  const recordOf = (of: AcmeUser, ...signed: Uint8Array[]): Uint8Array => {
+    const requests = signed.map((request) => ({ position: 0, request, proof: null }));
+    return encodeAccountRecord({ account: accountIn(of.kid), contact: [], requests });
+  };
+  const succession = (of: AcmeUser, next: AcmeClient) => of.sign(of.server.directory.keyChange, of.succession(next));
+
+  function registration({ keyId, hmacKey }: Binding, header = {}, more = {}): Promise<Uint8Array> {
+    const { newAccount } = user.server.directory;
+    return user.sign(
+      newAccount,
+      { externalAccountBinding: user.client.binding(keyId, hmacKey, newAccount), ...more },
+      header,
+    );
+  }
+
+  async function offer(...records: Uint8Array[]): Promise<void> {
+    const body = encodeRecordExchange({ kind: RECORD_KIND.account, epoch: 1, name: new Uint8Array(32), records });
+    await Promise.all(MEMBERS.map((number) => mesh.call(4, number, CA_PATH.acmeRecord, body)));
+  }
+
+  /** Has member 4 answer with these records from now on. */
+  function report(...records: Uint8Array[]): void {
+    mesh.lies.set(4, async (path) =>
+      path === CA_PATH.acmeRecord
+        ? encodeRecordList(records)
+        : encodeHandoverPage({ records, next: null, known: 1_000 }),
+    );
+  }
+
+  async function changeKey(): Promise<AcmeUser> {
+    const next = new AcmeClient();
+    expect((await user.changeKey(next)).outcome).to.equal("200");
+    if (mesh.away.size === 0) await mesh.spread(user);
+    return user.at(mesh.at(1), next);
+  }
+
+  /** Returns a second account that begins with the user's first key, and has changed to a thief's. */
+  async function rival(credential: Uint8Array): Promise<{ thief: AcmeUser; record: Uint8Array }> {
+    const [second, next] = [under(credential), new AcmeClient()];
+    return { thief: second.at(mesh.at(1), next), record: recordOf(second, await succession(second, next)) };
+  }
+
+  /** Returns how many members would certify the name for an account, without a further challenge. */
+  async function signers(of: AcmeUser): Promise<number> {
+    const holder = p256Holder("another server");
+    const csr = await makeCertificateRequest({ commonName: NAME, key: holder.key, names: NAMES }, async (one) =>
+      holder.sign(one),
+    );
+    const request = await of.sign("https://other/acme/finalize", { csr: base64url(csr) });
+    const order = { period: Math.floor(NOW / 3_600), k: 1, notBefore: NOW, account: accountIn(of.kid), request };
+    return (await mesh.judge(encodeAcmeOrder(order))).filter(({ status }) => status === "fulfilled").length;
+  }
+
+  /** Returns how many members would revoke the device of a certificate for an account. */
+  async function revokers(of: AcmeUser, chain: string): Promise<number> {
+    const certificate = base64url(new X509Certificate(chain).raw);
+    const body = await of.sign(of.server.directory.revokeCert, { certificate, reason: 1 });
+    return MEMBERS.filter((number) => {
+      const signerOf = (account: Uint8Array) => expectSubscriber(account, mesh.at(number).records.checks);
+      try {
+        return expectServerRevocation(body, { ...trust, now: NOW, signerOf }, checks.device).endsDevice;
+      } catch {
+        return false;
+      }
+    }).length;
+  }
+
+  it("shares neither proofs nor certificates with a second account of a replaced key", async () => {
+    const owner = await changeKey();
+    const chain = await owner.certificate(NAMES);
+    const codes = decodeEnrolmentCodes(given.credential);
+    const signature = Uint8Array.from(codes.signature).with(64, (codes.signature[64] as number) - 27);
+    const credentials = {
+      "the same credential with another v": encodeEnrolmentCodes({ ...codes, signature }),
+      "another tenant's": ofTenant().credential,
+      "another one of the same device": ofDevice(0).credential,
+    };
+    for (const [name, credential] of Object.entries(credentials)) {
+      const { thief, record } = await rival(credential);
+      await offer(record);
+      expect([await signers(thief), await revokers(thief, chain)], name).to.deep.equal([0, 0]);
+    }
+    expect([await signers(owner), await revokers(owner, chain)]).to.deep.equal([4, 4]);
+  });
+
+  it("shares neither orders, proofs nor certificates with another device's account of the same key", async () => {
+    const [chain, other] = [await user.certificate(NAMES), under(ofDevice(1).credential)];
+    const { status } = await other.post((await user.order(NAMES)).location);
+    expect([status, await signers(other), await revokers(other, chain)]).to.deep.equal([404, 0, 0]);
+    await user.register(ofDevice(2));
+    expect(await revokers(user, chain), "after a move").to.equal(4);
+  });
+
+  it("keeps it at a handover if t members have the change of key", async () => {
+    const owner = await changeKey();
+    const { thief, record } = await rival(ofDevice(0).credential);
+    report(record);
+    await mesh.rotate([5, 6, 7, 8]);
+    expect([await outcomes(owner, [5]), await outcomes(thief, [5])]).to.deep.equal([["201"], ["401 unauthorized"]]);
+  });
+
+  it("is not replaced by a thief at members that cannot tell the two apart", async () => {
+    mesh.away.add(3);
+    await changeKey();
+    mesh.away.clear();
+    const { thief, record } = await rival(ofDevice(0).credential);
+    await offer(record);
+    report(record);
+    await mesh.rotate([3, 4, 5, 6]);
+    await mesh.rotate([3, 4, 7, 8]);
+    expect(await outcomes(thief, [7, 8])).to.deep.equal(["401 unauthorized", "401 unauthorized"]);
+  });
+
+  it("keeps a replaced key out when the thief has filled the record", async () => {
+    const next = new AcmeClient();
+    const padded = Array.from({ length: 8 }, () => registration(ofTenant(), {}, { padding: "x".repeat(6_500) }));
+    await user.changeKey(next);
+    report(recordOf(user, ...(await Promise.all(padded)), await succession(user, next)));
+    mesh.away.add(3);
+    await mesh.rotate([5, 6, 7, 8]);
+    expect([await outcomes(user.at(mesh.at(5), next), [5]), await outcomes(user, [5])]).to.deep.equal([
+      ["201"],
+      ["400 malformed"],
+    ]);
+  });
+
+  it("keeps a replaced key out when the fleet that the account had moved to changes hands", async () => {
+    await user.order(NAMES);
+    expect((await user.register(ofTenant())).outcome).to.equal("200");
+    const owner = await changeKey();
+    endTenant();
+    await mesh.rotate([1, 5, 6, 7]);
+    expect(devices([1, 5])).to.deep.equal([0, 0]);
+    expect([await outcomes(owner, [5]), await outcomes(user, [5])]).to.deep.equal([["201"], ["400 malformed"]]);
+  });
+
+  it("does not lose it to a tenant that has seen its registration", async () => {
+    const planted = under(ofTenant().credential);
+    await offer(recordOf(planted, await registration(given)));
+    expect(mesh.recordOf(planted, 2)).to.equal(undefined);
+    endTenant();
+    expect(await outcomes(user)).to.deep.equal(["201", "201", "201", "201"]);
+  });
+
+  it("gets an account of its own if a tenant has bound its key first", async () => {
+    const late = new AcmeUser(mesh.at(1));
+    await offer(recordOf(under(ofTenant().credential, late)));
+    expect((await late.register(given)).outcome).to.equal("201");
+    expect((await late.find()).location).to.equal(late.url);
+    endTenant();
+    expect(await outcomes(late)).to.deep.equal(["201", "201", "201", "201"]);
+  });
+
+  it("gets a certificate for a server's key that a tenant has bound", async () => {
+    const server = new AcmeUser(mesh.at(1));
+    await offer(recordOf(under(ofTenant().credential, server)));
+    const holder = { ...p256Holder(), ...server.client.holder };
+    expect(await user.certificate(NAMES, {}, holder)).to.include("BEGIN CERTIFICATE");
+  });
+
+  it("keeps credential and contacts when withheld requests with a post-dated nonce are shown", async () => {
+    const issued = (await send(mesh.agent, "HEAD", user.server.directory.newNonce)).headers["replay-nonce"];
+    const withheld: Uint8Array[] = [];
+    for (const bytes of [Buffer.alloc(24), Buffer.from(String(issued), "base64url")]) {
+      bytes.writeBigUInt64BE(BigInt(NOW + DAY) * 1_000_000n);
+      const header = { nonce: base64url(bytes) };
+      withheld.push(await registration(given, header), await registration(ofDevice(2), header));
+      withheld.push(await user.sign(user.url, { contact: [] }, header));
+    }
+    const contact = ["mailto:ops@example.test"];
+    await user.register(ofDevice(1));
+    await user.update({ contact });
+    await mesh.spread(user);
+    mesh.world.now += DAY;
+    for (const request of withheld) await offer(recordOf(user, request));
+    report(recordOf(user, ...withheld));
+    await mesh.rotate([1, 2, 4, 5]);
+    expect(devices([1, 2, 3, 5])).to.deep.equal([1, 1, 1, 1]);
+    expect([1, 5].map((number) => mesh.recordOf(user, number)?.contact)).to.deep.equal([contact, contact]);
+  });
+
+  it("moves it back at another validator, with the nonce of the refusal or with a new one", async () => {
+    await user.register(ofDevice(1));
+    const [second, third] = [user.at(mesh.at(2)), user.at(mesh.at(3))];
+    expect([(await second.register(given)).outcome, (await second.register(given)).outcome]).to.deep.equal([
+      "400 badNonce",
+      "200",
+    ]);
+    const { headers } = await third.register(ofDevice(2));
+    user = third;
+    const request = await registration(ofDevice(2), { nonce: headers["replay-nonce"] });
+    expect((await send(mesh.agent, "POST", third.server.directory.newAccount, request)).outcome).to.equal("200");
+    await mesh.spread(user);
+    expect(devices()).to.deep.equal([2, 2, 2, 2]);
+  });
+
+  it("moves it repeatedly at a validator of Swarmkeep 0.3.0, whose nonces have no link", async () => {
+    for (const offset of [1, 2]) {
+      const nonce = Buffer.alloc(24, 7);
+      nonce.writeBigUInt64BE(BigInt(NOW + offset) * 1_000_000n);
+      await offer(recordOf(user, await registration(ofDevice(offset), { nonce: base64url(nonce) })));
+    }
+    expect(devices()).to.deep.equal([2, 2, 2, 2]);
+  });
+
+  it("keeps a move that a validator leaves out when it passes on a change of key", async () => {
+    await user.register(ofDevice(1));
+    await mesh.spread(user);
+    await offer(recordOf(user, await succession(user, new AcmeClient())));
+    expect([devices(), mesh.recordOf(user, 2)?.keys.length]).to.deep.equal([[1, 1, 1, 1], 2]);
+  });
+
+  it("may sign with either s, and has the same record for both", async () => {
+    const request = await user.sign(user.url, { contact: [] });
+    const { r, s } = p256.Signature.fromBytes(jwsIn(request).signature);
+    const [one, other] = [s, p256.Point.Fn.neg(s)].map((value) => {
+      const signature = base64url(new p256.Signature(r, value).toBytes());
+      const sent = Buffer.from(JSON.stringify({ ...(JSON.parse(request.toString()) as object), signature }));
+      return readHistory(recordOf(user, sent), mesh.at(1).records.checks).digest;
+    });
+    expect(one).to.equal(other);
+  });
+});
