@@ -149,9 +149,11 @@ export class EstDevices {
     return positions;
   }
 
-  /** Sends a device's request with this code. */
+  /** Sends a device's request with this code. The server is not verified, since its clock may be set ahead. */
   present(member: ValidatorProcess, position: number, code: string): Promise<Answer> {
-    return persistently(() => this.#post(member, "simpleenroll", position, "-u", `${this.index(position)}:${code}`));
+    return persistently(() =>
+      this.#post(member, "simpleenroll", position, "-k", "-u", `${this.index(position)}:${code}`),
+    );
   }
 
   async code(position: number): Promise<string> {

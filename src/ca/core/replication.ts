@@ -1,6 +1,6 @@
 /** Messages with which a validator reads the records of another validator (docs/protocol/replication.md). */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
-import { bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
+import { boolean, bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
 
 /** Length in bytes of a record's id, and of a digest over ids and ranks. */
 export const ID_LENGTH = 16;
@@ -29,6 +29,8 @@ export interface RecordSummary {
   readonly term: number;
   /** The last term for which the validator has taken over the records of earlier committees. */
   readonly readyTerm: number;
+  /** Whether the validator was restored from a backup, and may still lack records that it acknowledged. */
+  readonly isRestored: boolean;
   readonly kinds: readonly { readonly name: string; readonly digest: Uint8Array }[];
 }
 
@@ -62,11 +64,12 @@ const readId = bytes(ID_LENGTH);
 const readSummary = tuple<RecordSummary>({
   term: uint(),
   readyTerm: uint(),
+  isRestored: boolean,
   kinds: list(tuple({ name: readName, digest: readId }), 0, REPLICATION_LIMITS.kinds),
 });
 
-export function encodeRecordSummary({ term, readyTerm, kinds }: RecordSummary): Uint8Array {
-  return encodeCbor([term, readyTerm, kinds.map(({ name, digest }) => [name, digest])]);
+export function encodeRecordSummary({ term, readyTerm, isRestored, kinds }: RecordSummary): Uint8Array {
+  return encodeCbor([term, readyTerm, isRestored, kinds.map(({ name, digest }) => [name, digest])]);
 }
 
 /** @throws Refusal `malformed` */

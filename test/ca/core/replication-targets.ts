@@ -12,6 +12,7 @@ export const replicationTargets: readonly FuzzTarget[] = [
   target(messages.decodeRecordSummary, messages.encodeRecordSummary, {
     term: 2,
     readyTerm: 1,
+    isRestored: true,
     kinds: [{ name: "codes", digest: id }],
   }),
   target(messages.decodeListingRequest, messages.encodeListingRequest, {

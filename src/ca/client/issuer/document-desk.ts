@@ -18,9 +18,13 @@ export const DRAFT_SECONDS = 6 * 86_400;
 export class DocumentDesk<T extends Signed> {
   readonly #kind: DocumentKind<T>;
   readonly #folder: string;
-  readonly #mesh: Pick<OperatedMesh, "holders" | "quorum">;
+  readonly #mesh: Pick<OperatedMesh, "holders" | "currentHolders" | "quorum">;
 
-  constructor(kind: DocumentKind<T>, folder: string, mesh: Pick<OperatedMesh, "holders" | "quorum">) {
+  constructor(
+    kind: DocumentKind<T>,
+    folder: string,
+    mesh: Pick<OperatedMesh, "holders" | "currentHolders" | "quorum">,
+  ) {
     this.#kind = kind;
     this.#folder = folder;
     this.#mesh = mesh;
@@ -35,13 +39,14 @@ export class DocumentDesk<T extends Signed> {
     const { holders, quorum } = this.#mesh;
     const stored = await readIfPresent(join(this.#folder, kind.file), kind.maximumLength);
     const own = stored && kind.verify(stored);
-    const { newest, answering } = await fetchDocument(kind, holders);
-    if (answering <= quorum.f) {
-      throw new SwarmkeepError(`only ${answering} validators answered, but ${quorum.f + 1} are needed`, {
+    const { newest, answeringMembers: answering } = await fetchDocument(kind, holders);
+    // Any n - f members include an honest one of the t that stored the last version.
+    if (answering < quorum.a) {
+      throw new SwarmkeepError(`only ${answering} members answered, but ${quorum.a} are needed`, {
         kind: "network",
         code: "validators-unreachable",
         advice: "Check that the validators run and can be reached from this machine. Nothing was signed.",
-        details: { answering, needed: quorum.f + 1 },
+        details: { answering, needed: quorum.a },
       });
     }
     return own === undefined || (newest !== undefined && kind.numberOf(newest) >= kind.numberOf(own)) ? newest : own;
@@ -76,7 +81,7 @@ export class DocumentDesk<T extends Signed> {
    */
   async publish(document: T): Promise<Published> {
     const needed = this.#mesh.quorum.t;
-    const published = await publishDocument(this.#kind, document, this.#mesh.holders);
+    const published = await publishDocument(this.#kind, document, () => this.#mesh.currentHolders());
     if (published.members >= needed) return published;
     const { members, failures } = published;
     const problem = `only ${members} members have stored the ${this.#kind.name}, but ${needed} are needed`;

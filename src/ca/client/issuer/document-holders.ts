@@ -12,6 +12,7 @@ const TIMEOUT_MILLISECONDS = 5_000;
 const MAXIMUM_ANSWER_BYTES = 65_536;
 
 export interface DocumentHolder {
+  readonly account: string;
   readonly endpoint: string;
   readonly isInOffice: boolean;
   /** GET, or POST with a body. @throws SwarmkeepError of kind `network`; RemoteError */
@@ -30,9 +31,15 @@ export async function documentHolders(
   const accounts = candidates.filter((account) => which === "all" || committee.includes(account));
   const entries = await Promise.all(accounts.map((account) => contracts.registry.validator(account)));
   return entries.flatMap(({ endpoint, tlsPin, state }, position) => {
-    const isInOffice = committee.includes(accounts[position] as string);
+    const account = accounts[position] as string;
+    const isInOffice = committee.includes(account);
     if (!isInOffice && VALIDATOR_STATES[Number(state)] !== "active") return [];
-    return { endpoint, isInOffice, request: (path, body) => requestOnce(endpoint, fromHex0x(tlsPin), path, body) };
+    return {
+      account,
+      endpoint,
+      isInOffice,
+      request: (path, body) => requestOnce(endpoint, fromHex0x(tlsPin), path, body),
+    };
   });
 }
 
@@ -53,6 +60,7 @@ export interface Fetched<T> {
   /** Numbers of the holders that have it, and of those that answered at all. */
   readonly holding: number;
   readonly answering: number;
+  readonly answeringMembers: number;
 }
 
 /** Asks all holders for their version. */
@@ -62,10 +70,13 @@ export async function fetchDocument<T extends Signed>(
 ): Promise<Fetched<T>> {
   const answers = await Promise.allSettled(holders.map(async (each) => kind.verify(await each.request(kind.path))));
   const valid = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value as T] : []));
-  const without = answers.filter((answer) => answer.status === "rejected" && isAbsent(answer.reason));
-  const [newest] = valid.toSorted((a, b) => kind.numberOf(b) - kind.numberOf(a));
+  const answering = answers.flatMap((one, i) =>
+    one.status === "fulfilled" || isAbsent(one.reason) ? [holders[i]] : [],
+  );
+  const answeringMembers = answering.filter((holder) => holder?.isInOffice).length;
+  const [newest] = valid.toSorted((a, b) => kind.numberOf(b) - kind.numberOf(a) || kind.timeOf(b) - kind.timeOf(a));
   const holding = valid.filter(({ encoded }) => newest !== undefined && equalBytes(encoded, newest.encoded));
-  return { newest, holding: holding.length, answering: valid.length + without.length };
+  return { newest, holding: holding.length, answering: answering.length, answeringMembers };
 }
 
 function isAbsent(error: unknown): boolean {
@@ -79,11 +90,11 @@ export interface Published {
   readonly failures: readonly string[];
 }
 
-/** Sends a version to all holders. */
+/** Sends a version to all holders. Counts those that are in office after they have stored it. */
 export async function publishDocument<T extends Signed>(
   kind: DocumentKind<T>,
   document: T,
-  holders: readonly DocumentHolder[],
+  currentHolders: () => Promise<readonly DocumentHolder[]>,
 ): Promise<Published> {
   const problemOf = async (holder: DocumentHolder): Promise<string | undefined> => {
     try {
@@ -93,9 +104,11 @@ export async function publishDocument<T extends Signed>(
       return isAbsent(error) ? "runs an earlier program" : error instanceof Error ? error.message : String(error);
     }
   };
+  const holders = await currentHolders();
   const problems = await Promise.all(holders.map(problemOf));
+  const storing = new Set(holders.filter((_, i) => problems[i] === undefined).map(({ account }) => account));
   return {
-    members: holders.filter(({ isInOffice }, position) => isInOffice && problems[position] === undefined).length,
+    members: (await currentHolders()).filter(({ isInOffice, account }) => isInOffice && storing.has(account)).length,
     failures: problems.flatMap((problem, position) => (problem ? `${holders[position]?.endpoint}: ${problem}` : [])),
   };
 }

@@ -31,6 +31,8 @@ export interface OperatedMesh extends ChainTrust {
   /** Lifetime of the swarm's CRLs in seconds. */
   readonly crlLifetime: number;
   readonly holders: readonly DocumentHolder[];
+  /** Reads the holders from the ledger again, since the committee may have changed. */
+  currentHolders(): Promise<readonly DocumentHolder[]>;
   /** Returns the keys in office. @throws SwarmkeepError `keys-uncertified`; Refusal */
   keys(): Promise<CertifiedKeys>;
   /** Returns the root's certificates for a generation, the newest last. */
@@ -58,6 +60,7 @@ export async function operatedMesh(ledger: MeshLedger): Promise<OperatedMesh> {
     hasOpenAdmission: Number(parameters.admission) === OPEN_ADMISSION,
     crlLifetime: Number(parameters.headLifetimeSeconds),
     holders,
+    currentHolders: () => documentHolders(ledger, "all"),
     crossCertificates,
     async keys() {
       const cross = (await crossCertificates(generation)).at(-1) ?? uncertified(generation);

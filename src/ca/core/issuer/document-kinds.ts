@@ -22,6 +22,8 @@ export interface DocumentKind<T extends Signed> {
   verify(encoded: Uint8Array): T;
   /** A document replaces those with lower numbers. */
   numberOf(document: T): number;
+  /** The time of its CRL. It decides if a restored operator has signed a number again that too few members had. */
+  timeOf(document: T): number;
 }
 
 export function chainKind(trust: ChainTrust, signatures: DeviceSignatures): DocumentKind<IssuerChain> {
@@ -33,6 +35,7 @@ export function chainKind(trust: ChainTrust, signatures: DeviceSignatures): Docu
     command: "swarmkeep mesh issuer add",
     verify: (encoded) => verifyIssuerChain(encoded, trust, signatures),
     numberOf: ({ sequence }) => sequence,
+    timeOf: ({ rootCrl }) => rootCrl.thisUpdate,
   };
 }
 
@@ -45,5 +48,6 @@ export function firstRootCrlKind(trust: ChainTrust, signatures: DeviceSignatures
     command: "swarmkeep mesh root-crl",
     verify: (encoded) => verifyRootCrl(encoded, decodeX509Certificate(trust.rootCertificate, "root"), signatures),
     numberOf: ({ number }) => number,
+    timeOf: ({ thisUpdate }) => thisUpdate,
   };
 }

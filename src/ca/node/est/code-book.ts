@@ -46,8 +46,6 @@ interface CodeList extends EnrolmentCodes {
 interface ListedCode {
   readonly code: EnrolmentCode;
   readonly list: CodeList;
-  /** Whether an older version stored it. */
-  readonly isOlder: boolean;
 }
 
 /** Orders messages alike in all validators, in whatever order they arrived. */
@@ -82,15 +80,14 @@ export class CodeBook {
       check: (list, tolerance) => this.#check(list, tolerance),
       isInForce: ({ isOfRegistrar }) => isOfRegistrar(options.projection),
       hasEnded: (list, time) => list.expiry <= time || this.#isDisplaced(list),
-      withRoom: (lists) =>
-        lists.filter((list) => !this.#isDisplaced(list) && !this.#older.find(list.key) && this.#hasRoom(list)),
+      withRoom: (lists) => lists.filter((list) => !this.#isDisplaced(list) && this.#hasRoom(list)),
     };
     this.store = new RecordStore(kind, filePerRecord(options.folder, ".code-list.cbor"));
     this.#older = new RecordStore(kind, filePerRecord(options.folder, ".codes.cbor"));
     for (const store of [this.store, this.#older]) {
       store.onChange((added, removed) => {
         if (removed !== undefined) this.#remove(removed);
-        if (added !== undefined) this.#add(added, store === this.#older);
+        if (added !== undefined) this.#add(added);
       });
     }
   }
@@ -111,7 +108,7 @@ export class CodeBook {
   async take(body: Uint8Array): Promise<number> {
     const [stored] = await this.store.put([body]);
     const list = stored ?? this.#decode(body);
-    if ((stored ?? this.#older.find(list.key)) !== undefined && !this.#isDisplaced(list)) return list.codes.length;
+    if (stored !== undefined && !this.#isDisplaced(list)) return list.codes.length;
     throw refused(
       "too-many-codes",
       `device ${list.codes[0]?.index} already has ${CODES_PER_DEVICE} codes that expire at ${when(list.expiry)} or later, or fleet ${list.fleetId} has no room for more`,
@@ -126,10 +123,17 @@ export class CodeBook {
     return found && found.list.expiry > now ? { ...found.code, characters, expiry: found.list.expiry } : undefined;
   }
 
-  /** Returns whether a replicated message has this code, valid or not. */
-  isReplicated({ index, characters }: Pick<OpenCode, "index" | "characters">): boolean {
+  /** Returns the latest expiry that a stored message gives this code, valid or not; 0 if no message has it. */
+  expiryOf({ index, characters }: Pick<OpenCode, "index" | "characters">): number {
     const hash = hashOfCode(characters);
-    return this.#codesOf(index).some(({ code, isOlder }) => !isOlder && equalBytes(code.codeHash, hash));
+    return this.#codesOf(index).find(({ code }) => equalBytes(code.codeHash, hash))?.list.expiry ?? 0;
+  }
+
+  /** Replicates a code of an older version once its use is recorded: other validators accept a use only with its code. */
+  async replicateUsed({ index, codeHash }: EnrolmentCode): Promise<void> {
+    const listed = this.#codesOf(index).find(({ code }) => equalBytes(code.codeHash, codeHash));
+    const older = listed && this.#older.find(listed.list.key);
+    if (older?.record.codes.length === 1) await this.store.merge([older.encoded], this.#options.nowSeconds());
   }
 
   #codesOf(index: number): readonly ListedCode[] {
@@ -140,6 +144,8 @@ export class CodeBook {
   #validOf(index: number): ListedCode[] {
     const valid: ListedCode[] = [];
     for (const listed of this.#codesOf(index)) {
+      // Both stores can have the same message.
+      if (valid.some(({ list }) => list.key === listed.list.key)) continue;
       if (listed.list.isOfRegistrar(this.#options.projection) && valid.push(listed) === CODES_PER_DEVICE) break;
     }
     return valid;
@@ -164,10 +170,10 @@ export class CodeBook {
     return own.reduce((sum, { record }) => sum + record.codes.length, 0) < room;
   }
 
-  #add(list: CodeList, isOlder: boolean): void {
+  #add(list: CodeList): void {
     this.#countByFleet.set(list.fleetId, (this.#countByFleet.get(list.fleetId) ?? 0) + list.codes.length);
     for (const code of list.codes) {
-      const all = [...this.#codesOf(code.index), { code, list, isOlder }];
+      const all = [...this.#codesOf(code.index), { code, list }];
       this.#byDevice.set(
         code.index,
         all.sort((a, b) => latestFirst(a.list, b.list)),
@@ -201,7 +207,7 @@ export class CodeBook {
       throw malformed("codes", "contains the credential of an ACME client, which is not a one-time code");
     }
     const now = this.#options.nowSeconds();
-    if (expiry <= now - tolerance || expiry > now + MAXIMUM_CODE_LIFETIME + tolerance) {
+    if (expiry <= now || expiry > now + MAXIMUM_CODE_LIFETIME + tolerance) {
       throw refused(
         "bad-expiry",
         `the codes expire at ${when(expiry)}, but the current time is ${when(now)}`,

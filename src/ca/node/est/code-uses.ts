@@ -9,7 +9,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import { malformed } from "../../../base/encoding/refusal.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { type CodeUse, decodeCodeUse, encodeCodeUse } from "../../core/est/code-use.js";
-import { hashOfCode } from "../../core/est/enrolment-codes.js";
+import { MAXIMUM_CODE_LIFETIME, hashOfCode } from "../../core/est/enrolment-codes.js";
 import type { EstOrder } from "../../core/est/est-issuance.js";
 import { filePerRecord } from "../replication/record-files.js";
 import { type RecordKind, RecordStore, lowestFirst } from "../replication/record-store.js";
@@ -21,7 +21,7 @@ export const HANDOVER_RETRY_SECONDS = 60;
 
 export interface CodeUsesOptions {
   readonly folder: string;
-  readonly codes: Pick<CodeBook, "isReplicated">;
+  readonly codes: Pick<CodeBook, "expiryOf" | "replicateUsed">;
   readonly replication: Pick<Replicating, "term">;
   /** When the validator's folder was last restored, in seconds since 1970. Its `UseBook` may lack earlier uses. */
   readonly restoredAt: number | undefined;
@@ -44,9 +44,9 @@ export class CodeUses {
       // Nothing proves term and time. The earliest use wins, so a false record cannot make a code valid for longer.
       rankOf: ({ term, time }) => [lowestFirst(term), lowestFirst(time)],
       check(use) {
-        if (!codes.isReplicated(use)) throw malformed("codeUse", `names no code of device ${use.index}`);
+        if (codes.expiryOf(use) === 0) throw malformed("codeUse", `names no code of device ${use.index}`);
       },
-      hasEnded: (use) => !codes.isReplicated(use),
+      hasEnded: (use, time) => codes.expiryOf(use) <= time,
     };
     this.store = new RecordStore(kind, filePerRecord(folder, ".code-use.cbor"));
   }
@@ -61,19 +61,22 @@ export class CodeUses {
   /** Returns whether the code of a request was used in an earlier term, or before this validator was restored. */
   isSpent({ code, identity, fields }: EstOrder<OpenCode>): boolean {
     const use = code && this.store.find(keyOf(code))?.record;
-    if (use === undefined) return false;
+    if (code === undefined || use === undefined) return false;
     const { replication, restoredAt = -Infinity } = this.#options;
     if (use.term >= replication.term && use.time > restoredAt + CLOCK_SKEW_SECONDS) return false;
-    const isRecent = use.term >= replication.term - 1 && fields.notBefore <= use.time + HANDOVER_RETRY_SECONDS;
+    // A false record can name the previous term for a use in this one, which only an intact `UseBook` would reveal.
+    const earliestTerm = replication.term - Number(code.expiry - MAXIMUM_CODE_LIFETIME > restoredAt);
+    const isRecent = use.term >= earliestTerm && fields.notBefore <= use.time + HANDOVER_RETRY_SECONDS;
     return !(isRecent && equalBytes(use.request, identity));
   }
 
   /** Stores the use of a request's code, before this member sends its share. */
   async record({ code, identity, fields }: EstOrder<OpenCode>): Promise<void> {
     const { codes, replication } = this.#options;
-    if (code === undefined || !codes.isReplicated(code)) return;
+    if (code === undefined) return;
     await this.store.put([
       encodeCodeUse({ ...code, request: identity, term: replication.term, time: fields.notBefore }),
     ]);
+    await codes.replicateUsed(code);
   }
 }

@@ -23,7 +23,7 @@ export class RootDocument<T extends Signed> {
       decode: (encoded) => kind.verify(encoded),
       check: () => undefined,
       keyOf: () => ONLY_KEY,
-      rankOf: (document) => [kind.numberOf(document), 0],
+      rankOf: (document) => [kind.numberOf(document), kind.timeOf(document)],
     };
     this.store = new RecordStore(records, singleFile(file));
   }

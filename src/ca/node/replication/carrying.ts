@@ -3,16 +3,19 @@
  * validator has them. The old folder may be damaged or tampered with, and the ledger may be restored too, so its records
  * are only copied at first. The validator checks them like those of another validator, once it has read the ledger.
  */
+import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { cp, lstat, mkdtemp, readdir, rm } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { readdir, rm } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
 
-import { makeFolder } from "../../../base/runtime/atomic-file.js";
-import { syncAll } from "../../../base/runtime/file-group.js";
+import { makeFolder, readLimited, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { inParallel } from "../../../base/runtime/in-parallel.js";
+import { MAXIMUM_REVOKED_LENGTH } from "../../core/revoked-certificates.js";
 import type { RecordStore } from "./record-store.js";
 
 /** Has one folder for each restore since the validator last ran. */
 const CARRIED = "carried-records";
+const FILES_AT_ONCE = 16;
 
 /** The files and folders of all kinds of records, in a validator's folder. */
 export const RECORD_PATHS = {
@@ -24,17 +27,19 @@ export const RECORD_PATHS = {
   rootCrl: "root-crl.der",
 } as const;
 
-/** Copies the records of one validator's folder into another, durably. */
+/** Copies the records of one validator's folder into another, durably. Skips what a damaged folder does not let it read. */
 export async function carryRecords(from: string, to: string): Promise<void> {
-  const filter = (path: string): Promise<boolean> => lstat(path).then((one) => one.isFile() || one.isDirectory());
-  for (const source of [from, ...(await carriedIn(from))]) {
-    const names = Object.values(RECORD_PATHS).filter((name) => existsSync(join(source, name)));
-    if (names.length === 0) continue;
-    await makeFolder(join(to, CARRIED));
-    const target = await mkdtemp(join(to, CARRIED, "folder-"));
-    for (const name of names) await cp(join(source, name), join(target, name), { recursive: true, filter });
-    const copies = (await readdir(target, { recursive: true })).map((name) => join(target, name));
-    await syncAll([...copies, target, join(to, CARRIED)]);
+  for (const source of [from, ...(await carriedIn(from).catch(() => []))]) {
+    const target = join(to, CARRIED, randomUUID());
+    for (const name of Object.values(RECORD_PATHS)) {
+      const inner = await readdir(join(source, name)).catch(() => [""]);
+      await inParallel(inner, FILES_AT_ONCE, async (file) => {
+        const content = await readLimited(join(source, name, file), MAXIMUM_REVOKED_LENGTH).catch(() => undefined);
+        if (content === undefined) return;
+        await makeFolder(dirname(join(target, name, file)));
+        await writeAtomically(join(target, name, file), content);
+      });
+    }
   }
 }
 

@@ -5,7 +5,6 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { expectAscending } from "../../../base/encoding/reader.js";
-import { malformed } from "../../../base/encoding/refusal.js";
 import { Pace } from "../../../base/runtime/pace.js";
 import { CA_PATH } from "../../core/paths.js";
 import {
@@ -21,10 +20,13 @@ import {
 import type { RecordStore } from "./record-store.js";
 
 /**
- * Invalid records of one kind after which a reading fails. An honest validator has few: those that depend on a block
- * that only one of the two validators has read.
+ * An honest validator can have many records that this one declines, so useless records must not end a reading. Instead
+ * the reader rests, so that a dishonest validator can waste only a twentieth of its time.
  */
-const MAXIMUM_INVALID = 256;
+const WASTE = { freeMilliseconds: 200, restFactor: 19 } as const;
+const RECORDS_AT_ONCE = 256;
+/** The limit for reading one kind. The next reading continues, since stored records are not fetched again. */
+const KIND_MILLISECONDS = 120_000;
 
 /** Sends a request to the other validator: GET, or POST with a body. */
 export type Ask = (path: string, body?: Uint8Array) => Promise<Uint8Array>;
@@ -32,42 +34,47 @@ export type Ask = (path: string, body?: Uint8Array) => Promise<Uint8Array>;
 /** Merges one validator's records into a store, and limits the work that the validator can cause in vain. */
 export class Intake {
   readonly store: RecordStore<unknown>;
+  /** Whether all records so far were valid. */
+  isClean = true;
   readonly #nowSeconds: () => number;
-  #invalid = 0;
-  #unneeded = 0;
+  readonly #rest: (milliseconds: number) => Promise<void>;
+  #free: number = WASTE.freeMilliseconds;
 
-  constructor(store: RecordStore<unknown>, nowSeconds: () => number) {
+  constructor(store: RecordStore<unknown>, nowSeconds: () => number, rest: (milliseconds: number) => Promise<void>) {
     this.store = store;
     this.#nowSeconds = nowSeconds;
+    this.#rest = rest;
   }
 
-  /** Whether all records so far were valid. */
-  get isClean(): boolean {
-    return this.#invalid === 0;
-  }
-
-  /** @throws Refusal `malformed` after too many useless records; errors of the disk */
+  /** @throws errors of the disk and of `rest` */
   async take(records: FetchedRecords): Promise<void> {
-    for (let first = 0; first < records.length; first += MAXIMUM_INVALID) {
-      const part = records.slice(first, first + MAXIMUM_INVALID);
+    for (let first = 0; first < records.length; first += RECORDS_AT_ONCE) {
+      const part = records.slice(first, first + RECORDS_AT_ONCE);
       const present = part.filter((encoded) => encoded !== null);
-      const { invalid, unneeded } = await this.store.merge(present, this.#nowSeconds());
-      this.#invalid += invalid;
-      this.#unneeded += unneeded + part.length - present.length;
-      // Each record may also arrive from a third validator meanwhile, and a full store declines as many again.
-      if (this.#invalid > MAXIMUM_INVALID || this.#unneeded > MAXIMUM_INVALID + 2 * this.store.size) {
-        throw malformed(this.store.kind.name, `has ${this.#invalid} invalid and ${this.#unneeded} unneeded records`);
-      }
+      const { invalid, stored, wastedMilliseconds } = await this.store.merge(present, this.#nowSeconds());
+      this.isClean &&= invalid === 0;
+      // A request that gains nothing costs about a millisecond.
+      const wasted = wastedMilliseconds + Number(stored === 0);
+      this.#free -= wasted;
+      if (this.#free < 0) await this.#rest(WASTE.restFactor * wasted);
     }
   }
 }
 
-/** Resolves when every valid record that the summary covers is on disk. @throws errors of requests, and of `Intake` */
+/**
+ * Resolves when every valid record that the summary covers is on disk. A kind that fails does not keep the others back.
+ * @throws the first error of a request or of `Intake`
+ */
 export async function readRecords(ask: Ask, { kinds }: RecordSummary, intakes: readonly Intake[]): Promise<void> {
+  const errors: unknown[] = [];
   for (const intake of intakes) {
     const theirs = kinds.find(({ name }) => name === intake.store.kind.name);
-    if (theirs !== undefined && !equalBytes(theirs.digest, intake.store.digest())) await readKind(ask, intake);
+    if (theirs === undefined || equalBytes(theirs.digest, intake.store.digest())) continue;
+    const deadline = AbortSignal.timeout(KIND_MILLISECONDS);
+    const inTime: Ask = (path, body) => (deadline.aborted ? Promise.reject(deadline.reason) : ask(path, body));
+    await readKind(inTime, intake).catch((error: unknown) => errors.push(error));
   }
+  if (errors.length > 0) throw errors[0];
 }
 
 async function readKind(ask: Ask, intake: Intake): Promise<void> {

@@ -46,11 +46,11 @@ export interface Stored<T> {
   readonly encoded: Uint8Array;
 }
 
-/** The numbers of merged records that were not stored. */
-export interface Skipped {
+export interface Merged {
+  readonly stored: number;
   readonly invalid: number;
-  /** Records that have ended, are outranked, or exceed a limit. */
-  readonly unneeded: number;
+  /** The time spent on records that were invalid, had ended, were known already or exceeded a limit. */
+  readonly wastedMilliseconds: number;
 }
 
 interface Group<T> {
@@ -176,25 +176,33 @@ export class RecordStore<T> {
    * @param now seconds since 1970
    * @throws errors of the disk
    */
-  async merge(records: readonly Uint8Array[], now: number): Promise<Skipped> {
+  async merge(records: readonly Uint8Array[], now: number): Promise<Merged> {
     const pace = new Pace("urgent");
-    const valid: Stored<T>[] = [];
-    let invalid = 0;
+    /** With the milliseconds that each took. */
+    const valid = new Map<Stored<T>, number>();
+    let [invalid, stored, wastedMilliseconds] = [0, 0, 0];
     for (const encoded of records) {
       await pace.step();
+      const began = performance.now();
       try {
         const entry = this.#decode(encoded);
-        if (!this.wants(entry.id, entry.rank)) continue;
-        this.kind.check(entry.record, CLOCK_SKEW_SECONDS);
-        if (!this.kind.hasEnded?.(entry.record, now)) valid.push(entry);
+        if (this.wants(entry.id, entry.rank) && !this.kind.hasEnded?.(entry.record, now)) {
+          this.kind.check(entry.record, CLOCK_SKEW_SECONDS);
+          valid.set(entry, performance.now() - began);
+          continue;
+        }
       } catch (error) {
         if (!(error instanceof SwarmkeepError)) throw error;
         invalid++;
       }
+      wastedMilliseconds += performance.now() - began;
     }
-    await this.#store(valid);
-    const stored = valid.filter((entry) => this.#byKey.get(entry.key) === entry).length;
-    return { invalid, unneeded: records.length - invalid - stored };
+    await this.#store([...valid.keys()]);
+    for (const [{ key }, milliseconds] of valid) {
+      if (this.#byKey.has(key)) stored++;
+      else wastedMilliseconds += milliseconds;
+    }
+    return { stored, invalid, wastedMilliseconds };
   }
 
   /** Deletes the records that have ended at this time, in seconds since 1970. */

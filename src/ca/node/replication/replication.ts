@@ -12,12 +12,13 @@ import type { Office, Projection } from "../../../base/ledger/projection.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
+import { restoredAt } from "../../../base/runtime/data-folder.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import type { CalledRoute, Peers } from "../../../committee/node/published.js";
 import { hasCarried, mergeCarried } from "./carrying.js";
-import { type TermMembers, hasEarlierRecords } from "./completeness.js";
+import { CatchUp, type TermMembers } from "./catch-up.js";
 import type { RecordStore } from "./record-store.js";
 import { replicationRoutes } from "./serving.js";
 import { Source } from "./source.js";
@@ -27,17 +28,13 @@ const MILLISECONDS = {
   member: 60_000,
   /** Between the readings of a validator without a seat. */
   candidate: 300_000,
-  /** For the remaining members of the previous committee, once enough have been read. */
-  grace: 1_000,
-  /** The shortest wait for earlier committees. */
-  leastPatience: 10_000,
   /** How long a request waits for the handover, or for `refresh`. Its sender waits longer. */
   request: 2_000,
   afterDiskError: 5_000,
 } as const;
 const SWEEP_SECONDS = 60;
 const EARLIER_TERMS = 8;
-/** Has the number of the last term for which this validator took over the records of earlier committees. */
+/** Has the last term for which this validator took over earlier records, and the time of the last restore before that. */
 const READY_FILE = "records-term";
 
 export interface ReplicationOptions {
@@ -59,7 +56,7 @@ export interface TermStart {
 }
 
 /** What the parts that use records need. */
-export type Replicating = Pick<Replication, "add" | "term" | "refresh" | "whenReady" | "expectReady">;
+export type Replicating = Pick<Replication, "add" | "term" | "refresh" | "assertReady" | "whenReady" | "expectReady">;
 
 export class Replication {
   readonly #options: ReplicationOptions;
@@ -68,6 +65,9 @@ export class Replication {
   readonly #disk = new WorkQueue();
   #term = 0;
   #readyTerm: number;
+  /** Seconds since 1970; 0 if the folder was never restored. */
+  readonly #restoredAt: number;
+  #isRestored: boolean;
   #sources: readonly Source[] = [];
   #inOffice: readonly Source[] = [];
   #stop = new AbortController();
@@ -75,19 +75,17 @@ export class Replication {
   #pending: AbortController | undefined;
   #swept = -Infinity;
 
-  private constructor(options: ReplicationOptions, readyTerm: number) {
+  private constructor(options: ReplicationOptions, stored: string, lastRestore: number) {
+    const [, term = 0, knownRestore = 0] = /^(\d{1,15}) (\d{1,15})\n$/.exec(stored) ?? [];
     this.#options = options;
-    this.#readyTerm = readyTerm;
+    this.#readyTerm = Number(term);
+    this.#restoredAt = lastRestore;
+    this.#isRestored = lastRestore !== Number(knownRestore) || hasCarried(options.folder);
   }
 
   static async open(options: ReplicationOptions): Promise<Replication> {
     const stored = await readIfPresent(join(options.folder, READY_FILE), 64);
-    const term = /^\d{1,15}$/.exec(
-      Buffer.from(stored ?? [])
-        .toString()
-        .trim(),
-    );
-    return new Replication(options, Number(term?.[0] ?? 0));
+    return new Replication(options, Buffer.from(stored ?? []).toString(), (await restoredAt(options.folder)) ?? 0);
   }
 
   /** Adds stores, before the first term. They are read in this order, so a record may refer to one of an earlier store. */
@@ -101,39 +99,36 @@ export class Replication {
   }
 
   get routes(): CalledRoute[] {
-    return replicationRoutes(this.#stores, () => ({ term: this.#term, readyTerm: this.#readyTerm }));
+    const state = () => ({ term: this.#term, readyTerm: this.#readyTerm, isRestored: this.#isRestored });
+    return replicationRoutes(this.#stores, state, () => seconds(this.#options.clock));
   }
 
   /** Called at each start and each change of committee, once this validator signs nothing more for the previous one. */
   begin(start: TermStart): void {
-    const { folder, projection, connect, clock, log } = this.#options;
+    const { projection, connect, clock, log } = this.#options;
     const own = this.#options.account.toLowerCase();
     this.#stop.abort(new Error("another committee took office"));
     const { signal } = (this.#stop = new AbortController());
     setMaxListeners(0, signal);
     const terms = termsUpTo(start.office, projection);
     const [current, previous] = terms as [TermMembers, TermMembers?];
-    const isMember = current.accounts.includes(own);
-    const needsHandover = isMember && this.#readyTerm !== current.number;
+    const [isMember, isRestored] = [current.accounts.includes(own), this.#isRestored];
     this.#term = current.number;
-    if (needsHandover || hasCarried(folder)) setMaxListeners(0, (this.#pending ??= new AbortController()).signal);
+    const isBehind = isRestored || (isMember && this.#readyTerm !== current.number);
+    if (isBehind) setMaxListeners(0, (this.#pending ??= new AbortController()).signal);
     else this.#release();
 
-    const accounts = new Set((isMember ? terms : [current]).flatMap((term) => term.accounts));
+    const sources = new Map<string, Source>();
+    const readyTerm = start.isDisputed || isRestored ? undefined : this.#readyTerm;
+    const count = (): number => this.#stores.reduce((sum, { size }) => sum + size, 0);
+    const catchUp = new CatchUp({ terms, sources, account: own, readyTerm, isRestored, count, clock, signal });
+    const accounts = new Set((isMember || isRestored ? terms : [current]).flatMap((term) => term.accounts));
     accounts.delete(own);
     const bySeat = new Map([...accounts].map((account, i) => [i + 1, account]));
     const peers = connect(bySeat);
     signal.addEventListener("abort", () => peers.close());
-    const sources = new Map<string, Source>();
-    const [enough, all] = [new AbortController(), new AbortController()];
-    const ownReadyTerm = start.isDisputed ? undefined : this.#readyTerm;
-    const onRead = (): void => {
-      if (!hasEarlierRecords(terms, (one) => (one === own ? ownReadyTerm : sources.get(one)?.readyTerm))) return;
-      enough.abort();
-      const remaining = (previous?.accounts ?? []).flatMap((account) => sources.get(account) ?? []);
-      if (remaining.every(({ readyTerm, isFailing }) => readyTerm !== undefined || isFailing)) all.abort();
-    };
-    const isUrgent = (): boolean => needsHandover && !enough.signal.aborted && this.#pending !== undefined;
+    const isUrgent = (): boolean => this.#pending !== undefined && !catchUp.isComplete;
+    const onRead = (): void => catchUp.update();
     const common = { peers, stores: this.#stores, projection, term: this.#term, isUrgent, onRead, clock, log, signal };
     const regular = isMember ? MILLISECONDS.member : MILLISECONDS.candidate;
     for (const [seat, account] of bySeat) {
@@ -142,12 +137,10 @@ export class Replication {
     }
     this.#sources = [...sources.values()];
     this.#inOffice = current.accounts.flatMap((account) => sources.get(account) ?? []);
-    onRead();
+    catchUp.update();
     for (const source of this.#sources) void source.run();
-    if (this.#pending === undefined) return;
-    const handover = needsHandover ? this.#waitForEarlier(start, enough.signal, all.signal, signal) : undefined;
     // Rejects only when the term ends.
-    this.#becomeReady(handover, signal).catch(() => undefined);
+    if (isBehind) this.#becomeReady(start, catchUp, signal).catch(() => undefined);
   }
 
   /** Resolves when this member has the records of earlier committees, or has waited as long as it may. */
@@ -159,6 +152,11 @@ export class Replication {
   /** Waits a moment for the handover, since few clients repeat a request. @throws HttpError 503 `counters-pending` */
   async expectReady(): Promise<void> {
     if (this.#pending !== undefined) await pause(MILLISECONDS.request, this.#pending.signal, this.#options.clock);
+    this.assertReady();
+  }
+
+  /** @throws HttpError 503 `counters-pending` */
+  assertReady(): void {
     if (this.#pending === undefined) return;
     throw new HttpError("this validator has not read the codes and rules of the previous committee yet", {
       status: 503,
@@ -207,50 +205,42 @@ export class Replication {
     this.#pending = undefined;
   }
 
-  /** Waits for at most a quarter of a revocation list's lifetime, so that no list expires if earlier members are gone. */
-  async #waitForEarlier(
-    { office, age }: TermStart,
-    enough: AbortSignal,
-    all: AbortSignal,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { projection, clock, log } = this.#options;
+  /** Waits for at most a quarter of a revocation list's lifetime, so that no list expires if other members are gone. */
+  async #becomeReady({ office, age }: TermStart, catchUp: CatchUp, signal: AbortSignal): Promise<void> {
+    const { folder, projection, clock, log } = this.#options;
+    const term = this.#term;
+    if (hasCarried(folder)) {
+      const rejected = await this.#onDisk(() => mergeCarried(folder, this.#stores, seconds(clock)), signal);
+      log[rejected === 0 ? "info" : "warn"]({ rejected }, "records of the folder before the restore were merged");
+    }
     // The members of a committee that was removed from office, or replaced by the root CA, are not expected to answer.
     const before = projection.takeoverOf(office)?.before;
     const isGone = office.ceremony < (before?.ceremony ?? 0n) || projection.recoveries.has(office.ceremony);
-    const left = isGone ? 0 : Number(projection.genesis?.parameters.headLifetimeSeconds ?? 0n) / 4 - age;
-    await pause(Math.max(MILLISECONDS.leastPatience, 1_000 * left), AbortSignal.any([signal, enough]), clock);
-    if (enough.aborted) await pause(MILLISECONDS.grace, AbortSignal.any([signal, all]), clock);
-    else if (!signal.aborted) {
-      log.warn(
-        {},
-        "too few earlier members answer: codes, rules and revoked certificates may be missing until they do",
-      );
+    const patience = isGone ? 0 : (1_000 * Number(projection.genesis?.parameters.headLifetimeSeconds ?? 0n)) / 4;
+    const waited = catchUp.wait(patience);
+    // A late or restored member may be needed for a quorum, so it serves earlier than it tells others that it is ready.
+    await Promise.race([waited, catchUp.waitForQuiet(this.#readyTerm === term ? 0 : patience - 1_000 * age)]);
+    signal.throwIfAborted();
+    if (!catchUp.isComplete) {
+      log.warn({}, "too few members answer: codes, rules and revoked certificates may be missing until they do");
+      this.#release();
     }
+    await waited;
+    await this.#onDisk(() => writeAtomically(join(folder, READY_FILE), `${term} ${this.#restoredAt}\n`), signal);
+    [this.#readyTerm, this.#isRestored] = [term, false];
+    signal.throwIfAborted();
+    this.#release();
   }
 
-  async #becomeReady(handover: Promise<void> | undefined, signal: AbortSignal): Promise<void> {
-    const { folder, clock, log } = this.#options;
-    const term = this.#term;
+  /** Repeats work on this validator's files until it succeeds or the term ends. */
+  #onDisk<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const { clock, log } = this.#options;
+    signal.throwIfAborted();
     const delayAfter = (error: unknown): number => {
       log.error({ error }, "the handover of records could not be stored");
       return MILLISECONDS.afterDiskError;
     };
-    const onDisk = <T>(work: () => Promise<T>): Promise<T> => {
-      signal.throwIfAborted();
-      return retry(() => this.#disk.run(work), { delayAfter, clock, signal });
-    };
-    if (hasCarried(folder)) {
-      const rejected = await onDisk(() => mergeCarried(folder, this.#stores, seconds(clock)));
-      log[rejected === 0 ? "info" : "warn"]({ rejected }, "records of the folder before the restore were merged");
-    }
-    if (handover !== undefined) {
-      await handover;
-      await onDisk(() => writeAtomically(join(folder, READY_FILE), `${term}\n`));
-      this.#readyTerm = term;
-    }
-    signal.throwIfAborted();
-    this.#release();
+    return retry(() => this.#disk.run(work), { delayAfter, clock, signal });
   }
 }
 

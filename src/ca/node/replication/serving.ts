@@ -24,7 +24,8 @@ import { type RecordStore, groupOf } from "./record-store.js";
 
 export function replicationRoutes(
   stores: readonly RecordStore<unknown>[],
-  terms: () => Pick<RecordSummary, "term" | "readyTerm">,
+  state: () => Omit<RecordSummary, "kinds">,
+  nowSeconds: () => number,
 ): CalledRoute[] {
   function storeOf(name: string): RecordStore<unknown> {
     const store = stores.find(({ kind }) => kind.name === name);
@@ -38,7 +39,7 @@ export function replicationRoutes(
       path: CA_PATH.replicationSummary,
       handle() {
         const kinds = stores.map((store) => ({ name: store.kind.name, digest: store.digest() }));
-        return { body: encodeRecordSummary({ ...terms(), kinds }) };
+        return { body: encodeRecordSummary({ ...state(), kinds }) };
       },
     },
     {
@@ -47,7 +48,7 @@ export function replicationRoutes(
       bodyBytes,
       async handle({ body }) {
         const request = decodeListingRequest(body);
-        return { body: encodeRecordListing(await listingOf(storeOf(request.kind), request)) };
+        return { body: encodeRecordListing(await listingOf(storeOf(request.kind), request, nowSeconds())) };
       },
     },
     {
@@ -63,7 +64,11 @@ export function replicationRoutes(
 }
 
 /** Returns one page of the records in force, from the groups in which the reader differs. */
-async function listingOf(store: RecordStore<unknown>, { digests, after }: ListingRequest): Promise<ListingEntry[]> {
+async function listingOf(
+  store: RecordStore<unknown>,
+  { digests, after }: ListingRequest,
+  now: number,
+): Promise<ListingEntry[]> {
   const last = after === null ? "" : bytesToHex(after);
   const page: ListingEntry[] = [];
   // The first use of a record after a start recovers its signer, which takes milliseconds.
@@ -72,8 +77,8 @@ async function listingOf(store: RecordStore<unknown>, { digests, after }: Listin
     const { entries, digest } = store.group(number);
     if (equalBytes(digest, digests.subarray(number * ID_LENGTH, (number + 1) * ID_LENGTH))) continue;
     for (const { id } of entries.filter((entry) => entry.id > last)) {
-      const rank = store.findId(id)?.rank;
-      if (rank !== undefined) page.push({ id: hexToBytes(id), rank });
+      const found = store.findId(id);
+      if (found && !store.kind.hasEnded?.(found.record, now)) page.push({ id: hexToBytes(id), rank: found.rank });
       if (page.length === REPLICATION_LIMITS.entriesPerPage) return page;
       await pace.step();
     }

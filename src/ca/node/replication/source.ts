@@ -1,6 +1,6 @@
 /** Another validator as a source of records during one term: when it is read, and what the readings have shown. */
 import type { Projection } from "../../../base/ledger/projection.js";
-import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
+import { type Clock, pause, seconds, systemClock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { backoff } from "../../../base/runtime/retry.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
@@ -17,8 +17,6 @@ const MILLISECONDS = {
   /** The longest pause during a handover, and the pause that `refresh` cannot shorten. */
   urgent: 1_000,
   request: 15_000,
-  /** The limit for one reading. The next reading continues, since stored records are not fetched again. */
-  reading: 120_000,
 } as const;
 
 export interface SourceOptions {
@@ -43,7 +41,7 @@ export interface SourceOptions {
 
 export class Source {
   /** What the validator's summary said in the last reading that succeeded after the validator had entered the term. */
-  readyTerm: number | undefined;
+  summary: Pick<RecordSummary, "readyTerm" | "isRestored"> | undefined;
   /** Whether the last reading failed. */
   isFailing = false;
   /** The reading in progress, or the last one. Never rejects. */
@@ -111,28 +109,29 @@ export class Source {
   }
 
   async #read(): Promise<boolean> {
-    const { stores, term, clock } = this.#options;
-    const intakes = stores.map((store) => new Intake(store, () => seconds(clock)));
+    const { stores, term, clock, signal } = this.#options;
+    // Real time, like the work that it makes up for.
+    const rest = (milliseconds: number): Promise<void> => systemClock.sleep(milliseconds, signal);
+    const intakes = stores.map((store) => new Intake(store, () => seconds(clock), rest));
     const ask = this.#askWithin(REPLICATION_LIMITS.answerBytes);
     const summary = await summaryOf(ask);
     if (summary === undefined) {
       const isWhole = await this.#older.read(this.#askWithin(OLDER_ANSWER_BYTES), intakes);
       // An older validator cannot say which term it follows.
-      this.readyTerm = term - 1;
+      this.summary = { readyTerm: term - 1, isRestored: false };
       return isWhole && intakes.every(({ isClean }) => isClean);
     }
     await readRecords(ask, summary, intakes);
     // A validator that still follows an earlier term may acknowledge further records for that term.
     if (summary.term < term) return false;
-    this.readyTerm = summary.readyTerm;
-    return intakes.every(({ isClean }) => isClean);
+    this.summary = summary;
+    return !summary.isRestored && intakes.every(({ isClean }) => isClean);
   }
 
   #askWithin(maximumAnswerBytes: number): Ask {
     const { peers, seat, signal } = this.#options;
-    const deadline = AbortSignal.timeout(MILLISECONDS.reading);
     return async (path, body) => {
-      for (const one of [signal, deadline]) one.throwIfAborted();
+      signal.throwIfAborted();
       return body === undefined
         ? peers.get(seat, path, { signal, maximumAnswerBytes })
         : peers.post(seat, path, body, signal, { maximumAnswerBytes, timeoutMilliseconds: MILLISECONDS.request });

@@ -78,6 +78,7 @@ export async function operatorWorld(folder: string, makeRoot?: (path: string) =>
     })),
   );
   const holders = validators.map(({ chain, list }, position): DocumentHolder => ({
+    account: `${position}`,
     endpoint: `validator-${position}`,
     isInOffice: true,
     async request(route, body) {
@@ -122,6 +123,7 @@ export async function operatorWorld(folder: string, makeRoot?: (path: string) =>
       hasOpenAdmission,
       crlLifetime: CRL_LIFETIME,
       holders,
+      currentHolders: async () => holders,
       keys: async () => ({ generation, keys, externalAad: EXTERNAL_AAD, hosts, names: state.names, crlUrl }),
       crossCertificates: async (wanted) => (wanted > generation ? [] : [await crossCertificate(wanted)]),
     };

@@ -96,7 +96,12 @@ describe("name spaces", () => {
   });
 
   it("are ranges only if no validator runs a program that would stop", async () => {
-    const holder = (reason: Error) => ({ endpoint: "v:1", isInOffice: false, request: () => Promise.reject(reason) });
+    const holder = (reason: Error) => ({
+      account: "0x01",
+      endpoint: "v:1",
+      isInOffice: false,
+      request: () => Promise.reject(reason),
+    });
     const earlier = holder(new RemoteError("no route", { status: 404, kind: "usage", code: "not-found", advice: "" }));
     const silent = holder(new Error("no connection"));
     expect(await codeOf(expectRangesRead([earlier], ["a.test", "10.0.0.1/32"], false))).to.equal("done");

@@ -93,8 +93,8 @@ describe("fleets' choices of issuer in a validator", () => {
       signed(),
       signed({ fleetId: 2 }, stranger),
     ];
-    const skipped = await book.store.merge([Uint8Array.of(1, 2, 3), ...theirs.map(encodeFleetIssuer)], NOW);
-    expect(skipped).to.deep.equal({ invalid: 2, unneeded: 0 });
+    const merged = await book.store.merge([Uint8Array.of(1, 2, 3), ...theirs.map(encodeFleetIssuer)], NOW);
+    expect(merged.stored).to.equal(2);
     book = await open();
     expect([257, 513].map((index) => book.ofDevice(index)?.issuer)).to.deep.equal(["p256", "p256"]);
   });

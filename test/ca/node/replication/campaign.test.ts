@@ -42,7 +42,7 @@ function drawsOf(seed: number) {
 /** Ways in which a member answers after it has acknowledged every record. None of them gives a record away. */
 const LIES: readonly ((call: Call) => Promise<Uint8Array>)[] = [
   () => Promise.reject(away()),
-  async () => messages.encodeRecordSummary({ term: 99, readyTerm: 99, kinds: [] }),
+  async () => messages.encodeRecordSummary({ term: 99, readyTerm: 99, isRestored: false, kinds: [] }),
   async function forges({ path, answer }) {
     const honest = await answer();
     if (path === CA_PATH.replicationSummary) return honest;
@@ -97,14 +97,13 @@ async function campaign(mesh: RecordMesh, seed: number): Promise<void> {
     for (const kind of late) records.push(await acknowledged(mesh, kind, round, behind));
     await mesh.follow(...behind);
 
-    // A restored member is one fault more than f. Its records then arrive later, from the last member that has them.
-    if (restored !== undefined) await mesh.pass(2_400, 40);
     const waiting = new Set(mesh.committee);
-    for (let second = 0; waiting.size > 0; second++) {
-      expect(second, "seconds of the handover").to.be.below(120);
+    for (let step = 0; waiting.size > 0; step++) {
+      expect(step, "steps of the handover").to.be.below(40);
       const ready = [...waiting].filter((number) => mesh.at(number).isReady && waiting.delete(number));
       expect(await missing(mesh, records, honestOf(ready)), `when members begin term ${round + 1}`).to.deep.equal([]);
-      await mesh.pass(1);
+      // With a restored member and f silent ones, the handover lasts until its limit of 225 s.
+      await mesh.pass(step < 10 ? 1 : 10);
     }
     await mesh.stop(...old.filter((number) => !staying.includes(number)));
   }

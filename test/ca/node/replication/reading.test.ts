@@ -35,7 +35,11 @@ describe("reading another validator's records", () => {
 
   const honest: Ask = (path, body) =>
     callRoute(
-      replicationRoutes([other], () => ({ term: 1, readyTerm: 1 })),
+      replicationRoutes(
+        [other],
+        () => ({ term: 1, readyTerm: 1, isRestored: false }),
+        () => 0,
+      ),
       body ? "POST" : "GET",
       path,
       body,
@@ -44,7 +48,11 @@ describe("reading another validator's records", () => {
     answers = [];
     const ask: Ask = (path, body) => source(path, body).then((answer) => (answers.push(answer.length), answer));
     await readRecords(ask, messages.decodeRecordSummary(await honest(CA_PATH.replicationSummary)), [
-      new Intake(own, () => 0),
+      new Intake(
+        own,
+        () => 0,
+        async () => undefined,
+      ),
     ]);
   }
 
@@ -81,12 +89,16 @@ describe("reading another validator's records", () => {
     ["no records", Array(64).fill(null)],
     ["the same records again", notes(64)],
   ] as const) {
-    it(`ends after a few requests if the source sends ${what}`, async () => {
-      await other.put(notes(3_000));
-      const lying: Ask = async (path, body) =>
-        path === CA_PATH.replicationRecords ? messages.encodeFetchedRecords(records) : honest(path, body);
-      expect(await codeOf(read(lying))).to.equal("malformed");
-      expect(answers.length).to.be.below(12);
+    it(`rests if the source keeps sending ${what}`, async () => {
+      const rests: number[] = [];
+      const intake = new Intake(
+        own,
+        () => 0,
+        async (milliseconds) => void rests.push(milliseconds),
+      );
+      for (let request = 0; request < 210; request++) await intake.take(records);
+      expect(rests.length).to.be.at.least(9);
+      expect(Math.min(...rests)).to.be.at.least(19);
     });
   }
 
@@ -96,6 +108,24 @@ describe("reading another validator's records", () => {
     const repeating: Ask = (path, body) =>
       path === CA_PATH.replicationListing ? (page ??= honest(path, body)) : honest(path, body);
     expect(await codeOf(read(repeating))).to.equal("malformed");
+  });
+
+  it("gets a valid record behind many invalid ones, and a kind behind one that fails", async () => {
+    other.kind.check = () => undefined;
+    await other.put([...notes(2_000, "1 forged"), Buffer.from("valid 1")]);
+    const failing = newStore();
+    failing.files.write = () => Promise.reject(new Error("disk"));
+    const intakes = [failing, own].map(
+      (store) =>
+        new Intake(
+          store,
+          () => 0,
+          async () => undefined,
+        ),
+    );
+    const summary = messages.decodeRecordSummary(await honest(CA_PATH.replicationSummary));
+    expect(await readRecords(honest, summary, intakes).catch(String)).to.equal("Error: disk");
+    expect([own.all().map(({ key }) => key), intakes[1]?.isClean]).to.deep.equal([["valid"], false]);
   });
 
   it("is refused for an unknown kind", async () => {

@@ -1,12 +1,13 @@
 /** Records in single situations: handovers, restores, and validators of an older version. */
 import { existsSync } from "node:fs";
-import { readdir, rename, writeFile } from "node:fs/promises";
+import { readdir, rename, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
 import { Wallet } from "ethers";
 
 import { encodeCodeUse } from "../../../../src/ca/core/est/code-use.js";
+import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { HANDOVER_RETRY_SECONDS } from "../../../../src/ca/node/est/code-uses.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
@@ -108,6 +109,25 @@ describe("replication of records", () => {
       expect(await missing(mesh, records)).to.deep.equal([]);
     });
 
+    it("fetches neither expired codes nor their uses from members that still have them", async () => {
+      await oneOfEach([1, 2, 3], ["use"]);
+      await mesh.pass(8 * 86_400);
+      const paths = new Set<string>();
+      mesh.network = ({ path, answer }) => (paths.add(path), answer());
+      await mesh.rotate(SECOND);
+      expect([readyOf(), paths.has(CA_PATH.replicationRecords)]).to.deep.equal([SECOND, false]);
+    });
+
+    it("does not take the word of late members that serve without the records", async () => {
+      cutOff(...FIRST);
+      await mesh.rotate(SECOND, SECOND);
+      await mesh.pass(600);
+      await mesh.follow(5, 6);
+      await mesh.pass(10);
+      await mesh.follow(7, 8);
+      expect(readyOf()).to.deep.equal([5, 6]);
+    });
+
     it("goes back to the committee before one that never had the records", async () => {
       const records = await oneOfEach([1, 2, 3]);
       cutOff(...FIRST);
@@ -125,7 +145,7 @@ describe("replication of records", () => {
       await mesh.rotate(SECOND);
       await mesh.pass(900 / 4);
       expect(readyOf()).to.deep.equal(SECOND);
-      expect(mesh.warnings.join()).to.include("too few earlier members answer");
+      expect(mesh.warnings.join()).to.include("too few members answer");
       await mesh.rotate(THIRD);
       await mesh.pass(86_400, 16);
       await mesh.follow(2);
@@ -180,27 +200,35 @@ describe("replication of records", () => {
       expect(await enrol(5, "b")).to.equal("code-used");
     });
 
-    it("keeps a code of Swarmkeep 0.3.0 valid, and hands it to nobody who could not know of its use", async () => {
+    it("keeps codes of Swarmkeep 0.3.0 valid, and hands one on only with the record of its use", async () => {
+      await oneOfEach(FIRST, ["code"]);
       await mesh.stop(...FIRST);
       for (const folder of FIRST.map((number) => join(mesh.pathOf(number), "codes"))) {
-        const [name = ""] = await readdir(folder);
-        await rename(join(folder, name), join(folder, name.replace(".code-list.", ".codes.")));
+        for (const name of await readdir(folder))
+          await rename(join(folder, name), join(folder, name.replace(".code-list.", ".codes.")));
       }
       await mesh.follow(...FIRST);
-      await give();
       expect(await enrol(1, "a")).to.equal("done");
       await mesh.rotate(SECOND);
-      expect(await enrol(5, "b")).to.equal("wrong-code");
+      await give();
+      expect([await enrol(5, "b"), await codeOf(judge(mesh, mesh.at(5), BASE + 2))]).to.deep.equal([
+        "code-used",
+        "wrong-code",
+      ]);
     });
   });
 
   describe("after a restore", () => {
-    it("onto an empty disk, fetches what the others have", async () => {
+    it("onto an empty disk, fetches what the others have before it serves", async () => {
       await mesh.backUp(1);
       const records = await oneOfEach([1, 2, 3]);
       await mesh.stop(1);
       await mesh.restore(1, false);
+      cutOff(2, 3);
       await mesh.follow(1);
+      expect(readyOf()).to.deep.equal([2, 3, 4]);
+      cutOff();
+      await mesh.pass(1);
       expect(await missing(mesh, records, [1])).to.deep.equal([]);
     });
 
@@ -212,9 +240,11 @@ describe("replication of records", () => {
       const forged = hostNamesMessage({ allowed: ["*"], dropsOthers: false }, { by: Wallet.createRandom() });
       await writeFile(join(mesh.pathOf(1), "host-names", "forged.host-names.cbor"), forged);
       await writeFile(join(mesh.pathOf(1), "codes", "damaged.code-list.cbor"), "damaged");
+      await symlink("unreadable.code-list.cbor", join(mesh.pathOf(1), "codes", "unreadable.code-list.cbor"));
       for (const number of [...FIRST, 1]) await mesh.restore(number, true);
       cutOff(...FIRST);
       await mesh.follow(...FIRST);
+      await mesh.pass(10);
       expect(await missing(mesh, [...before, ...later])).to.deep.equal([]);
       expect(mesh.at(1).est.hostNames.find(FLEET)?.rule.allowed).to.deep.equal(["host2"]);
       expect(existsSync(join(mesh.pathOf(1), "carried-records"))).to.equal(false);

@@ -8,14 +8,27 @@ import type { Replicating } from "../../../../src/ca/node/replication/replicatio
 /** Replication for a test without a handover. @param refresh stands for a reading of the other members */
 export function withoutHandover(refresh = async (): Promise<unknown> => undefined): Replicating {
   const done = async () => undefined;
-  return { term: 1, add: () => undefined, refresh: () => refresh().then(done), whenReady: done, expectReady: done };
+  return {
+    term: 1,
+    add: () => undefined,
+    refresh: () => refresh().then(done),
+    assertReady: () => undefined,
+    whenReady: done,
+    expectReady: done,
+  };
 }
 
 /** Reads one kind of records from each peer that answers. */
 export async function readOthers(peers: Peers, store: RecordStore<unknown>, now: number): Promise<void> {
   const read = async (seat: number) => {
     const ask: Ask = (path, body) => (body ? peers.post(seat, path, body) : peers.get(seat, path));
-    await readRecords(ask, decodeRecordSummary(await ask(CA_PATH.replicationSummary)), [new Intake(store, () => now)]);
+    await readRecords(ask, decodeRecordSummary(await ask(CA_PATH.replicationSummary)), [
+      new Intake(
+        store,
+        () => now,
+        async () => undefined,
+      ),
+    ]);
   };
   await Promise.allSettled(peers.seats.map(read));
 }

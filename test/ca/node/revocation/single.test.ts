@@ -115,7 +115,11 @@ describe("revocation of one certificate", () => {
     member.routes = [
       abilitiesRoute,
       ...book.routes,
-      ...replicationRoutes([book.store], () => ({ term: 1, readyTerm: 1 })),
+      ...replicationRoutes(
+        [book.store],
+        () => ({ term: 1, readyTerm: 1, isRestored: false }),
+        () => 0,
+      ),
       {
         method: "GET",
         path: `${CA_PATH.revokedCertificates}/:digest`,
