@@ -13,7 +13,7 @@
  * ```
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { renameSync, rmSync } from "node:fs";
+import { existsSync, renameSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 
@@ -40,6 +40,8 @@ import {
   partialTlsMaterial,
 } from "./tls-material.js";
 import { whileInUse } from "../base/runtime/windows-files.js";
+import { setAside } from "../base/runtime/data-folder.js";
+import { hasDeviceExtension } from "../ca/core/x509/x509-leaf.js";
 
 export const MODES = {
   "tls.key": PRIVATE_FILE,
@@ -141,8 +143,39 @@ async function writeMaterial(options: TlsFolderOptions, partial: PartialTlsMater
   // The key of a certificate from before the device used its TPM. Any other file of that name is the user's.
   const previous = material === undefined && changes.has("tls.crt") && (await readIfPresent(join(folder, "tls.crt")));
   if (previous && (await storedPair(folder, Buffer.from(previous).toString()))) obsolete.push("tls.key");
+  await keepForeignKeys(options, [...changes.keys(), ...obsolete]);
   await replaceFiles(folder, changes, obsolete);
   return [...changes.keys()];
+}
+
+/** The keys of a device's certificates are copies from its keystore. Any other key in the folder may be the only copy. */
+async function keepForeignKeys(
+  { folder, onWarning }: TlsFolderOptions,
+  replaced: readonly TlsFileName[],
+): Promise<void> {
+  const names = replaced.filter((name) => MODES[name] === PRIVATE_FILE && existsSync(join(folder, name)));
+  if (names.length === 0 || (await hasDeviceCertificate(folder))) return;
+  // Within the folder: the service that reads it could replace a subfolder by a link.
+  for (const name of names) {
+    const path = await setAside(join(folder, name));
+    onWarning?.(
+      new SwarmkeepError(`${name} was not the key of a device, and is now ${path}`, {
+        kind: "environment",
+        code: "tls-key-kept",
+        advice: "Delete that file when no program needs it.",
+        details: { path },
+      }),
+    );
+  }
+}
+
+async function hasDeviceCertificate(folder: string): Promise<boolean> {
+  const chain = await readIfPresent(join(folder, "tls.crt"));
+  try {
+    return hasDeviceExtension(new X509Certificate(chain ?? "").raw);
+  } catch {
+    return false;
+  }
 }
 
 interface Wanted {

@@ -1,6 +1,6 @@
 /** The folder that `device run` maintains for other programs: its files, their updates, and notifications. */
 import { X509Certificate, createPrivateKey } from "node:crypto";
-import { open, readFile, readdir, stat, writeFile } from "node:fs/promises";
+import { mkdir, open, readFile, readdir, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -88,6 +88,14 @@ describe("the folder with a device's TLS files", () => {
     expect(counts).to.deep.equal([0, 1, 1, 1, 2]);
     await writeTlsFolder(options);
     expect(warnings).to.deep.equal(["revoked", "revoked", "revoked"]);
+  });
+
+  it("keeps a key that is not a device's under another name", async () => {
+    await mkdir(options.folder, { recursive: true });
+    await writeFile(file("tls.key"), "of another server");
+    const kept: unknown[] = [];
+    await writeTlsFolder({ ...options, onWarning: ({ details }) => kept.push(details["path"]) });
+    expect(await readFile(String(kept[0]), "utf8")).to.equal("of another server");
   });
 
   it("changes only files with new content", async () => {

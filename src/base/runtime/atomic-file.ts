@@ -5,7 +5,19 @@
  */
 import { randomBytes } from "node:crypto";
 import { closeSync, fsyncSync, openSync } from "node:fs";
-import { type FileHandle, chmod, link, mkdir, open, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
+import {
+  type FileHandle,
+  chmod,
+  link,
+  lstat,
+  mkdir,
+  open,
+  readdir,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -88,7 +100,17 @@ export type FileContent = Uint8Array | string | AsyncIterable<Uint8Array>;
  * Replaces whatever is at `path`; paths that users name go to `writeOutput`. When it returns, the content survives a
  * power failure. @throws SwarmkeepError
  */
-export async function writeAtomically(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<void> {
+export function writeAtomically(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<void> {
+  return writeAndMove(path, content, mode, (temporary) => whileInUse(() => rename(temporary, path)));
+}
+
+/** @param move gives the complete temporary file the name `path`, or removes it */
+async function writeAndMove(
+  path: string,
+  content: FileContent,
+  mode: number,
+  move: (temporary: string) => Promise<void>,
+): Promise<void> {
   const temporary = temporaryFor(path);
   let renamed = false;
   try {
@@ -103,7 +125,7 @@ export async function writeAtomically(path: string, content: FileContent, mode =
       await handle.close();
     }
     failpoint("atomic-file.before-rename");
-    await whileInUse(() => rename(temporary, path));
+    await move(temporary);
     renamed = true;
     failpoint("atomic-file.after-rename");
     await syncFolder(dirname(path));
@@ -114,6 +136,22 @@ export async function writeAtomically(path: string, content: FileContent, mode =
     // The first error is reported; remaining temporary files are removed when the data folder is next opened.
     if (!renamed) await rm(temporary, { force: true }).catch(() => undefined);
   }
+}
+
+/** Same as `writeAtomically`, but never replaces a file, not even one that appears meanwhile. Returns whether it wrote. */
+export async function writeIfAbsent(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<boolean> {
+  let isWritten = true;
+  await writeAndMove(path, content, mode, async (temporary) => {
+    try {
+      await link(temporary, path);
+    } catch {
+      // The file systems of memory cards have no hard links.
+      if ((await lstat(path).catch(() => undefined)) === undefined) return rename(temporary, path);
+      isWritten = false;
+    }
+    await rm(temporary);
+  });
+  return isWritten;
 }
 
 /**

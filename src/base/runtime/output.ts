@@ -1,13 +1,15 @@
 /**
- * Writes to paths that users name, such as the value of `--out`. A file is replaced atomically, a link is followed, a
- * device or pipe is written to, and `-` is the standard output.
+ * Writes to paths that users name, such as the value of `--out`. A file is replaced atomically unless it has key material, a
+ * link is followed, a device or pipe is written to, and `-` is the standard output.
  */
-import { type Stats, fstatSync, statSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { type Stats, createReadStream, fstatSync, statSync } from "node:fs";
 import { open, readlink, realpath, stat } from "node:fs/promises";
-import { basename, dirname, isAbsolute, join } from "node:path";
+import { basename, dirname, isAbsolute, join, resolve as absolute } from "node:path";
 
 import { type FileContent, PRIVATE_FILE, readIfPresent, writeAtomically } from "./atomic-file.js";
 import { fileError, systemCode } from "./errors.js";
+import { keyFileExists, keyMaterialIn } from "./key-material.js";
 
 /** Folders whose entries stand for open descriptors: replacing the file behind one would detach it from its reader. */
 const DESCRIPTORS = /^\/(proc\/.+|dev)\/fd$/;
@@ -31,7 +33,7 @@ export function isStandardOutput(path: string): boolean {
   }
 }
 
-/** @param mode permissions if a file is written. @throws SwarmkeepError those of files, and those of `content` */
+/** @param mode permissions if a file is written. @throws SwarmkeepError `key-file-exists`, those of files, and those of `content` */
 export async function writeOutput(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<void> {
   await write(path, await targetOf(path), content, mode);
 }
@@ -46,14 +48,44 @@ export async function writeCheckedOutput(path: string, pieces: () => AsyncIterab
   await write(path, target, pieces(), PRIVATE_FILE);
 }
 
+/** Same as `writeOutput` for a key of raw bytes. Such a key cannot be recognised, so no other content is replaced. */
+export async function writeKeyOutput(path: string, key: Uint8Array): Promise<void> {
+  if ((await readReplaced(path))?.length) await expectSame(path, key, "other content that may be a key");
+  await writeOutput(path, key);
+}
+
+/** Returns the file that `writeOutput` would write, after all links; undefined for a stream. */
+export async function outputFile(path: string): Promise<string | undefined> {
+  const target = await targetOf(path);
+  return target.kind === "file" ? target.path : undefined;
+}
+
+/** A command can be repeated if it has the same result. @throws SwarmkeepError `key-file-exists` */
+async function expectSame(path: string, content: FileContent, material: string): Promise<void> {
+  if ((await digestOf(content)) !== (await digestOf(createReadStream(path)))) throw keyFileExists(path, material);
+}
+
+async function digestOf(content: FileContent): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const piece of piecesOf(content)) hash.update(piece);
+  return hash.digest("hex");
+}
+
+function piecesOf(content: FileContent): AsyncIterable<Uint8Array> | readonly (Uint8Array | string)[] {
+  return typeof content === "string" || content instanceof Uint8Array ? [content] : content;
+}
+
 /** Returns the content that `writeOutput` would replace; none for a stream, which must not be read. */
 export async function readReplaced(path: string, maximumBytes?: number): Promise<Uint8Array | undefined> {
   return (await targetOf(path)).kind === "file" ? readIfPresent(path, maximumBytes) : undefined;
 }
 
 async function write(path: string, target: Target, content: FileContent, mode: number): Promise<void> {
-  if (target.kind === "file") return writeAtomically(target.path, content, mode);
-  const pieces = typeof content === "string" || content instanceof Uint8Array ? [content] : content;
+  if (target.kind === "file") {
+    const material = await keyMaterialIn(absolute(target.path));
+    return material === undefined ? writeAtomically(target.path, content, mode) : expectSame(path, content, material);
+  }
+  const pieces = piecesOf(content);
   try {
     if (target.kind === "standard-output") {
       for await (const piece of pieces) await print(piece);

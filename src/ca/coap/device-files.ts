@@ -11,12 +11,13 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { preSharedIdentityKey, softwareIdentity } from "../client/device/identity.js";
 import { finalEnrolment } from "../client/device/early-delivery.js";
 import type { Provisioning } from "../client/device/provisioning.js";
+import { writeKeyOutput } from "../../base/runtime/output.js";
 
 /**
  * Writes `identity` and `psk` for DTLS, the manifest key as `key.der` (PKCS#8), a new `request.der` with its proof,
  * and the 32 bytes of the root's fingerprint as `root.sha256`.
  * @returns the identity
- * @throws SwarmkeepError `no-pre-shared-key`, and those of files
+ * @throws SwarmkeepError `no-pre-shared-key`, `key-file-exists`, and those of files
  */
 export async function writeCoapFiles(
   folder: string,
@@ -46,6 +47,8 @@ export async function writeCoapFiles(
   };
   try {
     await makeFolder(folder);
+    // First, so that the folder of another device stays as it is.
+    await writeKeyOutput(join(folder, "key.der"), files["key.der"]);
     for (const [name, content] of Object.entries(files)) await writeAtomically(join(folder, name), content);
   } finally {
     for (const content of Object.values(files)) content.fill(0);

@@ -7,10 +7,12 @@ import { dirname, join, resolve, sep } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { roleOfFolder } from "../../base/runtime/data-folder.js";
+import { writeAtomically } from "../../base/runtime/atomic-file.js";
+import { roleOfFolder, setAside } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
+import { BACKUP, keyMaterialIn } from "../../base/runtime/key-material.js";
 import { lockHolder } from "../../base/runtime/lock.js";
-import { isStandardOutput, writeOutput } from "../../base/runtime/output.js";
+import { isStandardOutput, outputFile, writeOutput } from "../../base/runtime/output.js";
 import { expectResealed } from "../../base/runtime/resealed.js";
 import { type LeftOut, type Manifest, packed } from "./archive.js";
 import { isTransient, isWholeMesh, omissionOf } from "./roles.js";
@@ -22,6 +24,8 @@ export type Backup = Manifest & {
   readonly sha256: string;
   /** Files that kept changing: each is whole, but they are not of one moment. */
   readonly changing: readonly string[];
+  /** The new path of the backup that had this one's name. */
+  readonly previous: string | undefined;
 };
 
 /**
@@ -55,11 +59,25 @@ export async function backUp(folder: string, out: string, withShares: boolean): 
     const omitted: LeftOut[] = [...leftOut].map(([path, reason]) => ({ path: path.replace(/\p{Cc}/gu, "?"), reason }));
     const { manifest, content } = packed(copy, { role, createdAt: Math.floor(Date.now() / 1_000), leftOut: omitted });
     const hash = createHash("sha256");
-    await writeOutput(out, hashed(content, hash));
-    return { ...manifest, sha256: bytesToHex(hash.digest()), changing };
+    const previous = await writeArchive(out, hashed(content, hash));
+    return { ...manifest, sha256: bytesToHex(hash.digest()), changing, previous };
   } finally {
     await rm(copy, { recursive: true, force: true });
   }
+}
+
+/** An earlier backup may have keys that the folder has lost, so it gets another name, which is returned. */
+async function writeArchive(out: string, content: AsyncIterable<Uint8Array>): Promise<string | undefined> {
+  const file = await outputFile(out);
+  let previous: string | undefined;
+  // After the last piece, so that a backup that fails leaves the earlier one in its place.
+  async function* thenSetAside(path: string): AsyncGenerator<Uint8Array> {
+    yield* content;
+    previous = await setAside(path);
+  }
+  if (file !== undefined && (await keyMaterialIn(file)) === BACKUP) await writeAtomically(file, thenSetAside(file));
+  else await writeOutput(out, content);
+  return previous;
 }
 
 export async function* hashed(

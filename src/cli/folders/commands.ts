@@ -35,6 +35,9 @@ export function registerBackup(group: Command): void {
         const lines = [
           `${options.out}: ${contentOf(backup)}`,
           `SHA-256 ${sha256}`,
+          ...(backup.previous === undefined
+            ? []
+            : [`The previous backup is now ${backup.previous}: delete it when it is no longer needed.`]),
           ...omissionsOf(backup),
           ...(changing.length === 0 ? [] : [`in constant change, each copied whole: ${some(changing)}`]),
           ...(hasCustomerShares(folder)

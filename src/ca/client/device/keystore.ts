@@ -19,6 +19,7 @@ import { failpoint } from "../../../base/runtime/failpoint.js";
 import { type KdfCost, type Sealer, openSealer } from "../../../base/runtime/sealed-file.js";
 import type { KeyType } from "../../../base/statements/cose.js";
 import { type DeviceIdentity, generateDeviceKey, preSharedIdentityKey, softwareIdentity } from "./identity.js";
+import { keepPrevious } from "../../../base/runtime/key-material.js";
 
 export interface DeviceKeystore {
   /** The key in the manifest. */
@@ -116,6 +117,8 @@ export async function createSealedKeystore(
   { cost = DEVICE_KDF, shardRoot }: KeystoreOptions = {},
 ): Promise<SealedKeystore> {
   const sealer = await openSealer(folder.file(FILE.seal), passphrase, cost);
+  // A device that has lost its provisioning file looks like one whose creation was interrupted.
+  await keepPrevious(folder.path, [FILE.identity, FILE.preSharedKey, ...(shardRoot ? [FILE.shardRoot] : [])]);
   await writeDelivery(sealer, (name) => folder.file(name), secret);
   if (shardRoot !== undefined) await sealShardRoot(sealer, (name) => folder.file(name), shardRoot);
   sealer.wipe();
@@ -166,7 +169,14 @@ export async function openSealedKeystore(folder: DataFolder, passphrase: string)
       return isSameKey(key, identity.key) ? identity : softwareIdentity(await privateKey(key));
     },
     shardRoot: () => sealer.readIfPresent(folder.file(FILE.shardRoot), PURPOSE.shardRoot),
-    keepShardRoot: (root) => sealShardRoot(sealer, (name) => folder.file(name), root),
+    async keepShardRoot(root) {
+      const known = await sealer.readIfPresent(folder.file(FILE.shardRoot), PURPOSE.shardRoot).catch(() => undefined);
+      const isSame = known !== undefined && Buffer.compare(known, root) === 0;
+      known?.fill(0);
+      if (isSame) return;
+      await keepPrevious(folder.path, [FILE.shardRoot]);
+      await sealShardRoot(sealer, (name) => folder.file(name), root);
+    },
     anonymousCredentials: () => sealer.readIfPresent(folder.file(FILE.credentials), PURPOSE.credentials),
     keepAnonymousCredentials: (encoded) => sealer.write(folder.file(FILE.credentials), PURPOSE.credentials, encoded),
     async keepOnly(keys) {

@@ -155,6 +155,11 @@ export function decodeDeviceCertificate(encoded: Uint8Array): DeviceCertificate 
   return { ...fields, x509, names: names.dns, authority };
 }
 
+/** Whether a certificate claims to be a device's, by either issuer. Verifies nothing. @throws Refusal `malformed` */
+export function hasDeviceExtension(encoded: Uint8Array): boolean {
+  return decodeX509Certificate(encoded, "certificate").extensions.has(bytesToHex(DEVICE));
+}
+
 /** Data of a mesh that is needed to verify its TLS certificates; a verified trust bundle contains it. */
 export interface X509Trust extends GenerationTrust {
   readonly meshId: Uint8Array;

@@ -36,7 +36,15 @@ import { type KdfCost, STRONG_KDF, type Sealer, openSealer } from "../../../base
 import { decodeText } from "../../../base/statements/text.js";
 import { type Custody, type CustodyPlace, linkToCustody, readCustodyLink } from "../custody-link.js";
 import { type MeshParameters, formatParameters, parseParameters } from "./parameters.js";
-import { type RootAuthority, adoptRoot, createRoot, createRootInCustody, openRoot, requestFolder } from "./root-ca.js";
+import {
+  type RootAuthority,
+  adoptRoot,
+  createRoot,
+  createRootInCustody,
+  keepPreviousRoot,
+  openRoot,
+  requestFolder,
+} from "./root-ca.js";
 
 export const OPERATOR_ROLE = "operator";
 const FILE = {
@@ -102,6 +110,7 @@ export async function createOperatorFolder(
     }
     const sealer = await openSealer(folder.file(FILE.seal), passphrase, cost);
     const account = inCustody?.account && (await inCustody.custody(inCustody.account, "secp256k1"));
+    await keepPreviousRoot(folder.path);
     if (inCustody?.root !== undefined) {
       const root = { name: rootName, now, external: externalRoot };
       await createRootInCustody(folder.path, { custody: inCustody.custody, place: inCustody.root }, root);

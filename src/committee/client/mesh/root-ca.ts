@@ -29,6 +29,7 @@ import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
 import { decodeText } from "../../../base/statements/text.js";
 import { expectDeviceKey } from "../../../base/encoding/certified-key.js";
+import { keepPrevious } from "../../../base/runtime/key-material.js";
 
 export interface RootAuthority {
   /** X.509, DER. */
@@ -51,6 +52,11 @@ const KEY_PURPOSE = "root CA key";
 const REQUESTS = "to-sign";
 const YEAR = 365.25 * 86_400;
 const ROOT_YEARS = 20;
+
+/** Makes room for a new root. A folder that has lost its account looks like one whose creation was interrupted. */
+export async function keepPreviousRoot(folder: string): Promise<void> {
+  await keepPrevious(folder, [CERTIFICATE_FILE, KEY_FILE, CUSTODY_FILE]);
+}
 
 /** Creates a root key and its certificate. The certificate is written last: if it exists, both are complete. */
 export async function createRoot(folder: string, sealer: Sealer, name: string, now: number): Promise<RootAuthority> {

@@ -1,0 +1,86 @@
+/** Keeps commands from destroying keys: recognises files that have some, and moves those of an earlier attempt out of the way. */
+import { existsSync } from "node:fs";
+import { mkdtemp, open, rename } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { constants, gunzipSync } from "node:zlib";
+
+import { syncFolder } from "./atomic-file.js";
+import { SwarmkeepError, fileError, systemCode } from "./errors.js";
+
+export const BACKUP = "a backup";
+/** Enough for a chain of certificates before its key. */
+const READ_BYTES = 65_536;
+
+const BY_CONTENT: readonly (readonly [RegExp, string])[] = [
+  [/"format":\s*"swarmkeep recovery /, "a recovery file"],
+  [/^\{"version":\d+,"(purpose|kdf)":/, "a sealed secret, or the salt that opens it"],
+  [/"crypto"\s*:\s*\{.{0,2000}"kdf"/is, "a keystore"],
+  [/^(-----BEGIN [A-Z0-9 ]*PRIVATE KEY|AGE-SECRET-KEY-|\/key\/swarm\/psk\/)/m, "a private key"],
+];
+const BY_NAME: readonly (readonly [RegExp, string])[] = [
+  [/\.recovery\.age$/, "a recovery file"],
+  [/([\\/]|^)key\.der$|\.(p12|pfx)$/, "a private key"],
+  [/([\\/.]|^)passphrase$/, "a passphrase"],
+];
+
+/** Describes the key material in a regular file; undefined if it is missing, empty, or has none that can be recognised. */
+export async function keyMaterialIn(path: string): Promise<string | undefined> {
+  const start = await startOf(path);
+  if (start.length === 0) return undefined;
+  if (isBackup(start)) return BACKUP;
+  const isInClient = /[\\/]keys[\\/][^\\/]+\.cbor$/.test(path) && existsSync(join(dirname(path), "..", "folder.json"));
+  if (isInClient) return "the record of a custody key";
+  const text = start.toString("latin1");
+  return (BY_CONTENT.find(([pattern]) => pattern.test(text)) ?? BY_NAME.find(([pattern]) => pattern.test(path)))?.[1];
+}
+
+async function startOf(path: string): Promise<Buffer> {
+  try {
+    const handle = await open(path, "r");
+    const { buffer, bytesRead } = await handle
+      .read(Buffer.alloc(READ_BYTES), 0, READ_BYTES, 0)
+      .finally(() => handle.close());
+    return buffer.subarray(0, bytesRead);
+  } catch (error) {
+    if (systemCode(error) === "ENOENT") return Buffer.alloc(0);
+    throw fileError(path, error);
+  }
+}
+
+/** A tar archive begins with the name of its first entry. */
+function isBackup(start: Buffer): boolean {
+  try {
+    const archive = gunzipSync(start.subarray(0, 1_024), { finishFlush: constants.Z_SYNC_FLUSH });
+    return archive.toString("latin1", 0, 100).startsWith("swarmkeep-backup.json");
+  } catch {
+    return false;
+  }
+}
+
+/** @param content such as "a private key" */
+export function keyFileExists(path: string, content: string): SwarmkeepError {
+  return new SwarmkeepError(`${path} exists and has ${content}, which no command replaces`, {
+    kind: "usage",
+    code: "key-file-exists",
+    advice: "Choose another path, or move the file away first.",
+    details: { path },
+  });
+}
+
+/**
+ * Moves those of some files that exist to a new folder `previous-...` beside them. They keep their names, so that backups and a change of the
+ * passphrase cover them.
+ * @returns that folder; undefined if none of the files exists. @throws SwarmkeepError of files
+ */
+export async function keepPrevious(folder: string, names: readonly string[]): Promise<string | undefined> {
+  const present = names.filter((name) => existsSync(join(folder, name)));
+  if (present.length === 0) return undefined;
+  try {
+    const target = await mkdtemp(join(folder, "previous-"));
+    for (const name of present) await rename(join(folder, name), join(target, name));
+    for (const path of [target, folder]) await syncFolder(path);
+    return target;
+  } catch (error) {
+    throw fileError(folder, error);
+  }
+}
