@@ -48,6 +48,7 @@ export type { Candidate, ChoiceInputs } from "../../custody/core/choice.js";
 export type { DirectoryChange, ListedEntry, ShortRecord, SignedListing } from "../../custody/core/directory.js";
 export type { EcdsaInput } from "../../custody/core/ecdsa-requests.js";
 export type { EcdsaSignature } from "../../custody/core/ecdsa-signing.js";
+export type { Holding, LabelMessage } from "../../custody/core/holdings.js";
 export type { PermittedHours } from "../../custody/core/hours.js";
 export type { KeyEntry, KeyProof } from "../../custody/core/key-tree.js";
 export type { Mandate, Target } from "../../custody/core/mandate.js";

@@ -56,6 +56,7 @@ export const TAG = {
   retainedKeys: "swarmkeep/retained-keys/v1",
   /** Custody (section 21): hashes of a plan, a transcript, a dealer's dealings and a record, and custodians' signatures. */
   custodyPlan: "swarmkeep/custody-plan/v1",
+  custodyLabel: "swarmkeep/custody-label/v1",
   custodyKeyId: "swarmkeep/custody-key-id/v1",
   custodyTranscript: "swarmkeep/custody-transcript/v1",
   custodyDealings: "swarmkeep/custody-dealings/v1",

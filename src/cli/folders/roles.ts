@@ -76,7 +76,8 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
     "If `swarmkeep shards delegate --replace` was used since, run it again.",
   ],
   keys: [
-    "`swarmkeep keys show NAME` finds the version that the custodians have now; `keys add` brings back newer keys.",
+    "Settings, mounts and tokens of the transit API are those of the backup: repeat later changes.",
+    "Run `swarmkeep keys held`: it adds the keys and versions that were created after the backup.",
   ],
   device: [
     "Make sure that the original is stopped, then run `swarmkeep device renew`.",

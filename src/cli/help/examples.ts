@@ -148,6 +148,7 @@ export const EXAMPLES: readonly string[] = [
   "keys import login ~/.ssh/id_ed25519 --custodians 5",
   "keys list",
   "keys show release --out release.json",
+  "keys held",
   "keys add release release.json",
   "keys rotate release",
   "keys delete release",

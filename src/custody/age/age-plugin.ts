@@ -17,6 +17,7 @@ import {
 import type { KeyRecord } from "../core/record.js";
 import { decryptFileKey, encryptFileKey } from "./file-keys.js";
 import { PluginChannel, type PluginStreams } from "./plugin-channel.js";
+import { learnKeys } from "../client/restoring/learning.js";
 
 export interface AgePluginOptions extends PluginStreams {
   /**
@@ -40,7 +41,7 @@ export async function unwrapForAge(options: AgePluginOptions): Promise<void> {
   if (keyIds !== undefined && wrapped.size > 0) {
     // A message instead of an error, with which age would not try its other identities.
     const note = (error: unknown): Promise<void> => age.report(["msg"], error);
-    await withKeys(age, options, async (access, all) => {
+    await withKeys(age, options, keyIds, async (access, all) => {
       const keys = new Set<NamedKey>();
       for (const id of keyIds) {
         try {
@@ -72,7 +73,7 @@ export async function wrapForAge(options: AgePluginOptions): Promise<void> {
   const stanzas: Stanza[] = [];
   try {
     if (keyIds.length > 0) {
-      await withKeys(age, options, async (access, all) => {
+      await withKeys(age, options, keyIds, async (access, all) => {
         for (const id of keyIds) recipients.push(await recipientOf(access, keysOf(access, all, id)));
       });
     }
@@ -136,19 +137,24 @@ async function wrappedKeys(age: PluginChannel, commands: readonly Stanza[]): Pro
   return wrapped;
 }
 
-/** Opens the folder for work with its X25519 keys. */
+/** Opens the folder for work with its X25519 keys. A restored folder first gets the keys of identities from its custodians. */
 async function withKeys(
   age: PluginChannel,
   { open }: AgePluginOptions,
+  wanted: readonly (Uint8Array | undefined)[],
   work: (access: KeyAccess, all: readonly NamedKey[]) => Promise<void>,
 ): Promise<void> {
   const access = await open((question) => age.askSecret(question));
   try {
-    const stored = await presentKeys(access, "noted");
-    await work(
-      access,
-      stored.flatMap(({ name, record }) => (record?.plan.kind === "x25519" ? [{ name, record }] : [])),
+    const present = async (): Promise<NamedKey[]> =>
+      (await presentKeys(access, "noted")).flatMap(({ name, record }) =>
+        record?.plan.kind === "x25519" ? [{ name, record }] : [],
+      );
+    const all = await present();
+    const hasAll = wanted.every((id) =>
+      all.some(({ record }) => id === undefined || equalBytes(record.plan.keyId, id)),
     );
+    await work(access, hasAll ? all : await learnKeys(access).then(present));
   } finally {
     await access.close();
   }

@@ -5,6 +5,7 @@ import { KEYS_ROLE } from "../client/key-folder.js";
 import { MAXIMUM_RECOVERY_BYTES, connectAs, readRecoveryFiles } from "../client/recovery-files.js";
 import { WholeKey } from "../client/whole-key/whole-key.js";
 import { type CommandContext, readInput } from "../../cli/shared/command.js";
+import { learnName } from "../client/restoring/learning.js";
 
 /** For commands that only read the folder: they work beside an agent, and beside one another. */
 export async function using(
@@ -19,6 +20,18 @@ export async function using(
   } finally {
     await access.close();
   }
+}
+
+/** As `using`, for a command about one key. A restored folder gets the key from its custodians first. */
+export function usingKey(
+  context: CommandContext,
+  name: string | undefined,
+  work: (access: KeyAccess) => Promise<void>,
+): Promise<void> {
+  return using(context, async (access) => {
+    if (name !== undefined) await learnName(access, name);
+    await work(access);
+  });
 }
 
 /** For commands that write to it: one at a time. */
@@ -42,7 +55,7 @@ export async function deciding(
   { recovery }: RecoveryOptions,
   work: (key: WholeKey, access: KeyAccess) => Promise<void>,
 ): Promise<void> {
-  await using(context, async (access) => {
+  await usingKey(context, recovery === undefined ? name : undefined, async (access) => {
     if (recovery === undefined) return work(new WholeKey(access, name), access);
     const files = await readRecoveryFiles(recovery, await readInput(recovery, MAXIMUM_RECOVERY_BYTES));
     const custodians = await connectAs(access.folder, name, files.own);

@@ -16,6 +16,8 @@ import { action } from "../../cli/shared/command.js";
 import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../../cli/shared/daily-fees.js";
 import { using } from "./access.js";
 import { type TransitOptions, serveTransit, withTransitOptions } from "./transit.js";
+import { learnKeys } from "../client/restoring/learning.js";
+import { parseSources } from "./options.js";
 
 /** Deletions and changes take effect after an hour at the earliest. */
 const LOOK_MILLISECONDS = 1_800_000;
@@ -45,6 +47,12 @@ export function registerAgent(group: Command): void {
       const serve = async (access: KeyAccess): Promise<void> => {
         const { folder } = access;
         const log = createLogger({ name: "keys-agent" });
+        const custodians = await parseSources(options);
+        const learn = (): Promise<void> =>
+          learnKeys(access, { custodians }).catch((error: unknown) =>
+            log.warn({ error }, "custodians could not be asked for keys that this folder lacks"),
+          );
+        await learn();
         const offered = await offeredKeys(access, { names: options.sshKey, certificates: options.certificate, log });
         const path = resolve(options.socket ?? `${folder.path}/agent.sock`);
         const agent = await startSshAgent({ ...offered, path, log });
@@ -57,7 +65,7 @@ export function registerAgent(group: Command): void {
             { ready: true, socket: agent.path, ...(transit && { vault: transit.vault }) },
             lines.join("\n"),
           );
-          await watchUntilStopped(access, log);
+          await watchUntilStopped(access, log, learn);
         } finally {
           for (const stop of stops) await stop();
         }
@@ -68,7 +76,7 @@ export function registerAgent(group: Command): void {
 }
 
 /** Logs requests of other users that take effect unless a user cancels them, and completes rotations of this client's keys. */
-async function watchUntilStopped(access: KeyAccess, log: Logger): Promise<void> {
+async function watchUntilStopped(access: KeyAccess, log: Logger, learn: () => Promise<void>): Promise<void> {
   const warn = async (): Promise<void> => {
     for (const { from, ...request } of await pendingRequests(access)) {
       log.warn({ ...request, from: when(from) }, "a request concerning this key takes effect unless a user cancels it");
@@ -94,7 +102,7 @@ async function watchUntilStopped(access: KeyAccess, log: Logger): Promise<void> 
     void audit().catch((error: unknown) => log.warn({ error }, "the logs of custodians could not be anchored yet"));
   };
   look();
-  const timer = setInterval(look, LOOK_MILLISECONDS);
+  const timer = setInterval(() => void learn().then(look), LOOK_MILLISECONDS);
   await new Promise<void>((stop) => stopOnSignal(stop));
   clearInterval(timer);
 }

@@ -10,7 +10,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseDuration } from "../../base/runtime/option-values.js";
 import { when } from "../../base/statements/time.js";
 import { action, alignColumns } from "../../cli/shared/command.js";
-import { using } from "./access.js";
+import { usingKey } from "./access.js";
 
 export function registerAudit(group: Command): void {
   group
@@ -25,7 +25,7 @@ export function registerAudit(group: Command): void {
     .action(
       action<{ readonly since?: string; readonly toLedger?: boolean }>(async (context, options, name = "") => {
         const since = options.since === undefined ? 0 : parseSince(options.since);
-        await using(context, async (access) => {
+        await usingKey(context, name, async (access) => {
           if (options.toLedger === true) expectLedger(access);
           const record = await storedRecord(access.folder, name);
           const { anchored } = options.toLedger === true ? await anchorLogs(access, [name]) : { anchored: undefined };

@@ -5,7 +5,7 @@ import { toHex0x } from "../../base/encoding/hex.js";
 import { exclusion, judgeCandidates } from "../client/choosing.js";
 import { type KeyAccess, inspectKey, storedRecord } from "../client/custody-keys.js";
 import { action, alignColumns } from "../../cli/shared/command.js";
-import { using } from "./access.js";
+import { usingKey } from "./access.js";
 import { type CandidateOptions, candidatesOption, parseCandidateOptions } from "./options.js";
 
 interface Row {
@@ -30,7 +30,7 @@ export function registerCustodians(group: Command): void {
     .option("--attested <digest...>", "appraisal policies: trust machines that satisfy one")
     .action(
       action<CandidateOptions>(async (context, options, name) => {
-        await using(context, async (access) => {
+        await usingKey(context, name, async (access) => {
           const rows = name === undefined ? await candidateRows(access, options) : await keyRows(access, name);
           const table = rows.map(({ pin, endpoint, state, problem, shares, trust, milliseconds }) => [
             `${pin}@${endpoint}`,

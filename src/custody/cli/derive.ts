@@ -8,11 +8,11 @@ import { toHex0x } from "../../base/encoding/hex.js";
 import { DERIVED_BYTES, authenticationCode, deriveKey } from "../core/derivation.js";
 import { MAXIMUM_FILE_BYTES } from "../age/age-files.js";
 import { usableRecord } from "../client/custody-keys.js";
-import { writeOutput } from "../../base/runtime/output.js";
+import { writeKeyOutput } from "../../base/runtime/output.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount } from "../../base/runtime/option-values.js";
 import { action, parseHex, readInput } from "../../cli/shared/command.js";
-import { using } from "./access.js";
+import { usingKey } from "./access.js";
 
 interface DeriveOptions {
   readonly bytes: string;
@@ -32,7 +32,7 @@ export function registerDerive(group: Command): void {
       action<DeriveOptions>(async (context, options, name = "", given?: string) => {
         const length = parseCount(options.bytes, "--bytes", maximum, minimum);
         const from = given ?? bytesToHex(randomBytes(16));
-        await using(context, async ({ folder, custodians }) => {
+        await usingKey(context, name, async ({ folder, custodians }) => {
           const record = await usableRecord(folder, name);
           const key = await deriveKey(
             (input) => custodians.evaluate(record, input),
@@ -40,7 +40,7 @@ export function registerDerive(group: Command): void {
             length,
           );
           if (options.out !== undefined) {
-            await writeOutput(options.out, key);
+            await writeKeyOutput(options.out, key);
             context.print({ name, context: from, file: options.out });
           } else if (given === undefined) {
             context.print({ name, context: from, key: toHex0x(key) });
@@ -61,7 +61,7 @@ export function registerDerive(group: Command): void {
       action(async (context, _options, name = "", file = "", text?: string) => {
         const expected = text === undefined ? undefined : parseHex(text, "the code", standard);
         const message = await readInput(file, MAXIMUM_FILE_BYTES);
-        await using(context, async ({ folder, custodians }) => {
+        await usingKey(context, name, async ({ folder, custodians }) => {
           const record = await usableRecord(folder, name);
           const code = await authenticationCode((input) => custodians.evaluate(record, input), message);
           if (expected === undefined) return context.print({ code: toHex0x(code) }, toHex0x(code));

@@ -14,7 +14,7 @@ import { weighingOf } from "../client/weighing.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { when } from "../../base/statements/time.js";
 import { action, alignColumns } from "../../cli/shared/command.js";
-import { using } from "./access.js";
+import { usingKey } from "./access.js";
 
 /** Bytes of a usual message, such as that of an SSH login. */
 const USUAL_BYTES = 256;
@@ -28,7 +28,7 @@ export function registerExplain(group: Command): void {
     .argument("<name>")
     .action(
       action(async (context, _options, name = "") => {
-        await using(context, async ({ folder, custodians: client }) => {
+        await usingKey(context, name, async ({ folder, custodians: client }) => {
           const { plan } = await storedRecord(folder, name);
           const inputs = await folder.readChoice(name);
           const weighing = await weighingOf(folder, name, plan);

@@ -3,22 +3,21 @@ import type { Command } from "commander";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import type { KeyKind } from "../core/plan.js";
-import { type KeyRecord, encodeRecord } from "../core/record.js";
+import { encodeRecord } from "../core/record.js";
 import { createKey, inspectKey, storedRecord } from "../client/custody-keys.js";
 import { withCustodians } from "../client/choosing.js";
 import { changeClientSettings } from "../client/client-settings.js";
-import { notedDeletions, presentKeys, releaseName } from "../client/deleted-keys.js";
-import { addRecord, exportedRecord } from "../client/exported-keys.js";
+import { notedDeletions, presentKeys } from "../client/deleted-keys.js";
+import { learnKeys } from "../client/restoring/learning.js";
 import { KEYS_ROLE, checkedName, initialiseKeys } from "../client/key-folder.js";
 import { fundLocally } from "../../committee/client/dev-account.js";
 import { custodianText } from "../client/new-key.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { openDataFolder } from "../../base/runtime/data-folder.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { when } from "../../base/statements/time.js";
-import { action, readInput } from "../../cli/shared/command.js";
+import { action } from "../../cli/shared/command.js";
 import { type KeystoreOptions, choose, fastKeystore, keystoreCost } from "../../cli/shared/options.js";
 import {
   changeText,
@@ -29,13 +28,14 @@ import {
   publicLine,
   recoveryNote,
 } from "./describe.js";
-import { changing, using } from "./access.js";
+import { changing, using, usingKey } from "./access.js";
 import { registerAgent } from "./agent.js";
 import { registerApprove } from "./approve.js";
 import { registerAudit } from "./audit.js";
 import { registerCustodians } from "./custodians.js";
 import { registerDerive } from "./derive.js";
 import { choiceNote, registerExplain } from "./explain.js";
+import { registerHeld } from "./held.js";
 import { registerIdentify } from "./identify.js";
 import { registerImport } from "./import.js";
 import { type NewKeyOptions, parseNewKey, withNewKeyOptions } from "./options.js";
@@ -125,6 +125,7 @@ export function register(group: Command): void {
     .action(
       action(async (context) => {
         await using(context, async (access) => {
+          await learnKeys(access);
           const keys = await presentKeys(access, "all");
           const isBeingDeleted = await notedDeletions(access.folder);
           context.print(
@@ -157,7 +158,7 @@ export function register(group: Command): void {
     .option("--out <file>", "write the key's record, which other clients need to use the key (`keys add`)")
     .action(
       action<{ readonly out?: string }>(async (context, options, name = "") => {
-        await using(context, async (access) => {
+        await usingKey(context, name, async (access) => {
           const record = await storedRecord(access.folder, name);
           if (options.out !== undefined) await writeOutput(options.out, encodeRecord(record), PUBLIC_FILE);
           const custodians = await inspectKey(access, record);
@@ -199,22 +200,7 @@ export function register(group: Command): void {
       }),
     );
 
-  group
-    .command("add")
-    .description("add a key that another client has created and that this client may use")
-    .argument("<name>", "name of the key in this folder")
-    .argument("<file>", "its record; - for standard input")
-    .action(
-      action(async (context, _options, name = "", file = "") => {
-        const record = recordIn(await readInput(file, 65_536), file);
-        await changing(context, async (access) => {
-          await releaseName(access, name);
-          await addRecord(access, name, record);
-          printKey(context, name, record);
-        });
-      }),
-    );
-
+  registerHeld(group);
   registerRotate(group);
   registerCustodians(group);
   registerIdentify(group);
@@ -224,19 +210,4 @@ export function register(group: Command): void {
   registerApprove(group);
   registerAgent(group);
   registerDerive(group);
-}
-
-/** @throws SwarmkeepError `malformed` */
-function recordIn(bytes: Uint8Array, file: string): KeyRecord {
-  try {
-    return exportedRecord(bytes);
-  } catch (cause) {
-    throw new SwarmkeepError(`${file} is not the record of a key`, {
-      kind: "refused",
-      code: "malformed",
-      advice: "Give the file that `swarmkeep keys show NAME --out FILE` writes on a client that has the key.",
-      details: { file },
-      cause,
-    });
-  }
 }

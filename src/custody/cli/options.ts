@@ -2,11 +2,11 @@
 import { type Command, Option } from "commander";
 
 import { parseHours } from "../core/hours.js";
-import { REFRESH, SILENCE } from "../core/mandate.js";
+import { REFRESH, SILENCE, type Target } from "../core/mandate.js";
 import { DELETION_DELAY, MAXIMUM_USERS, type Operation } from "../core/policy.js";
 import { parseUser } from "../core/users.js";
 import { parseCandidates } from "../client/candidates.js";
-import type { KeySettings } from "../client/new-key.js";
+import { type KeySettings, parseTarget } from "../client/new-key.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
@@ -201,4 +201,14 @@ export function parseShares(text: string | undefined): number | undefined {
 
 export function parseThreshold(text: string | undefined): number | undefined {
   return text === undefined ? undefined : parseCount(text, "--threshold", MAXIMUM_COMMITTEE, 2);
+}
+
+export interface SourceOptions extends CandidateOptions {
+  readonly custodian?: readonly string[];
+}
+
+/** Returns the custodians that options name, at which a restored client can find its keys. */
+export async function parseSources(options: SourceOptions): Promise<readonly Target[]> {
+  const { candidates = [] } = await parseCandidateOptions(options);
+  return [...(options.custodian ?? []).map(parseTarget), ...candidates];
 }

@@ -9,7 +9,7 @@ import { mandateParts, parseCustodian } from "../client/new-key.js";
 import { newRecoveryFile } from "../client/recovery-files.js";
 import { when } from "../../base/statements/time.js";
 import { action, parseHex } from "../../cli/shared/command.js";
-import { RECOVERY, type RecoveryOptions, deciding, using } from "./access.js";
+import { RECOVERY, type RecoveryOptions, deciding, usingKey } from "./access.js";
 import { changeState, coverage, printKey } from "./describe.js";
 import {
   type MandateOptions,
@@ -111,7 +111,7 @@ export function registerRotate(group: Command): void {
     .option("--recovery-recipient <recipient>", "encrypt the file with age, to this recipient (age1...)")
     .action(
       action<{ readonly recoveryRecipient?: string }>(async (context, options, name = "", file = "") => {
-        await using(context, async (access) => {
+        await usingKey(context, name, async (access) => {
           const { identity } = await newRecoveryFile(file, await newestRecord(access, name), options.recoveryRecipient);
           const pin = toHex0x(identity.pin);
           const next = context.next(`keys rotate ${name} --approver ${pin} <the approvers that stay>`);

@@ -13,7 +13,7 @@ import { formatEndpoint, parseListen } from "../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { parseCount } from "../../base/runtime/option-values.js";
-import { type NewKeyOptions, parseNewKey, withNewKeyOptions } from "./options.js";
+import { type NewKeyOptions, parseNewKey, parseSources, withNewKeyOptions } from "./options.js";
 
 const TOKENS = "vault-tokens";
 
@@ -65,7 +65,7 @@ export async function serveTransit(
     : { host: "127.0.0.1", port: parseCount(options.vault, "--vault", 65_535) };
   const [tls, mounts] = [tlsOf(options, host), mountsOf(options)];
   const tokens = `${access.folder.path}/${TOKENS}`;
-  const keys = new TransitKeys(access, await keyMaker(options, access));
+  const keys = new TransitKeys(access, await keyMaker(options, access), undefined, await parseSources(options));
   const server = await startTransitServer({ host, port, tls, mounts, keys, tokens, log });
   const address = `${tls ? "https" : "http"}://${formatEndpoint({ host, port: server.port })}`;
   return {

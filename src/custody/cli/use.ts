@@ -7,14 +7,13 @@ import { expectKind, isEcdsa } from "../core/plan.js";
 import { MAXIMUM_MESSAGE_BYTES } from "../core/requests.js";
 import { MAXIMUM_FILE_BYTES, decryptFile, encryptFile } from "../age/age-files.js";
 import { usableRecord } from "../client/custody-keys.js";
-import { expectKept } from "../client/deleted-keys.js";
+import { recipientRecord } from "../client/restoring/learning.js";
 import { isSignature, signMessage } from "../client/signatures.js";
-import { expectNotInferred } from "../client/whole-key/inferred.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { action, parseHex, readInput } from "../../cli/shared/command.js";
-import { using } from "./access.js";
+import { usingKey } from "./access.js";
 
 export function registerUse(group: Command): void {
   group
@@ -28,7 +27,7 @@ export function registerUse(group: Command): void {
     .action(
       action<{ readonly out?: string }>(async (context, options, name = "", file = "") => {
         const message = await readInput(file, MAXIMUM_MESSAGE_BYTES);
-        await using(context, async ({ folder, custodians }) => {
+        await usingKey(context, name, async ({ folder, custodians }) => {
           const record = await usableRecord(folder, name);
           const signed = await signMessage(custodians, record, message);
           const signature = isEcdsa(record.plan.kind) ? derSignature(signed) : signed;
@@ -48,7 +47,7 @@ export function registerUse(group: Command): void {
       action(async (context, _options, name = "", file = "", text = "") => {
         const signature = parseHex(text, "the signature");
         const message = await readInput(file, MAXIMUM_MESSAGE_BYTES);
-        await using(context, async ({ folder }) => {
+        await usingKey(context, name, async ({ folder }) => {
           const record = await usableRecord(folder, name);
           const forms = isEcdsa(record.plan.kind) ? [signature, rawSignature(signature)] : [signature];
           if (!forms.some((form) => form !== undefined && isSignature(record, message, form))) {
@@ -72,11 +71,9 @@ export function registerUse(group: Command): void {
     .action(
       action<{ readonly out: string }>(async (context, options, name = "", file = "") => {
         const content = await readInput(file, MAXIMUM_FILE_BYTES);
-        await using(context, async (access) => {
-          const record = await usableRecord(access.folder, name);
+        await usingKey(context, name, async (access) => {
+          const record = await recipientRecord(access, name);
           expectKind(record.plan, "x25519");
-          await expectKept(access, name, record);
-          await expectNotInferred(access.folder, name, record);
           await writeOutput(options.out, await encryptFile(record, content), PUBLIC_FILE);
           context.print({ name, file: options.out });
         });
@@ -92,7 +89,7 @@ export function registerUse(group: Command): void {
     .action(
       action<{ readonly out: string }>(async (context, options, name = "", file = "") => {
         const content = await readInput(file, MAXIMUM_FILE_BYTES);
-        await using(context, async (access) => {
+        await usingKey(context, name, async (access) => {
           const decrypted = await decryptFile(access, await usableRecord(access.folder, name), content);
           await writeOutput(options.out, decrypted);
           context.print({ name, file: options.out });

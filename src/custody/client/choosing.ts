@@ -36,6 +36,7 @@ import {
 } from "./new-key.js";
 import type { TrustBook } from "./trust-book.js";
 import { expectUnweighted, weighed } from "./weighing.js";
+import { learnKeys } from "./restoring/learning.js";
 
 /** Candidates that are asked at the same time. */
 const AT_ONCE = 16;
@@ -46,8 +47,8 @@ const GROUP_WEIGHT = 1_000_000;
 
 /**
  * Has `deal` make a key with its custodians: those in the settings, or the best candidates. A chosen custodian that is silent or cheats
- * while shares are dealt is replaced by the next candidate.
- * @throws SwarmkeepError `no-candidates`, `custodians-few`, and those of `newKeyOf`, `deal` and the ledger
+ * while shares are dealt is replaced by the next candidate. The caller has the folder's lock.
+ * @throws SwarmkeepError `no-candidates`, `custodians-few`, and those of `learnKeys`, `newKeyOf`, `deal` and the ledger
  */
 export async function withCustodians(
   access: KeyAccess,
@@ -56,6 +57,9 @@ export async function withCustodians(
   deal: (key: NewKey) => Promise<KeyRecord>,
 ): Promise<KeyRecord> {
   await releaseName(access, name);
+  const { custodians, candidates = [] } = settings;
+  const named = typeof custodians === "number" ? [] : custodians.map(parseTarget);
+  await learnKeys(access, { name, custodians: [...named, ...candidates], isLocked: true });
   const failed = new Map<string, string>();
   for (;;) {
     const key = await newKeyFor(access, name, settings, failed);

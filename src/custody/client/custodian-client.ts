@@ -1,7 +1,7 @@
 /** Requests to custodians: operations with keys, and each of the requests that manage them. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { decodeCbor } from "../../base/encoding/cbor.js";
+import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { uint } from "../../base/encoding/reader.js";
 import { AUDIT_ANSWER_BYTES, KEPT_ENTRIES, decodeAuditAnswer, encodeAuditRequest } from "../core/audit.js";
 import type { ShownLog } from "../core/audit-check.js";
@@ -52,6 +52,17 @@ import { Ordering } from "./ordering.js";
 import { PART_MILLISECONDS } from "./share-rounds.js";
 import type { TrustBook } from "./trust-book.js";
 import { COPY_BYTES, type DirectoryCopy, decodeDirectoryCopy, encodeDirectoryCopy } from "../core/directory-copy.js";
+import {
+  HOLDINGS_BYTES,
+  type Holding,
+  LABEL_BYTES,
+  type LabelMessage,
+  decodeHoldings,
+  decodeLabelMessage,
+  encodeLabelMessage,
+} from "../core/holdings.js";
+import { untilAborted } from "../../base/runtime/clock.js";
+import { FairQueue } from "../../base/runtime/work-queue.js";
 
 /** Dealing takes seconds of work where custodians hold many shares. */
 const RUN_MILLISECONDS = 60_000;
@@ -64,6 +75,9 @@ const LIST_MILLISECONDS = 30_000;
 const OUTDATED = new Set(["custody-version", "custody-too-few"]);
 /** Limit of a request for which a custodian verifies several signatures and writes files. */
 const STORING = { timeoutMilliseconds: 10_000 } as const;
+/** Further operations wait in the client, where no time limit runs, instead of at the custodians. */
+export const ECDSA_AT_ONCE = 8;
+const OTHERS_AT_ONCE = 32;
 
 export class CustodianClient {
   /** How policies name this client. */
@@ -74,6 +88,9 @@ export class CustodianClient {
   onSuccessor: ((known: KeyRecord, next: Successor) => void) | undefined;
   /** By the digest of the record that the caller has. */
   readonly #successors = new Map<string, KeyRecord>();
+  /** A key whose custodians hang gives up its places to other keys. */
+  readonly #ecdsaQueue = new FairQueue(ECDSA_AT_ONCE, queueFull, undefined, PART_MILLISECONDS);
+  readonly #otherQueue = new FairQueue(OTHERS_AT_ONCE, queueFull, undefined, PART_MILLISECONDS);
   readonly #connections: CustodianConnections;
   readonly #operations: Operations;
   /** Undefined if this client coordinates its operations. */
@@ -135,7 +152,7 @@ export class CustodianClient {
 
   /** Returns the signature of a key over `message`, 64 bytes, verified. @throws SwarmkeepError as `signWithShares` */
   sign(record: KeyRecord, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
-    return this.#withNewest(record, (newest) => {
+    return this.#inTurn(record, signal, (newest) => {
       expectKind(newest.plan, "ed25519");
       return (this.#ordering ?? this.#operations).sign(newest, message, signal);
     });
@@ -151,7 +168,7 @@ export class CustodianClient {
     open: (secret: Uint8Array) => T | undefined | Promise<T | undefined>,
     signal?: AbortSignal,
   ): Promise<T | undefined> {
-    return this.#withNewest(record, (newest) => {
+    return this.#inTurn(record, signal, (newest) => {
       // Other users could not recognise a blinded key, and so not approve it.
       const ordering = (newest.plan.policy.approvals ?? 0) === 0 ? this.#ordering : undefined;
       return (ordering ?? this.#operations).decrypt(newest, publicKey, open, signal);
@@ -160,7 +177,7 @@ export class CustodianClient {
 
   /** Returns the signature of a `bls` key over `message`, 96 bytes, verified. @throws SwarmkeepError as `signBlsWithShares` */
   signBls(record: KeyRecord, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
-    return this.#withNewest(record, (newest) => {
+    return this.#inTurn(record, signal, (newest) => {
       expectKind(newest.plan, "bls");
       return this.#ordering?.sign(newest, message, signal) ?? this.#operations.signBls(newest, message, signal);
     });
@@ -168,12 +185,31 @@ export class CustodianClient {
 
   /** Returns the signature of a `p256` or `secp256k1` key, verified. @throws SwarmkeepError as `signEcdsaWithShares` */
   signEcdsa(record: KeyRecord, input: EcdsaInput, signal?: AbortSignal): Promise<EcdsaSignature> {
-    return this.#withNewest(record, (newest) => (this.#ordering ?? this.#operations).signEcdsa(newest, input, signal));
+    return this.#inTurn(record, signal, (newest) =>
+      (this.#ordering ?? this.#operations).signEcdsa(newest, input, signal),
+    );
   }
 
   /** Returns the output of a `prf` key for an input, 64 bytes. @throws SwarmkeepError as `evaluateWithShares` */
   evaluate(record: KeyRecord, input: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
-    return this.#withNewest(record, (newest) => (this.#ordering ?? this.#operations).evaluate(newest, input, signal));
+    return this.#inTurn(record, signal, (newest) =>
+      (this.#ordering ?? this.#operations).evaluate(newest, input, signal),
+    );
+  }
+
+  /** Lets an operation wait until few enough others are in progress. @throws SwarmkeepError `custody-queue` */
+  async #inTurn<T>(
+    known: KeyRecord,
+    signal: AbortSignal | undefined,
+    attempt: (record: KeyRecord) => Promise<T>,
+  ): Promise<T> {
+    signal?.throwIfAborted();
+    const queue = isEcdsa(known.plan.kind) ? this.#ecdsaQueue : this.#otherQueue;
+    const result = queue.run(bytesToHex(known.plan.keyId), () => {
+      signal?.throwIfAborted();
+      return this.#withNewest(known, attempt);
+    });
+    return untilAborted(result, signal);
   }
 
   /** Carries out an operation, with the newest version of the key if custodians have erased the known one. */
@@ -232,6 +268,26 @@ export class CustodianClient {
       if (more.length < SUBKEYS_PAGE) break;
     }
     return held;
+  }
+
+  /** The keys that one custodian reports for this customer, unverified. */
+  async holdings(target: Target): Promise<readonly Holding[]> {
+    const request = {
+      body: encodeCbor(null),
+      timeoutMilliseconds: PART_MILLISECONDS,
+      maximumAnswerBytes: HOLDINGS_BYTES,
+    };
+    return decodeHoldings(await this.#manage(target, CUSTODY_PATH.held, request));
+  }
+
+  /** Stores the label of a key, or fetches it. */
+  async exchangeLabel(target: Target, label: LabelMessage): Promise<LabelMessage> {
+    const request = {
+      body: encodeLabelMessage(label),
+      timeoutMilliseconds: PART_MILLISECONDS,
+      maximumAnswerBytes: LABEL_BYTES,
+    };
+    return decodeLabelMessage(await this.#manage(target, CUSTODY_PATH.label, request));
   }
 
   /** Stores a copy of a customer's directory, or fetches it. */
@@ -323,5 +379,13 @@ function withoutKind({ endpoint }: Target, { kind }: KeyPlan, error: unknown): u
     advice: "Have its operator update Swarmkeep, or name other custodians with --custodian.",
     details: { endpoint, kind },
     cause: error,
+  });
+}
+
+function queueFull(): SwarmkeepError {
+  return new SwarmkeepError("4,096 operations of this client are waiting already", {
+    kind: "network",
+    code: "custody-queue",
+    advice: "Wait for some of them before you ask for more.",
   });
 }

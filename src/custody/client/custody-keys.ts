@@ -29,18 +29,18 @@ import {
 } from "../core/plan.js";
 import type { KeyPolicy } from "../core/policy.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
-import { mainKeyId } from "../core/subkeys.js";
 import { describeUser } from "../core/users.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { isToList, noteUnlisted, versionToFollow } from "./catching-up.js";
+import { isToList, noteUnlisted, versionToFollow, versionsAt } from "./catching-up.js";
 import { pendingChanges, requestChange } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { DirectoryClient } from "./directory-client.js";
 import { isOutdated, storeSuccessor } from "./following.js";
-import { deleteGivenUp } from "./given-up.js";
+import { deleteGivenUp, isGivenUp } from "./given-up.js";
 import type { KeyFolder, StoredKey } from "./key-folder.js";
-import { type RecoveryFile, withRecovery, writeRecoveryFile } from "./recovery-files.js";
+import { type RecoveryFile, forgetAttempt, withRecovery, writeRecoveryFile } from "./recovery-files.js";
+import { idForName } from "./restoring/labels.js";
 import { settle } from "./settling.js";
 import { expectUnweighted, weighed, weighingOf } from "./weighing.js";
 
@@ -69,14 +69,23 @@ export interface NewKey {
 
 /** @throws SwarmkeepError `key-exists`, and those of `firstPlan`, `dealKey` and `storeKey` */
 export async function createKey(access: KeyAccess, name: string, key: NewKey): Promise<KeyRecord> {
-  const { folder } = access;
-  const stored = await folder.find(name);
-  if (stored?.record !== undefined) throw keyExists(name);
+  const { record, pending } = (await existingKey(access, name)) ?? {};
+  if (record !== undefined) throw keyExists(name);
   const { plan, files } = await firstPlan(access, name, key);
-  const { pending } = stored ?? {};
   // The ledger may list a key that all custodians have stored. Another one is replaced: its public key was never printed.
   if (pending?.receipts !== undefined && isSameKey(pending.record.plan, plan)) return settledRecord(access, name);
   return carryOut(access, name, plan, undefined, { files });
+}
+
+/** Reads a key before a creation. The folder may be a backup from the middle of an earlier one, which was completed afterwards. */
+export async function existingKey(access: KeyAccess, name: string): Promise<StoredKey | undefined> {
+  const stored = await access.folder.find(name);
+  const begun = stored?.record === undefined ? stored?.pending?.record : undefined;
+  if (begun === undefined || (await versionsAt(access, begun)).length === 0) return stored;
+  const completed = { record: begun, pending: undefined, unfinished: undefined };
+  await access.folder.write(name, completed);
+  await forgetAttempt(access.folder, name, begun);
+  return completed;
 }
 
 export function keyExists(name: string): SwarmkeepError {
@@ -104,7 +113,7 @@ export async function firstPlan(
     });
   }
   const plan: KeyPlan = {
-    keyId: mainKeyId(randomBytes),
+    keyId: idForName(access.folder.identity, name),
     version: 1,
     nonce: new Uint8Array(randomBytes(16)),
     previous: null,
@@ -115,7 +124,12 @@ export async function firstPlan(
   // Before files are written for it.
   checkPlan({ ...plan, policy: { approvers: [], ...plan.policy } });
   const withFiles = async (kept?: readonly Uint8Array[]) => {
-    const { policy, files } = await withRecovery(access.folder, name, plan.policy, { folders, recipients, kept });
+    const { policy, files } = await withRecovery(access.folder, name, plan.policy, {
+      folders,
+      recipients,
+      kept,
+      isGivenUp: (record) => isGivenUp(access.custodians, record),
+    });
     checkPlan({ ...plan, policy });
     return { plan: { ...plan, policy }, files };
   };

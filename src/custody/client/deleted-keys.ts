@@ -173,7 +173,13 @@ export async function releaseName(access: KeyAccess, name: string): Promise<void
       await moveIfPresent(join(folder.path, file), join(target, file));
     }
     await noteDeletion(folder, one.record, false);
+    await rm(join(folder.path, "created", idOf(one.record)), { force: true });
   }
+}
+
+/** Ids of the keys that `releaseName` has moved out of the folder, in hexadecimal. */
+export async function releasedIds(folder: KeyFolder): Promise<ReadonlySet<string>> {
+  return new Set((await entriesOf(join(folder.path, DELETED))).map((entry) => entry.slice(entry.lastIndexOf(".") + 1)));
 }
 
 async function isSubkeyName(folder: KeyFolder, name: string): Promise<boolean> {

@@ -28,14 +28,16 @@ function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
 
 /**
  * Adds a key of another client, after a comparison with the ledger if the client has a mesh.
+ * @param isProven whether the record is known to be genuine, so that the ledger need not list it yet
  * @throws SwarmkeepError `key-exists` for another key, or a newer version, under the name; `record-outdated`
  */
 export async function addRecord(
   { folder, directory }: { readonly folder: KeyFolder; readonly directory?: Pick<DirectoryClient, "reader"> },
   name: string,
   record: KeyRecord,
+  { created, isProven = false }: { readonly created?: number | undefined; readonly isProven?: boolean } = {},
 ): Promise<KeyRecord> {
-  await directory?.reader.expectListed(record, true);
+  await directory?.reader.expectListed(record, !isProven);
   const before = await folder.find(name);
   const isNewer =
     before?.record !== undefined &&
@@ -44,7 +46,7 @@ export async function addRecord(
   // Also keeps what is left to do for it.
   if (before?.record !== undefined && equalBytes(recordDigest(before.record), recordDigest(record))) return record;
   if (before === undefined || isNewer) {
-    await folder.write(name, { record, pending: undefined, unfinished: undefined });
+    await folder.write(name, { record, pending: undefined, unfinished: undefined }, created);
     return record;
   }
   throw new SwarmkeepError(`there is another key, or a newer version, under the name ${name}`, {

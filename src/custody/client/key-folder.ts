@@ -5,6 +5,7 @@
  * kdf.json          salt of the sealing key
  * tls.sealed        the client's TLS key, whose pin custodians know
  * keys/<name>.cbor  the record of a key, and what is left to do for it
+ * created/<id>      when a key was created, in seconds since 1970
  * client.json       the device or account as which it uses keys, and who coordinates (client-settings.ts)
  * mesh.json         the mesh whose ledger lists the records, if there is one
  * account.sealed    the account that pays for changes of that list
@@ -15,7 +16,7 @@
  * inferred/         versions of transit keys that may be a thief's (whole-key/inferred.ts)
  * other-stanzas     digests of stanzas of age that are for other keys (../age/other-stanzas.ts)
  * recovery/         recovery files of new keys, until the user has moved them away (recovery-files.ts)
- * recovery-notes/   digests and recipients of the encrypted ones
+ * recovery-notes/   digests of the files that a creation has written, by which it recognises them when it is repeated
  * ```
  *
  * Files are replaced as a whole, so that commands and an agent may read them while another command writes.
@@ -23,11 +24,14 @@
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { Wallet } from "ethers";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { bytes, extendedTuple, list, nullable, tuple } from "../../base/encoding/reader.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import type { ChoiceInputs } from "../core/choice.js";
 import type { AgreedKey } from "../core/ceremony.js";
@@ -52,6 +56,7 @@ const FILE = {
   kdf: "kdf.json",
   tls: "tls.sealed",
   keys: "keys",
+  created: "created",
   mesh: "mesh.json",
   account: "account.sealed",
   directories: "directories",
@@ -283,6 +288,9 @@ export async function storedPlans(path: string): Promise<Map<string, KeyRecord["
   return plans;
 }
 
+/** Runs work with the folder's lock. */
+export type Turn = <T>(work: () => Promise<T>) => Promise<T>;
+
 export class KeyFolder {
   readonly path: string;
   readonly identity: TlsIdentity;
@@ -294,6 +302,8 @@ export class KeyFolder {
   successorOf: ((record: KeyRecord) => Promise<KeyRecord | undefined>) | undefined;
   /** Whether a record still works because the listed version has not replaced its shares yet; set if there is a mesh. */
   isStillHeld: ((record: KeyRecord) => Promise<boolean>) | undefined;
+  /** For the creation times of new keys. */
+  clock: Clock = systemClock;
   readonly #changes = new WorkQueue();
 
   constructor(path: string, identity: TlsIdentity, ledger?: KeyLedger, settings: ClientSettings = {}) {
@@ -335,9 +345,24 @@ export class KeyFolder {
     return keyNames(this.path);
   }
 
-  /** Seconds since 1970 at which a key's file was written. */
+  /** Seconds since 1970 at which a key was created; for a key of another client, at which it was added. @throws SwarmkeepError `key-unknown` */
   async time(name: string): Promise<number> {
-    return Math.floor((await stat(this.#file(name))).mtimeMs / 1_000);
+    const { record } = await this.read(name);
+    return record === undefined ? seconds(this.clock) : this.#creationTime(name, record);
+  }
+
+  /** Returns the stored time of a key, and stores one if there is none. */
+  async #creationTime(name: string, { plan }: KeyRecord, created = seconds(this.clock)): Promise<number> {
+    const path = join(this.path, FILE.created, bytesToHex(plan.keyId));
+    const stored = new TextDecoder().decode(await readIfPresent(path));
+    if (/^[0-9]{1,12}\n$/.test(stored)) return Number(stored);
+    // Releases before 0.4.0 stored no time, and reported that of the key's file.
+    const before = (await this.find(name).catch(() => undefined))?.record;
+    const isEarlier = before !== undefined && equalBytes(before.plan.keyId, plan.keyId);
+    const time = isEarlier ? Math.floor((await stat(this.#file(name))).mtimeMs / 1_000) : created;
+    await makeFolder(join(this.path, FILE.created));
+    await writeAtomically(path, `${time}\n`);
+    return time;
   }
 
   /** All keys in alphabetical order. One whose file is damaged has no record, so that the others can be used. */
@@ -365,12 +390,14 @@ export class KeyFolder {
     throw new SwarmkeepError(`there is no key ${JSON.stringify(name)} in ${this.path}`, {
       kind: "usage",
       code: "key-unknown",
-      advice: "Run `swarmkeep keys list` to see the names of all keys.",
+      advice: "Run `swarmkeep keys list` to see the names of all keys, or `swarmkeep keys held` after a restore.",
       details: { name },
     });
   }
 
-  async write(name: string, { record, pending, unfinished }: StoredKey): Promise<void> {
+  /** @param created when the key was created, if it is new to the folder; now by default */
+  async write(name: string, { record, pending, unfinished }: StoredKey, created?: number): Promise<void> {
+    if (record !== undefined) await this.#creationTime(name, record, created);
     await makeFolder(join(this.path, FILE.keys));
     const encoder = new TextEncoder();
     const steps = (unfinished?.steps ?? []).map((one) => [encodeRecord(one.record), [...one.receipts]]);

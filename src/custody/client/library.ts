@@ -27,8 +27,7 @@ import {
   storedRecord,
   usableRecord,
 } from "./custody-keys.js";
-import { expectKept, presentKeys, releaseName } from "./deleted-keys.js";
-import { addRecord, exportedRecord } from "./exported-keys.js";
+import { presentKeys } from "./deleted-keys.js";
 import { importKey } from "./import/import-key.js";
 import { readKeyFile } from "./import/key-file.js";
 import { type SecretKey, secretAs } from "./import/secret-key.js";
@@ -36,7 +35,8 @@ import { KEYS_ROLE, initialiseKeys } from "./key-folder.js";
 import { type KeySettings, parseCustodian } from "./new-key.js";
 import { type DataBinding, openData, sealData } from "./sealed-data.js";
 import { isSignature, publicKeyObject, signMessage } from "./signatures.js";
-import { expectNotInferred } from "./whole-key/inferred.js";
+import { addKey, recordOfFile } from "./restoring/held-keys.js";
+import { learnKeys, learnName, recipientRecord } from "./restoring/learning.js";
 import { WholeKey } from "./whole-key/whole-key.js";
 
 /**
@@ -106,13 +106,15 @@ export class CustodyKeys {
     return this.#access.close();
   }
 
-  /** Leaves out the keys that custodians have deleted. */
+  /** Leaves out the keys that custodians have deleted, and adds those that a restored folder lacks. */
   async names(): Promise<string[]> {
+    await learnKeys(this.#access);
     return (await presentKeys(this.#access, "all")).map(({ name }) => name);
   }
 
   /** A key's plan and public keys. @throws SwarmkeepError `key-unknown`, `key-unfinished`, `record-outdated` */
-  record(name: string): Promise<KeyRecord> {
+  async record(name: string): Promise<KeyRecord> {
+    await learnName(this.#access, name);
     return usableRecord(this.#access.folder, name);
   }
 
@@ -167,10 +169,7 @@ export class CustodyKeys {
 
   /** Encrypts to a key of the kind `x25519` by HPKE. @throws SwarmkeepError `key-deleted` if it is deleted or being deleted, `version-inherited` */
   async encrypt(name: string, plaintext: Uint8Array, binding?: DataBinding): Promise<Uint8Array> {
-    const record = await this.record(name);
-    await expectKept(this.#access, name, record);
-    await expectNotInferred(this.#access.folder, name, record);
-    return sealData(record, plaintext, binding);
+    return sealData(await recipientRecord(this.#access, name), plaintext, binding);
   }
 
   /** @throws SwarmkeepError `wrong-data` for data that is not encrypted to this key, with another binding, or changed */
@@ -197,43 +196,43 @@ export class CustodyKeys {
   }
 
   /** Replaces all shares, and custodians if approved and due; the public key stays. @throws SwarmkeepError as `rotateKey` */
-  rotate(
+  async rotate(
     name: string,
     { without = [], custodians = [], shares, threshold }: RotationSettings = {},
   ): Promise<KeyRecord> {
     const rotation: Rotation = { without, custodians: custodians.map(parseCustodian), shares, threshold };
-    return this.#whole(name).rotate(rotation);
+    return (await this.#whole(name)).rotate(rotation);
   }
 
   /** What each custodian reports about its shares, and about requests that a user may want to cancel. */
   async inspect(name: string): Promise<CustodianReport[]> {
-    return inspectKey(this.#access, await storedRecord(this.#access.folder, name));
+    return inspectKey(this.#access, await this.#stored(name));
   }
 
   /** What was done with a key by the logs of its custodians, and where these contradict each other or the ledger. */
   async audit(name: string): Promise<KeyAudit> {
-    return auditKey(this.#access, await storedRecord(this.#access.folder, name));
+    return auditKey(this.#access, await this.#stored(name));
   }
 
   /** Operations and deletions that other users of a key ask this one to approve. */
   async requests(name: string): Promise<readonly OperationRequest[]> {
-    return this.#whole(name).requests();
+    return (await this.#whole(name)).requests();
   }
 
   /** Changes of policy, custodians or customer that approvers have requested. */
   async changes(name: string): Promise<readonly PendingChange[]> {
-    return this.#whole(name).changes();
+    return (await this.#whole(name)).changes();
   }
 
   /** Approves one of the requests or changes. */
   async approve(name: string, request: OperationRequest | PendingChange): Promise<void> {
-    if ("plan" in request) await this.#whole(name).approveChange(request);
-    else await this.#whole(name).approveRequest(request);
+    if ("plan" in request) await (await this.#whole(name)).approveChange(request);
+    else await (await this.#whole(name)).approveRequest(request);
   }
 
   /** Cancels the requested changes of a key. */
   async cancel(name: string): Promise<void> {
-    await this.#whole(name).cancel();
+    await (await this.#whole(name)).cancel();
   }
 
   /**
@@ -241,25 +240,22 @@ export class CustodyKeys {
    * @throws SwarmkeepError `custody-unapproved` until approvers have approved it
    */
   async delete(name: string): Promise<number> {
-    return this.#whole(name).delete(false);
+    return (await this.#whole(name)).delete(false);
   }
 
   /** Cancels the deletion of a key. @throws SwarmkeepError `custody-silent` naming the custodians that may still delete their shares */
   async keep(name: string): Promise<void> {
-    await this.#whole(name).keep();
+    await (await this.#whole(name)).keep();
   }
 
   /** What another client needs to use the key, if its policy permits it. */
   async export(name: string): Promise<Uint8Array> {
-    return encodeRecord(await storedRecord(this.#access.folder, name));
+    return encodeRecord(await this.#stored(name));
   }
 
-  /** Adds a key of another client, or a newer version of it. @throws Refusal `malformed`; SwarmkeepError `key-exists` */
+  /** Adds a key, or a newer version of it, from its exported record or a recovery file. @throws Refusal `malformed`; SwarmkeepError `key-exists` */
   async add(name: string, exported: Uint8Array): Promise<KeyRecord> {
-    return this.#access.folder.alone(async () => {
-      await releaseName(this.#access, name);
-      return addRecord(this.#access, name, exportedRecord(exported));
-    });
+    return addKey(this.#access, name, await recordOfFile(this.#access, exported, `given for ${name}`));
   }
 
   /**
@@ -292,7 +288,13 @@ export class CustodyKeys {
     };
   }
 
-  #whole(name: string): WholeKey {
+  async #stored(name: string): Promise<KeyRecord> {
+    await learnName(this.#access, name);
+    return storedRecord(this.#access.folder, name);
+  }
+
+  async #whole(name: string): Promise<WholeKey> {
+    await learnName(this.#access, name);
     return new WholeKey(this.#access, name);
   }
 }

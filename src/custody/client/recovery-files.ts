@@ -3,7 +3,7 @@
  * custody key, and that key's record. It has to outlast the client's passphrase, and is given to other people, so it is either not
  * encrypted, or to an age recipient of its keeper.
  */
-import { stat } from "node:fs/promises";
+import { rm, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -16,7 +16,13 @@ import type { KeyPolicy } from "../core/policy.js";
 import { type KeyRecord, encodeRecord } from "../core/record.js";
 import { roleOf } from "../core/subkeys.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../base/net/tls-identity.js";
-import { makeFolder, readIfPresent, readLimited, writeAtomically } from "../../base/runtime/atomic-file.js";
+import {
+  makeFolder,
+  readIfPresent,
+  readLimited,
+  writeAtomically,
+  writeIfAbsent,
+} from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type AgeEncrypter, ageEncrypter } from "./age-package.js";
 import { CustodianClient } from "./custodian-client.js";
@@ -35,8 +41,10 @@ export interface RecoveryFile {
   readonly record: KeyRecord | undefined;
   /** Encrypts it when it is written. */
   readonly encrypter?: AgeEncrypter | undefined;
-  /** File in the client's folder by which another attempt recognises the encrypted one: its digest, its pin and its recipient. */
+  /** File in the client's folder by which a repeated creation recognises this one: its digest, pin, recipient and previous digest. */
   readonly note?: { readonly path: string; readonly recipient: string };
+  /** Digest of the content that the same creation has written before. No other content is replaced. */
+  readonly replaces?: string | undefined;
 }
 
 export interface RecoveryPlaces {
@@ -46,6 +54,13 @@ export interface RecoveryPlaces {
   readonly recipients?: readonly string[] | undefined;
   /** The approvers of an interrupted attempt, whose encrypted files are kept: this client cannot read them. */
   readonly kept?: readonly Uint8Array[] | undefined;
+  /** Returns whether the key of an interrupted attempt was certainly never completed, also not by another copy of the client. */
+  readonly isGivenUp: (record: KeyRecord) => Promise<boolean>;
+}
+
+/** Whether content is meant as a recovery file, encrypted or not, rather than as an exported record. */
+export function isRecoveryContent(content: Uint8Array): boolean {
+  return ageFormOf(content) !== undefined || new TextDecoder().decode(content).includes(`"${FORMAT}"`);
 }
 
 /** @param given its content, which is erased. @throws SwarmkeepError `bad-recovery-file`, `recovery-encrypted`, and those of files */
@@ -55,7 +70,8 @@ export async function readRecoveryFile(path: string, given?: Uint8Array): Promis
     throw new SwarmkeepError(`the recovery file ${path} is encrypted`, {
       kind: "usage",
       code: "recovery-encrypted",
-      advice: "Pass it through age: age -d -i IDENTITY FILE | swarmkeep keys ... --recovery -",
+      advice:
+        "Pass it through age, with - in place of the file: age -d -i IDENTITY FILE | swarmkeep keys ... --recovery -",
       details: { path },
     });
   }
@@ -78,7 +94,15 @@ export async function readRecoveryFile(path: string, given?: Uint8Array): Promis
   }
 }
 
-export async function writeRecoveryFile({ path, identity, record, encrypter, note }: RecoveryFile): Promise<void> {
+/** Returns the digest of the content. @throws SwarmkeepError `recovery-exists`, and those of files */
+export async function writeRecoveryFile({
+  path,
+  identity,
+  record,
+  encrypter,
+  note,
+  replaces,
+}: RecoveryFile): Promise<string> {
   const content = {
     format: FORMAT,
     pin: toHex0x(identity.pin),
@@ -86,24 +110,34 @@ export async function writeRecoveryFile({ path, identity, record, encrypter, not
     record: record === undefined ? null : Buffer.from(encodeRecord(record)).toString("base64"),
   };
   const text = `${JSON.stringify(content, undefined, 2)}\n`;
-  const encrypted = await encrypter?.encrypt(text);
-  if (encrypted !== undefined && note !== undefined) {
+  const written = (await encrypter?.encrypt(text)) ?? new TextEncoder().encode(text);
+  const [digest, present] = [toHex0x(sha256(written)), await digestAt(path)];
+  if (present !== undefined && present !== replaces) throw recoveryExists(path);
+  if (note !== undefined) {
     await makeFolder(dirname(note.path));
-    await writeAtomically(note.path, [toHex0x(sha256(encrypted)), content.pin, note.recipient].join(" "));
+    await writeAtomically(note.path, [digest, content.pin, note.recipient, present ?? ""].join(" "));
   }
-  await writeAtomically(path, encrypted ?? text);
+  if (present !== undefined) await writeAtomically(path, written);
+  else if (!(await writeIfAbsent(path, written))) throw recoveryExists(path);
+  return digest;
 }
 
-/** Returns the pin and the recipient of an encrypted file. @throws SwarmkeepError `recovery-exists` unless this client has written it */
-async function notedAbout(path: string, notePath: string): Promise<readonly string[]> {
-  const [digest, ...noted] = new TextDecoder().decode(await readIfPresent(notePath)).split(" ");
-  if (digest === toHex0x(sha256(await readLimited(path)))) return noted;
-  throw recoveryExists(path);
+async function digestAt(path: string): Promise<string | undefined> {
+  const content = await readIfPresent(path);
+  return content && toHex0x(sha256(content));
+}
+
+function notePathOf(folder: KeyFolder, name: string, i: number): string {
+  return join(folder.path, NOTES, `${name}.${i + 1}`);
+}
+
+/** Ends a creation: no later one takes the key's files for its own. */
+export async function forgetAttempt(folder: KeyFolder, name: string, { plan }: KeyRecord): Promise<void> {
+  for (const i of (plan.policy.approvers ?? []).keys()) await rm(notePathOf(folder, name, i), { force: true });
 }
 
 /** Writes a file with a new private key. @throws SwarmkeepError `recovery-exists`, and those of `ageEncrypter` and of files */
 export async function newRecoveryFile(path: string, record?: KeyRecord, recipient?: string): Promise<RecoveryFile> {
-  if ((await readIfPresent(path)) !== undefined) throw recoveryExists(path);
   const file = { ...(await drawnFile(path, recipient)), record };
   await writeRecoveryFile(file);
   return file;
@@ -122,39 +156,51 @@ function pathOf(folder: KeyFolder, name: string, i: number, folders: readonly st
 
 /**
  * Adds as many recovery files to the approvers of a new key as it lacks. Those of an interrupted attempt are used again, so that it can be
- * completed. An encrypted one is only written with the key's record.
+ * completed. Any other file is refused. An encrypted one is only written with the key's record.
  * @throws SwarmkeepError `recovery-recipients`, `recovery-exists`, `no-recovery-folder`, `bad-recovery-file`, and those of files
  */
 export async function withRecovery(
   folder: KeyFolder,
   name: string,
   policy: KeyPolicy,
-  { folders = [], recipients = [], kept }: RecoveryPlaces = {},
+  { folders = [], recipients = [], kept, isGivenUp }: RecoveryPlaces,
 ): Promise<{ readonly policy: KeyPolicy; readonly files: readonly RecoveryFile[] }> {
   const customer = folder.identity.pin;
   const count = missingApprovers({ customer, policy });
   expectRecipients(recipients.length, count);
+  const begun = (await folder.find(name))?.pending?.record;
   const files: RecoveryFile[] = [];
   const approvers = [...(policy.approvers ?? [])];
   for (let i = 0; i < count; i++) {
     const recipient = recipients[i] ?? recipients[0];
     const path = pathOf(folder, name, i, folders) + (recipient === undefined ? "" : ENCRYPTED);
     await (folders[i] === undefined ? makeFolder(dirname(path)) : expectFolder(dirname(path)));
-    const exists = (await readIfPresent(path)) !== undefined;
-    const notePath = join(folder.path, NOTES, `${name}.${i + 1}`);
-    if (recipient !== undefined && exists) {
-      if ((await folder.find(name))?.pending === undefined) throw recoveryExists(path);
-      const [notedPin, notedRecipient] = await notedAbout(path, notePath);
-      const pin = kept?.[approvers.length];
-      if (pin !== undefined && toHex0x(pin) === notedPin && recipient === notedRecipient) {
-        approvers.push(pin);
+    const note = { path: notePathOf(folder, name, i), recipient: recipient ?? "" };
+    const replaces = await digestAt(path);
+    const [digest, pin, notedRecipient, previous] = new TextDecoder().decode(await readIfPresent(note.path)).split(" ");
+    const isNoted = replaces === digest || replaces === previous;
+    let file: RecoveryFile;
+    if (replaces === undefined) {
+      file = { ...(await drawnFile(path, recipient)), note };
+      if (recipient === undefined) file = { ...file, replaces: await writeRecoveryFile(file) };
+    } else if (recipient === undefined) {
+      file = { ...(await readRecoveryFile(path)), note, replaces };
+      // Releases before 0.4.0 noted only encrypted files.
+      const isBegun =
+        file.record === undefined
+          ? folders[i] === undefined
+          : begun && equalBytes(begun.plan.keyId, file.record.plan.keyId);
+      if (!(isNoted || isBegun) || (file.record && !(await isGivenUp(file.record)))) throw recoveryExists(path);
+    } else {
+      if (begun === undefined || !isNoted) throw recoveryExists(path);
+      const keptPin = kept?.[approvers.length];
+      if (keptPin !== undefined && toHex0x(keptPin) === pin && recipient === notedRecipient && replaces === digest) {
+        approvers.push(keptPin);
         continue;
       }
+      if (!(await isGivenUp(begun))) throw recoveryExists(path);
+      file = { ...(await drawnFile(path, recipient)), note, replaces };
     }
-    let file: RecoveryFile;
-    if (recipient === undefined) file = await (exists ? readRecoveryFile(path) : newRecoveryFile(path));
-    else file = { ...(await drawnFile(path, recipient)), note: { path: notePath, recipient } };
-    if (file.record !== undefined && !equalBytes(file.record.plan.customer, customer)) throw recoveryExists(path);
     files.push(file);
     approvers.push(file.identity.pin);
   }
@@ -259,7 +305,8 @@ function recoveryExists(path: string): SwarmkeepError {
   return new SwarmkeepError(`${path} exists already, and a recovery file replaces no other file`, {
     kind: "usage",
     code: "recovery-exists",
-    advice: "Move it away, or choose another place.",
+    advice:
+      "Keep it: it may belong to a key that `swarmkeep keys add NAME FILE` brings back. For a new key, move it away, or choose another name or place.",
     details: { path },
   });
 }

@@ -6,6 +6,8 @@ import { type Access, versionsAt } from "./catching-up.js";
 import type { EarlierVersions } from "./directory-client.js";
 import { toldOf } from "./following.js";
 import type { StoredKey } from "./key-folder.js";
+import { storeLabel } from "./restoring/labels.js";
+import { forgetAttempt } from "./recovery-files.js";
 
 /**
  * Completes an interrupted command: custodians store the version on which they agreed, and then erase older shares. The
@@ -29,6 +31,9 @@ export async function settle(access: Access, name: string): Promise<StoredKey> {
       unfinished: { receipts, custodians: toldOf(record, stored.record), ...previous },
     };
     await folder.write(name, stored);
+    await forgetAttempt(folder, name, record);
+    // `learnKeys` repeats this for a custodian that has missed it.
+    await Promise.allSettled(record.plan.custodians.map((target) => storeLabel(access, target, name, record)));
   }
   const { record, unfinished } = stored;
   if (record === undefined || unfinished === undefined) return stored;

@@ -21,6 +21,9 @@ export const CUSTODY_PATH = {
   approve: "/v1/custody/approve",
   audit: "/v1/custody/audit",
   subkeys: "/v1/custody/subkeys",
+  /** A customer's keys and their labels (`holdings.ts`). */
+  held: "/v1/custody/held",
+  label: "/v1/custody/label",
   /** Copies of directories (`directory-copy.ts`). */
   copy: "/v1/custody/copy",
   /** Requests in the name of others (`order.ts`). */

@@ -72,6 +72,7 @@ import { type KnownRun, isGivenUp } from "./run-files.js";
 import { ShareOperations } from "./share-operations.js";
 import { type ShareVault, readKey } from "./share-vault.js";
 import type { HeldDirectories } from "./held-directories.js";
+import { Holdings } from "./holdings.js";
 
 export interface CustodianOptions extends Pick<OrdersOptions, "trust"> {
   readonly vault: ShareVault;
@@ -100,6 +101,7 @@ export class Custodian {
   readonly beacons: Beacons;
   readonly orders: Orders;
   readonly subkeys: HeldSubkeys;
+  readonly holdings: Holdings;
   readonly directories: HeldDirectories;
   readonly #options: CustodianOptions;
   readonly #signer: MessageSigner;
@@ -112,6 +114,7 @@ export class Custodian {
     this.operations = new ShareOperations({ ...options, signer: this.#signer });
     this.beacons = new Beacons({ ...options, signer: this.#signer });
     this.subkeys = new HeldSubkeys(options.vault);
+    this.holdings = new Holdings(options.vault);
     this.directories = options.vault.directories;
     this.orders = new Orders({ ...options, operations: this.operations });
   }

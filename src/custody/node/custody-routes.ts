@@ -16,6 +16,7 @@ import { type Identify, grantingAccount, identifier } from "./callers.js";
 import type { Custodian } from "./custodian.js";
 import { type OperationHandler, operationHandlers } from "./operation-handlers.js";
 import { COPY_BYTES } from "../core/directory-copy.js";
+import { LABEL_BYTES, encodeHoldings, encodeLabelMessage } from "../core/holdings.js";
 
 type Answer = OperationHandler["answer"];
 
@@ -29,6 +30,7 @@ const BODY_BYTES: Readonly<Record<string, number>> = {
   [CUSTODY_PATH.report]: REPORT_BYTES,
   [CUSTODY_PATH.record]: RECORD_REQUEST_BYTES,
   [CUSTODY_PATH.copy]: COPY_BYTES,
+  [CUSTODY_PATH.label]: LABEL_BYTES,
   [CUSTODY_PATH.granted]: ENVELOPE_BYTES,
   [CUSTODY_PATH.ordered]: ENVELOPE_BYTES,
   [CUSTODY_PATH.coordinate]: ENVELOPE_BYTES,
@@ -45,6 +47,8 @@ export function custodyRoutes(
     ...ofUsers,
     [CUSTODY_PATH.run, (body, user) => custodian.run(body, user)],
     [CUSTODY_PATH.finish, (body, user) => custodian.finish(body, user).then(() => encodeCbor(null))],
+    [CUSTODY_PATH.held, async (_, user) => encodeHoldings(custodian.holdings.list(user))],
+    [CUSTODY_PATH.label, async (body, user) => encodeLabelMessage(await custodian.holdings.label(body, user))],
     [CUSTODY_PATH.ordered, (body, user) => custodian.orders.perform(decodeEnvelope(body), user, identify)],
     [
       CUSTODY_PATH.granted,

@@ -8,6 +8,7 @@
  * audit/<key>/             what was done with the key (`audit-logs.ts`)
  * approvals/<key>.sealed   operations that users have asked for and approved, where the policy requires it
  * directories/<pin>.cbor   a copy of a customer's directory (`held-directories.ts`)
+ * labels/<key>.<pin>       the name and record of a key, encrypted by its customer (`label-files.ts`)
  * ```
  *
  * Secrets are sealed, and files are overwritten when they are replaced or removed.
@@ -37,6 +38,7 @@ import { OperationApprovals } from "./operation-approvals.js";
 import { type KnownRun, RunFiles } from "./run-files.js";
 import { CUSTODY_FOLDER } from "./settings.js";
 import { HeldDirectories } from "./held-directories.js";
+import { LabelFiles } from "./label-files.js";
 
 /** A complete version of a key, without the shares. */
 export interface HeldVersion extends CompleteRecord {
@@ -77,7 +79,7 @@ const readUses = tuple({
   uses: list(tuple({ seat: uint(MAXIMUM_COMMITTEE), count: uint() }), 0, MAXIMUM_COMMITTEE),
 });
 const SEALED = ".sealed";
-const FOLDERS = ["keys", "runs", "use", "audit", "approvals", "directories"] as const;
+const FOLDERS = ["keys", "runs", "use", "audit", "approvals", "directories", "labels"] as const;
 
 /** Reads a key outside its turn. A read that meets a write or an erasure sees overwritten content, and is repeated after it. */
 export async function readKey(vault: Pick<ShareVault, "key" | "inTurn">, id: string): Promise<KeptKey | undefined> {
@@ -100,6 +102,7 @@ export class ShareVault {
   readonly audit: AuditLogs;
   readonly approvals: OperationApprovals;
   readonly directories: HeldDirectories;
+  readonly labels: LabelFiles;
   readonly #turns = new KeyedQueues();
 
   /** @param parent of its folders */
@@ -111,6 +114,7 @@ export class ShareVault {
     this.approvals = new OperationApprovals(inside("approvals"), sealer);
     const customers = (): Set<string> => new Set([...this.#known.values()].map(({ customer }) => customer));
     this.directories = new HeldDirectories(inside("directories"), customers);
+    this.labels = new LabelFiles(inside("labels"));
     this.#sealer = sealer;
   }
 
@@ -132,6 +136,7 @@ export class ShareVault {
   /** Reads the runs and all keys into the index, before any request is served. @param onDamaged called for each unreadable key */
   async load(onDamaged: (id: string, error: unknown) => void): Promise<void> {
     await this.runs.load();
+    await this.labels.load();
     for (const id of await this.keys()) {
       try {
         const stored = (await this.key(id)) as KeptKey;
@@ -194,6 +199,8 @@ export class ShareVault {
     await replaceErasing(join(this.#keys, id + SEALED), this.#sealer.seal(keyPurpose(id), secret));
     for (const one of [secret, ...encoded]) one.fill(0);
     this.#note(id, { ...kept, chosen });
+    const customers = versions.map(({ record }) => bytesToHex(record.plan.customer));
+    await this.labels.erase(id, customers);
   }
 
   /** Erases the shares last, so that an interrupted erasure is repeated and leaves no file behind. */
@@ -202,6 +209,7 @@ export class ShareVault {
     await rm(join(this.#use, `${id}.cbor`), { force: true });
     await this.runs.erase(id, () => true);
     await this.approvals.erase(id);
+    await this.labels.erase(id);
     await eraseFile(join(this.#keys, id + SEALED));
     this.#mandated.delete(id);
     this.#known.delete(id);

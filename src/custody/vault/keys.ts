@@ -6,7 +6,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { KeyKind } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import { roleOf } from "../core/subkeys.js";
-import { type KeyAccess, isCustomerOf, newestRecord, usableRecord } from "../client/custody-keys.js";
+import { type KeyAccess, isCustomerOf, usableRecord } from "../client/custody-keys.js";
 import { expectKept, presentKeys, releaseName } from "../client/deleted-keys.js";
 import { addCodes, addVersion } from "../client/whole-key/adding.js";
 import { findSubkeys } from "../client/whole-key/finding.js";
@@ -14,6 +14,10 @@ import { isInferred } from "../client/whole-key/inferred.js";
 import { isSubkeyOf, namedSlots, slotName, subkeysIn } from "../client/whole-key/names.js";
 import { DEFAULT_SETTINGS, type KeySettings, readSettings, removeSettings, writeSettings } from "./settings.js";
 import { TransitError, type VersionedKind, shortened } from "./values.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
+import type { Target } from "../core/mandate.js";
+import { learnKeys, outOfReach } from "../client/restoring/learning.js";
+import { FOLLOW_MILLISECONDS, Looks } from "./looks.js";
 
 export const DEFAULT_TYPE = "aes256-gcm96";
 /** Types of the API by kind of custody key. Data is encrypted with AES-256-GCM, by a key that is encrypted to the custody key. */
@@ -25,8 +29,6 @@ const TYPE: Readonly<Record<KeyKind, string>> = {
   p256: "ecdsa-p256",
   secp256k1: "ecdsa-secp256k1",
 };
-/** Time after which a user that is not a key's customer asks custodians for new versions again. */
-export const FOLLOW_MILLISECONDS = 10_000;
 
 /** @throws TransitError for an unknown type */
 export function kindOf(type: string): KeyKind {
@@ -52,28 +54,36 @@ export interface TransitKey {
   readonly settings: KeySettings;
 }
 
-/** A search at the custodians for the versions of a key. */
-interface Look {
-  readonly done: Promise<void>;
-  /** Infinity while it lasts. */
-  until: number;
-  /** False while custodians are away. */
-  isAnswered: boolean;
-}
-
 export class TransitKeys {
   readonly access: KeyAccess;
   readonly #make: KeyMaker | undefined;
   readonly clock: Clock;
-  readonly #looks = new BoundedMap<string, Look>(4_096);
+  readonly #custodians: readonly Target[];
+  readonly #looks: Looks;
+  readonly #searches = new WorkQueue(
+    1,
+    () => new TransitError("too many unknown keys are asked for: try again later", 503),
+  );
+  /** When custodians were last asked for a name. */
+  readonly #searched = new BoundedMap<string, number>(4_096);
   /** The latest version after another look, which each request gets once. */
   readonly #newest = new WeakMap<TransitKey, Promise<number>>();
 
-  /** @param make undefined if no key may be created here */
-  constructor(access: KeyAccess, make: KeyMaker | undefined, clock: Clock = systemClock) {
+  /**
+   * @param make undefined if no key may be created here
+   * @param custodians those that `make` may use, which are asked for keys that the folder lacks
+   */
+  constructor(
+    access: KeyAccess,
+    make: KeyMaker | undefined,
+    clock: Clock = systemClock,
+    custodians: readonly Target[] = [],
+  ) {
     this.access = access;
     this.#make = make;
     this.clock = clock;
+    this.#custodians = custodians;
+    this.#looks = new Looks(access, clock, (name) => this.#learn(name));
   }
 
   get creates(): boolean {
@@ -106,47 +116,43 @@ export class TransitKeys {
     return { name, type: TYPE[main.plan.kind], latest: latest.version, record, main, settings };
   }
 
-  /** As `find`, with the versions that another client has added as the key's customer. Can take the folder's lock. */
+  /** As `find`, with what the key's customer or another copy of this client has added. Can take the folder's lock. */
   async current(name: string): Promise<TransitKey | undefined> {
-    const key = await this.find(name);
-    if (key === undefined || isCustomerOf(this.access, key.main)) return key;
-    const last = this.#looks.get(name);
-    if (last !== undefined && last.until !== Infinity && last.until > this.clock.now()) return key;
-    const look = this.#look(key);
-    // While custodians are away, only the first request waits for them.
-    if (!look.isAnswered) return key;
-    await look.done;
+    const isKnown = async (): Promise<boolean> => (await this.access.folder.find(name))?.record !== undefined;
+    if (!(await isKnown())) {
+      await this.#learn(name);
+      if (!(await isKnown())) return undefined;
+    }
+    await this.#looks.recent(name);
     return this.find(name);
   }
 
-  #look({ name }: TransitKey): Look {
-    const last = this.#looks.get(name);
-    if (last?.until === Infinity) return last;
-    const end = (isAnswered: boolean): void => {
-      Object.assign(look, { isAnswered, until: this.clock.now() + FOLLOW_MILLISECONDS });
-    };
-    const search = newestRecord(this.access, name).then((newest) => findSubkeys(this.access, name, newest));
-    const done = search.then(
-      ({ isSure }) => end(isSure),
-      () => end(false),
-    );
-    const look: Look = { done, until: Infinity, isAnswered: last?.isAnswered ?? true };
-    this.#looks.set(name, look);
-    return look;
+  /** Searches for one name at a time, and for each at most every 10 s: programs can ask for any name. */
+  #learn(name: string): Promise<void> {
+    const isRecent = (): boolean => (this.#searched.get(name) ?? -Infinity) + FOLLOW_MILLISECONDS > this.clock.now();
+    return this.#searches.run(async () => {
+      if (isRecent()) return;
+      await learnKeys(this.access, { name, custodians: this.#custodians });
+      this.#searched.set(name, this.clock.now());
+    });
   }
 
   /** Whether a version is beyond the latest one, also after a look for new ones. */
   async #isTooNew(key: TransitKey, version: number): Promise<boolean> {
-    if (version <= key.latest || isCustomerOf(this.access, key.main)) return version > key.latest;
+    if (version <= key.latest) return false;
     const newest =
-      this.#newest.get(key) ?? this.#look(key).done.then(async () => (await this.find(key.name))?.latest ?? 0);
+      this.#newest.get(key) ?? this.#looks.again(key.name).then(async () => (await this.find(key.name))?.latest ?? 0);
     this.#newest.set(key, newest);
     return version > (await newest);
   }
 
   /** As `current`, once the key has left the folder if it is known to be deleted. */
   async findPresent(name: string): Promise<TransitKey | undefined> {
-    return (await presentKeys(this.access, "noted")).some((one) => one.name === name) ? this.current(name) : undefined;
+    const isPresent = async (): Promise<boolean> =>
+      (await presentKeys(this.access, "noted")).some((one) => one.name === name);
+    if (await isPresent()) return this.current(name);
+    await this.#learn(name);
+    return (await isPresent()) ? this.current(name) : undefined;
   }
 
   /** As `current`. @throws TransitError with the message for an unknown key */
@@ -168,6 +174,8 @@ export class TransitKeys {
 
   /** The version for a new ciphertext, signature or code: the latest if the request names none. @throws the error of `refuse` */
   async versionFor(key: TransitKey, named: number | undefined, refuse: (problem: string) => Error): Promise<number> {
+    const missing = this.#looks.missing(key.name);
+    if (named === undefined && missing > key.latest) throw outOfReach(`a version ${missing} of ${key.name}`);
     if (named === undefined) return key.latest;
     if (named < 0) throw refuse("is negative");
     if (await this.#isTooNew(key, named)) throw refuse("is higher than the latest key version");
@@ -263,7 +271,7 @@ export class TransitKeys {
       .map(({ record }) => record);
   }
 
-  /** Seconds since 1970 at which a version was added, if that is noted; else at which this client stored its present record. */
+  /** Seconds since 1970 at which a version was added. */
   async time({ name, settings }: TransitKey, version: number): Promise<number> {
     if (version === settings.timedVersion) return settings.timedSince;
     return this.access.folder.time(slotName(name, { version, isMac: false }));
@@ -276,8 +284,9 @@ export class TransitKeys {
   async create(name: string, type: string, chosen: Partial<KeySettings> = {}): Promise<TransitKey> {
     const kind = kindOf(type);
     const { access } = this;
-    return access.folder.alone(async () => {
+    return this.#creating(async () => {
       await releaseName(access, name);
+      await learnKeys(access, { name, custodians: this.#custodians, isLocked: true });
       const known = (await this.find(name))?.main;
       if (known !== undefined) await expectKept(access, name, known);
       const main = known ?? (await this.#first(name, kind, chosen));
@@ -285,6 +294,15 @@ export class TransitKeys {
       const mayAdd = this.creates && roleOf(main.plan.keyId) === "main" && isCustomerOf(access, main);
       if (mayAdd) await addCodes(access, name, main, 1);
       return expectKey(await this.find(name));
+    });
+  }
+
+  /** Takes the folder's lock. New versions get their time from the clock by which their rotation falls due. */
+  #creating<T>(work: () => Promise<T>): Promise<T> {
+    const { folder } = this.access;
+    return folder.alone(() => {
+      folder.clock = this.clock;
+      return work();
     });
   }
 
@@ -296,7 +314,7 @@ export class TransitKeys {
         403,
       );
     }
-    const settings = { ...DEFAULT_SETTINGS, ...chosen, timedVersion: 1, timedSince: seconds(this.clock) };
+    const settings = { ...DEFAULT_SETTINGS, ...chosen };
     await writeSettings(folder, name, undefined, settings);
     const main = await this.#make(name, kind).catch(async (error: unknown) => {
       if ((await folder.find(name)) === undefined) await removeSettings(folder, name);
@@ -311,7 +329,7 @@ export class TransitKeys {
     await this.read(name, missing);
     return this.access.folder.alone(async () => {
       const key = expectKey(await this.find(name), missing);
-      const settings = { ...change(key), timedVersion: key.latest, timedSince: await this.time(key, key.latest) };
+      const settings = change(key);
       if (settings.rotationPeriod > 0 && !isCustomerOf(this.access, key.main)) {
         throw new TransitError("auto_rotate_period can be set only at the agent of the key's customer");
       }
@@ -331,14 +349,11 @@ export class TransitKeys {
     await expectKept(access, name, main);
     // The folder may be an older backup.
     await findSubkeys(access, name, main);
-    return access.folder.alone(async () => {
+    return this.#creating(async () => {
       const before = expectKey(await this.find(name));
       if (!(await isWanted(before))) return before;
       await addVersion(access, name);
-      const key = expectKey(await this.find(name));
-      const settings = { ...key.settings, timedVersion: key.latest, timedSince: seconds(this.clock) };
-      await writeSettings(access.folder, name, key.main, settings);
-      return { ...key, settings };
+      return expectKey(await this.find(name));
     });
   }
 

@@ -27,7 +27,7 @@ export interface KeySettings {
   readonly minAvailable: number;
   /** Seconds after which the agent adds a version. */
   readonly rotationPeriod: number;
-  /** A version and the time at which it was added: the time of its file changes with each refresh of its shares. */
+  /** The one version whose creation time Swarmkeep 0.3.0 has stored, and that time. Later releases use `KeyFolder.time`. */
   readonly timedVersion: number;
   readonly timedSince: number;
 }

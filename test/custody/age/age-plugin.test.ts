@@ -85,9 +85,12 @@ async function converse(commands: readonly (Stanza | string)[], given: Answers =
       return {
         folder: {
           path,
+          identity: { pin: new Uint8Array(32) },
           all: async () => keys.map((record, i) => ({ name: `${i}`, record })),
         },
         custodians: {
+          // Not the customer, which would ask custodians for a missing key.
+          user: new Uint8Array(32).fill(0xee),
           async decrypt<T>(_: KeyRecord, publicKey: Uint8Array, open: (secret: Uint8Array) => T) {
             operations++;
             const peer = edwardsPoint(publicKey);

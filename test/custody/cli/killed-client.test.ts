@@ -19,13 +19,13 @@ const WRITES = [...readFileSync(SOURCE, "utf8").matchAll(/failpoint\("([^"]+)"\)
   .map(([, name = ""]) => name)
   .filter((name) => !name.endsWith("erase"));
 /**
- * A rotation writes the key's file three times. It sends each of three custodians seven requests: the last but one has them store their
- * shares, and the last one erase older shares.
+ * A rotation writes the key's file three times. It sends each of three custodians eight requests: the last three have them store their
+ * shares, store the key's label, and erase older shares.
  */
 const FAILPOINTS = [
   ...WRITES.map((name, i) => `${name}:${1 + (i % 3)}`),
   "client.before-send:17",
-  "client.after-answer:19",
+  "client.after-answer:22",
 ];
 
 describe("a client that is killed while it replaces the shares of a key", () => {

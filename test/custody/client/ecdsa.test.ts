@@ -10,7 +10,8 @@ import { oneOf } from "../../../src/base/encoding/reader.js";
 import type { KeyKind } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, ecdsaPublicKey } from "../../../src/custody/core/record.js";
 import { auditKey } from "../../../src/custody/client/audit.js";
-import { CustodianClient } from "../../../src/custody/client/custodian-client.js";
+import { Operations } from "../../../src/custody/client/operations.js";
+import { CustodianClient, ECDSA_AT_ONCE } from "../../../src/custody/client/custodian-client.js";
 import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
 import { CustodyKeys } from "../../../src/custody/client/library.js";
 import { isRecoverable, publicKeyObject, signMessage } from "../../../src/custody/client/signatures.js";
@@ -63,6 +64,21 @@ describe("custodians of an ECDSA key", () => {
     const signed = events.filter(({ action }) => action === "sign");
     expect(signed.map(({ digest, custodians }) => [digest, custodians.length])).to.deep.equal([[DIGEST, 3]]);
     expect(findings).to.deep.equal([]);
+  });
+
+  it("get simultaneous signatures of one client in turn", async () => {
+    const { signEcdsa } = Operations.prototype;
+    let [running, most] = [0, 0];
+    Operations.prototype.signEcdsa = function (...values) {
+      most = Math.max(most, ++running);
+      return signEcdsa.apply(this, values).finally(() => running--);
+    };
+    const burst = Array.from({ length: 3 * ECDSA_AT_ONCE }, () =>
+      client.custodians.signEcdsa(account, { digest: DIGEST }),
+    );
+    const signed = await Promise.all(burst).finally(() => Object.assign(Operations.prototype, { signEcdsa }));
+    expect(signed.every(({ signature }) => isValid(account, signature))).to.equal(true);
+    expect(most).to.equal(ECDSA_AT_ONCE);
   });
 
   it("sign with any three of four, each time with another nonce, also after restarts; two are too few", () =>

@@ -116,6 +116,12 @@ import {
   encodeSubkeys,
   encodeSubkeysRequest,
 } from "../../../src/custody/core/subkeys.js";
+import {
+  decodeHoldings,
+  decodeLabelMessage,
+  encodeHoldings,
+  encodeLabelMessage,
+} from "../../../src/custody/core/holdings.js";
 import { parseCandidates } from "../../../src/custody/client/candidates.js";
 import { parseTransitBody } from "../../../src/custody/vault/body.js";
 import { TransitError, decodeBase64, parseVersioned } from "../../../src/custody/vault/values.js";
@@ -343,6 +349,13 @@ export const custodyTargets: readonly FuzzTarget[] = [
     [null, plan.keyId].map((after) => encodeSubkeysRequest({ keyId: plan.keyId, after })),
     decodeSubkeysRequest,
     encodeSubkeysRequest,
+  ),
+  fuzzTarget("decodeHoldings", [encodeHoldings([{ keyId: plan.keyId, labelled: 2 }])], decodeHoldings, encodeHoldings),
+  fuzzTarget(
+    "decodeLabelMessage",
+    [null, message].map((sealed) => encodeLabelMessage({ keyId: plan.keyId, labelled: 2, sealed })),
+    decodeLabelMessage,
+    encodeLabelMessage,
   ),
   fuzzTarget("decodeSubkeys", [encodeSubkeys([{ record, stored: 5, isComplete: true }])], decodeSubkeys, encodeSubkeys),
   fuzzTarget(

@@ -209,7 +209,11 @@ const TRANSIT_KEY = {
   minEncryption: ["number", DEFAULT_SETTINGS.minEncryption, "Vault's `min_encryption_version`; 0 for no limit"],
   minAvailable: ["number", DEFAULT_SETTINGS.minAvailable, "Vault's `min_available_version`; 0 for no limit"],
   rotationPeriod: ["number", DEFAULT_SETTINGS.rotationPeriod, "Vault's `auto_rotate_period` in seconds; 0 for never"],
-  timedVersion: ["number", DEFAULT_SETTINGS.timedVersion, "version from which that period counts"],
+  timedVersion: [
+    "number",
+    DEFAULT_SETTINGS.timedVersion,
+    "version whose creation time Swarmkeep 0.3.0 has stored here",
+  ],
   timedSince: ["number", DEFAULT_SETTINGS.timedSince, "time of that version, in seconds since 1970"],
   id: [HEX, REQUIRED, "the key that these settings are for; those of a deleted key do not apply to a new one"],
 } satisfies Rows<KeySettings & { id: string }>;

@@ -204,6 +204,8 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/custody/approve": CUSTODY,
   "POST /v1/custody/audit": CUSTODY,
   "POST /v1/custody/subkeys": CUSTODY,
+  "POST /v1/custody/held": CUSTODY,
+  "POST /v1/custody/label": CUSTODY,
   "POST /v1/custody/copy": CUSTODY,
   "POST /v1/custody/granted": CUSTODY,
   "POST /v1/custody/coordinate": CUSTODY,

@@ -19,6 +19,7 @@ import {
   type KeyAccess,
   type NewKey,
   carryOut,
+  existingKey,
   firstPlan,
   isSameKey,
   keyExists,
@@ -103,7 +104,7 @@ async function dealOnce(
   secret: SecretKey,
 ): Promise<void> {
   const { kind, scalar, publicKey } = secret;
-  const { record, pending } = (await access.folder.find(name)) ?? {};
+  const { record, pending } = (await existingKey(access, name)) ?? {};
   if (record !== undefined) {
     if (!isImportOf(record, secret)) throw keyExists(name);
     return expectSameSettings(access.folder, name, record, settings);

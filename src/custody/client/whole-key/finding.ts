@@ -2,12 +2,14 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { seconds } from "../../../base/runtime/clock.js";
 import { type KeyPlan, positionOf } from "../../core/plan.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
 import { type HeldSubkey, type Slot, roleOf, slotOf } from "../../core/subkeys.js";
 import type { KeyAccess } from "../custody-keys.js";
 import type { RecoveryFile, RecoveryFiles } from "../recovery-files.js";
-import { noteInferred } from "./inferred.js";
+import type { Turn } from "../key-folder.js";
+import { labelOf, storeFound } from "../restoring/labels.js";
 import { freeSlotName, subkeysIn } from "./names.js";
 
 /** Versions that may be missing before one. A thief of the client could otherwise take the last number, and so end all rotations. */
@@ -30,6 +32,7 @@ export async function findSubkeys(
   name: string,
   main: KeyRecord,
   files?: RecoveryFiles,
+  inTurn: Turn = (work) => access.folder.alone(work),
 ): Promise<Search> {
   const { folder } = access;
   const unnamed: Slot[] = [];
@@ -37,8 +40,13 @@ export async function findSubkeys(
   const codes = files?.ofCodes?.record;
   if (held.length === 0 && codes === undefined) return { isSure, unnamed };
 
+  const reportOf = ({ plan }: KeyRecord): HeldSubkey | undefined =>
+    held.find(({ record }) => equalBytes(record.plan.keyId, plan.keyId));
   const missing = async (): Promise<Found[]> => {
-    const all = (await folder.all()).flatMap(({ record, pending }) => record ?? pending?.record ?? []);
+    // A backup may have been made during a creation that was completed afterwards.
+    const all = (await folder.all()).flatMap(
+      ({ record, pending }) => record ?? (pending && !reportOf(pending.record)?.isComplete ? pending.record : []),
+    );
     const ids = new Set(all.map(({ plan }) => bytesToHex(plan.keyId)));
     const isNew = ({ plan }: KeyRecord): boolean => !ids.has(bytesToHex(plan.keyId));
     const known = await subkeysIn(folder, name);
@@ -54,17 +62,21 @@ export async function findSubkeys(
     return withoutGaps([...first, ...marked, ...earlier], known.at(-1)?.version ?? 1);
   };
   if ((await missing()).length === 0) return { isSure, unnamed };
-  await folder.alone(async () => {
+  await inTurn(async () => {
     const taken = new Set(await folder.names());
+    const finished = new Set((await folder.all()).flatMap((one) => ((one.record ?? one.damaged) ? one.name : [])));
     for (const { record, ...slot } of await missing()) {
-      const free = freeSlotName(name, slot, taken);
+      const report = reportOf(record);
+      const free = freeSlotName(name, slot, report?.isComplete ? finished : taken);
       if (free === undefined) {
         unnamed.push(slot);
         continue;
       }
-      if (record !== codes && roleOf(record.plan.keyId) === "unmarked") await noteInferred(folder, record);
-      await folder.write(free, { record, pending: undefined, unfinished: undefined });
-      taken.add(free);
+      const label = await labelOf(access, record);
+      const isInherited = label?.isInherited ?? (record !== codes && roleOf(record.plan.keyId) === "unmarked");
+      const created = label?.created ?? Math.min(report?.stored || Infinity, seconds(folder.clock));
+      await storeFound(folder, { name: free, record, created, isInherited });
+      for (const names of [taken, finished]) names.add(free);
     }
   });
   return { isSure, unnamed };

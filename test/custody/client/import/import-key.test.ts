@@ -154,7 +154,7 @@ describe("the import of a key", () => {
     const backup = await client.folder.read("restored");
     await importKey(client, "restored", settings(), other);
     await client.folder.write("restored", backup);
-    await importKey(client, "restored", settings([1], 1), secret);
+    expect(await codeOf(importKey(client, "restored", settings([1], 1), secret))).to.equal("key-exists");
     expect(await custodians.status(first as NonNullable<typeof first>, inUse)).to.include({ deletion: 0 });
   });
 });

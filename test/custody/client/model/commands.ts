@@ -1,5 +1,5 @@
 /** Events of the client and the approvers: the functions that the commands of `keys` call. */
-import { mkdir } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -9,21 +9,19 @@ import { equalBytes } from "../../../../src/base/crypto/bytes.js";
 import type { Target } from "../../../../src/custody/core/mandate.js";
 import { positionOf } from "../../../../src/custody/core/plan.js";
 import type { KeyRecord } from "../../../../src/custody/core/record.js";
-import { approveOperation, requestedOperations } from "../../../../src/custody/client/approvals.js";
-import { cancelChange, deleteKey } from "../../../../src/custody/client/changes.js";
 import { withCustodians } from "../../../../src/custody/client/choosing.js";
 import {
   type KeyAccess,
   type Rotation,
-  approveRotation,
   createKey,
   keepUp,
   newestRecord,
-  rotateKey,
 } from "../../../../src/custody/client/custody-keys.js";
 import { addRecord } from "../../../../src/custody/client/exported-keys.js";
 import { type KeySettings, custodianText } from "../../../../src/custody/client/new-key.js";
 import { readRecoveryFile } from "../../../../src/custody/client/recovery-files.js";
+import { learnKeys } from "../../../../src/custody/client/restoring/learning.js";
+import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js";
 import { asRecovery } from "../approving.js";
 import { codeOf } from "../custodian-servers.js";
 import type { Client } from "./client.js";
@@ -43,7 +41,7 @@ export function ignore(): undefined {
 }
 
 export function rotate(client: Client, rotation: Rotation = REFRESH, killed: Kill = "never"): Promise<KeyRecord> {
-  return client.command((access) => access.folder.alone(() => rotateKey(access, NAME, rotation)), killed);
+  return client.command((access) => new WholeKey(access, NAME).rotate(rotation), killed);
 }
 
 export function newestOf(client: Client): Promise<KeyRecord> {
@@ -82,9 +80,7 @@ export async function create(world: World, { values: { killed } }: Step<"create"
     recoveryTo: [world.recovery, world.recovery],
     ...(mandated && { ...mandated, standby: mandated.standby.map(custodianText) }),
   };
-  const deal = (access: KeyAccess): Promise<KeyRecord> =>
-    access.folder.alone(() => withCustodians(access, NAME, settings, (key) => createKey(access, NAME, key)));
-  const run = (kill: Kill): Promise<KeyRecord> => owner.command(deal, kill);
+  const run = (kill: Kill): Promise<KeyRecord> => owner.command((access) => deal(access, settings), kill);
   const deleted = world.versions.size === 0 ? undefined : bytesToHex(world.record.plan.keyId);
   if (killed !== "never") await run(killed).catch(ignore);
   await run("never").catch((error: { code?: string }) => {
@@ -93,10 +89,28 @@ export async function create(world: World, { values: { killed } }: Step<"create"
   world.record = await newestOf(owner);
   expect(bytesToHex(world.record.plan.keyId), "the id of the new key").not.to.equal(deleted);
   world.versions.clear();
+  world.transit = [];
   world.withheld = [];
   world.isCrowded = killed !== "never";
   // The thief's copy has the client's key, and so the new custody key too.
   if (world.stolen !== undefined) world.stolen = await owner.copyTo(world.newPath());
+}
+
+/** A script that sets the key up runs once more, with the custodians that the key has now. */
+export async function createAgain(world: World): Promise<void> {
+  const files = () => Promise.all(([1, 2] as const).map((number) => readFile(recoveryFile(world, number), "utf8")));
+  const before = await files();
+  const settings = {
+    custodians: world.record.plan.custodians.map(custodianText),
+    recoveryTo: [world.recovery, world.recovery],
+  };
+  const creation = world.owner.command((access) => deal(access, settings));
+  expect(await codeOf(creation), "the repeated creation").to.equal("key-exists");
+  expect(await files(), "the recovery files").to.deep.equal(before);
+}
+
+function deal(access: KeyAccess, settings: KeySettings): Promise<KeyRecord> {
+  return access.folder.alone(() => withCustodians(access, NAME, settings, (key) => createKey(access, NAME, key)));
 }
 
 export async function list(world: World): Promise<void> {
@@ -165,7 +179,7 @@ export async function approve(world: World, rotation: Rotation): Promise<void> {
   const isHandover = rotation.customer !== undefined;
   const client = isHandover ? world.heir : world.owner;
   for (const number of isHandover ? ([1, 2] as const) : ([1] as const)) {
-    await asApprover(world, client, number, (access, record) => approveRotation(access, record, rotation));
+    await asApprover(world, client, number, (access) => new WholeKey(access, NAME).request(rotation));
   }
   await rotate(client, rotation).then(
     () => expect.fail("the change was carried out before its delay had passed"),
@@ -181,7 +195,12 @@ export async function complete(world: World, killed: Kill): Promise<void> {
   const client = rotation.customer === undefined ? world.owner : world.heir;
   await world.clock.advance(1_000 * DELAY);
   if (killed !== "never") await rotate(client, rotation, killed).catch(ignore);
-  await rotate(client, rotation).catch((error: { code?: string }) => {
+  await rotate(client, rotation).catch(async (error: Error & { code?: string }) => {
+    // Custodians admit the version that ends the handover of a transit key only once its listing is final.
+    if (world.hasMesh && error.message.includes("still needs a new version")) {
+      await world.ledger.finalise();
+      return void (await rotate(client, { without: [], customer: rotation.customer }));
+    }
     // The first command got far enough: the custodian to leave out is gone already.
     if (killed === "never" || error.code !== "custodian-unknown") throw error;
   });
@@ -202,26 +221,27 @@ function expectChanged({ plan }: KeyRecord, { without, custodians = [], customer
 }
 
 export async function approveDeletion(world: World): Promise<void> {
-  const request = (): Promise<number> =>
-    world.owner.command(async (access) => deleteKey(access, await newestRecord(access, NAME), false));
+  const request = (): Promise<number> => world.owner.command((access) => new WholeKey(access, NAME).delete(false));
   // An approval from an earlier step may still count.
   if ((await codeOf(request())) === "it worked") return;
-  await asApprover(world, world.owner, 1, async (access, record) => {
-    for (const one of await requestedOperations(access, record)) await approveOperation(access, record, one);
+  await asApprover(world, world.owner, 1, async (access) => {
+    const key = new WholeKey(access, NAME);
+    for (const one of await key.requests()) await key.approveRequest(one);
   });
   await request();
 }
 
-export async function cancel(access: KeyAccess, record: KeyRecord, state: State): Promise<void> {
-  await (state === "deleting" ? deleteKey(access, record, true) : cancelChange(access, record));
+export async function cancel(access: KeyAccess, state: State): Promise<void> {
+  const key = new WholeKey(access, NAME);
+  await (state === "deleting" ? key.delete(true) : key.cancel());
 }
 
 export function veto(world: World, { before }: Step<"veto">): Promise<void> {
-  return asApprover(world, world.owner, 2, (access, record) => cancel(access, record, before));
+  return asApprover(world, world.owner, 2, (access) => cancel(access, before));
 }
 
 /** One look of `keys run`, after all blocks have become final. Like the agent, it goes on after an error. */
 export async function agent(world: World): Promise<void> {
   if (world.hasMesh) await world.ledger.finalise();
-  await world.owner.command(keepUp).catch(ignore);
+  await world.owner.command((access) => learnKeys(access).then(() => keepUp(access))).catch(ignore);
 }

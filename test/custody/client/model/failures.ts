@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { positionOf } from "../../../../src/custody/core/plan.js";
 import { revokedPins } from "../custodian-servers.js";
 import type { Client } from "./client.js";
-import { agent, approve, complete, newestOf, replacing } from "./commands.js";
+import { agent, approve, complete, createAgain, newestOf, replacing } from "./commands.js";
 import type { Machine } from "./machine.js";
 import type { Step } from "./steps.js";
 import { MONTH, SILENCE, type World } from "./world.js";
@@ -33,12 +33,15 @@ export async function restart(world: World, { values: { from } }: Step<"restart"
 }
 
 export async function backUp(world: World): Promise<void> {
-  world.backup = await world.owner.copyTo(world.newPath());
+  world.backups.get(world.owner)?.push(await world.owner.copyTo(world.newPath()));
   for (const machine of world.machines) await machine.backUp();
 }
 
-export function restore(world: World): Promise<void> {
-  return world.owner.restoreFrom(world.backup as Client);
+export async function restore(world: World, { values: { age } }: Step<"restore">): Promise<void> {
+  const backups = world.backups.get(world.owner) as Client[];
+  await world.owner.restoreFrom(backups.at(age === "first" ? 0 : -1 - (age % backups.length)) as Client);
+  if (world.hasMesh) await world.owner.addMesh();
+  await createAgain(world);
 }
 
 export async function fail(world: World, { values: { cause, place } }: Step<"fail">): Promise<void> {

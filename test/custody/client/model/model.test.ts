@@ -35,8 +35,8 @@ const REGRESSIONS: readonly (readonly [seed: number, fault: string, ...events: s
   [1, "a thief lists a version and does not finish it", "thief refresh killed=7", "thief finish"],
   [1158, "a thief keeps the standby out of a handover", "thief forge key=owner", "owner approve-handover of=standby"],
 ];
-/** The last two add the remaining events. */
-const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 916];
+/** The last three add the remaining events. */
+const FIXED_SEEDS = [...REGRESSIONS.map(([seed]) => seed), 346, 916, 84];
 const FIXED_LENGTH = 10;
 
 /** @param text such as `7,100-199` */

@@ -1,7 +1,6 @@
 /** Performs a sequence with the real programs, and checks the rules after each step. */
 import { expect } from "chai";
 
-import { newestRecord } from "../../../../src/custody/client/custody-keys.js";
 import { codeOf } from "../custodian-servers.js";
 import * as attacks from "./attacks.js";
 import type { Client } from "./client.js";
@@ -10,7 +9,8 @@ import * as failures from "./failures.js";
 import type { Ledger } from "./ledger.js";
 import * as rules from "./rules.js";
 import { type Event, type Sequence, type Step, describeStep, describeValues } from "./steps.js";
-import { NAME, World } from "./world.js";
+import { addVersion, expectAllVersions } from "./versions.js";
+import { World } from "./world.js";
 
 const ACTIONS: { readonly [E in Event]: (world: World, step: Step<E>) => Promise<void> } = {
   create: commands.create,
@@ -22,6 +22,7 @@ const ACTIONS: { readonly [E in Event]: (world: World, step: Step<E>) => Promise
     const refreshing = commands.rotate(world.stolen as Client, undefined, step.values.killed);
     await (step.isRefused ? refreshing : refreshing.catch(commands.ignore));
   },
+  "add-version": addVersion,
   "approve-change": commands.approveChange,
   "approve-handover": commands.approveHandover,
   complete: (world, { values }) => commands.complete(world, values.killed),
@@ -29,7 +30,7 @@ const ACTIONS: { readonly [E in Event]: (world: World, step: Step<E>) => Promise
   async cancel(world, step) {
     if (step.by !== "owner" && step.by !== "thief") return attacks.cancelAsOutsider(world, step);
     // The thief's request is the same as the owner's.
-    await world.owner.command(async (access) => commands.cancel(access, await newestRecord(access, NAME), step.before));
+    await world.owner.command((access) => commands.cancel(access, step.before));
   },
   veto: commands.veto,
   demand: attacks.demand,
@@ -69,6 +70,7 @@ export async function run(sequence: Sequence, ledger: Ledger): Promise<void> {
       done.push(step);
       await check("the event has the outcome of the table", perform(world, step));
       await check("the owner can use the key", rules.expectOwnerUses(world, step.after));
+      await check("no version is lost", expectAllVersions(world, step.after));
       await check("nobody else can use the key", rules.expectNobodyElseUses(world, step.after));
       await check("the key has the state of the table", rules.expectState(world, step.after));
       await check("the second customer's key is untouched", rules.expectNeighbourUntouched(world));

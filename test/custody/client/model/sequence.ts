@@ -3,6 +3,7 @@
  *
  * Each seed has its own attackers and weights, and omits some events: faults that take several steps of one kind are rare among
  * uniformly drawn events. Each draw is named, so that a new event changes only the sequences in which it is drawn.
+ * Every fifth seed has a transit key, and many restores: each version adds the work of two keys.
  */
 import { signersOf } from "../../../../src/custody/core/plan.js";
 import { seeded } from "../../../base/crypto/ceremony-fixture.js";
@@ -80,7 +81,7 @@ export function sequenceOf(seed: number, length: number): Sequence {
     ["liar"],
     ["thief", "neighbour", "liar"],
   ]);
-  const setting = settingOf(draws, cast);
+  const setting = settingOf(draws, cast, seed % 5 === 4);
   const steps: Step[] = [];
   let now: Situation = {
     state: "none",
@@ -112,7 +113,7 @@ export function sequenceOf(seed: number, length: number): Sequence {
   return { seed, setting, steps };
 }
 
-function settingOf(draws: Draws, cast: readonly Attacker[]): Setting {
+function settingOf(draws: Draws, cast: readonly Attacker[], transit: boolean): Setting {
   // Mostly the smallest key: the work of a run grows with the square of its custodians.
   const [threshold, custodians] = draws.among("shares", [
     [2, 3],
@@ -126,11 +127,12 @@ function settingOf(draws: Draws, cast: readonly Attacker[]): Setting {
   ]);
   const kind = draws.among("kind", ["ed25519", "ed25519", "p256", "secp256k1"] as const);
   return {
-    kind: signersOf({ kind, threshold }) > custodians ? "ed25519" : kind,
+    kind: transit || signersOf({ kind, threshold }) > custodians ? "ed25519" : kind,
     threshold,
     custodians,
     liars: cast.includes("liar") ? threshold - 1 : 0,
     mandate: draws.among("mandate", [true, true, true, false]),
+    transit,
     mesh: draws.among("mesh", ["never", "never", "first", "first", "later"]),
     agent: draws.among("agent", ["always", "sometimes"]),
   };
@@ -145,7 +147,8 @@ function candidatesIn(now: Situation, setting: Setting, cast: readonly Attacker[
     list: setting.mesh === "later" && !now.hasMesh,
     agent: setting.agent === "sometimes",
     restart: now.isAway,
-    restore: now.hasBackup,
+    restore: now.hasBackup || setting.transit,
+    "add-version": setting.transit,
     steal: cast.includes("thief") && !now.isStolen,
   };
   const actorsOf = (event: Event): readonly Actor[] => {
@@ -161,6 +164,7 @@ function candidatesIn(now: Situation, setting: Setting, cast: readonly Attacker[
 
 function weightOf(draws: Draws, setting: Setting, now: Situation, event: Event, by: Actor): number {
   const drawn = WEIGHTS[event] ?? draws.among(`weight ${event}`, [1e-6, 1e-6, 0.5, 2]);
+  if (setting.transit && ["add-version", "backup", "restore"].includes(event)) return event === "restore" ? 3 : 2;
   // A thief is noticed, and dishonest custodians wait for a failure, which lets them deal.
   if (event === "approve-handover" && now.isStolen) return 3;
   if (event === "fail") return setting.liars > 0 ? 5 : Math.max(drawn, 1);

@@ -15,6 +15,7 @@ export const PARAMETERS = {
   create: { killed: KILLS },
   list: {},
   refresh: { killed: KILLS },
+  "add-version": {},
   "approve-change": { of: ["policy", "custodian", "standby", "mandate"], place: INDEXES },
   "approve-handover": { of: ["client", "client", "custodian", "standby"], place: INDEXES },
   complete: { killed: KILLS },
@@ -29,7 +30,8 @@ export const PARAMETERS = {
   crash: { place: INDEXES },
   restart: { from: ["disk", "backup"] },
   backup: {},
-  restore: {},
+  /** `first` is the folder as `keys init` has left it. Numbers count back from the newest backup. */
+  restore: { age: [0, 0, 1, 2, "first", "first"] },
   steal: {},
   deal: {
     versions: [1, 2, 2],
@@ -85,6 +87,8 @@ export interface Setting {
   /** Dishonest custodians, fewer than the threshold. They have the first places of the key. */
   readonly liars: number;
   readonly mandate: boolean;
+  /** Whether the key gets versions of the transit API. */
+  readonly transit: boolean;
   /** When the client gets a mesh, whose ledger lists its keys. */
   readonly mesh: "never" | "first" | "later";
   /** Whether the agent looks after every step, or only in steps of its own. */

@@ -54,7 +54,10 @@ export class World {
   hasMesh = false;
   /** The approved change or handover. */
   approved: Rotation | undefined;
-  backup: Client | undefined;
+  /** The copies of each client's folder, the oldest first. */
+  readonly backups = new Map<Client, Client[]>();
+  /** The versions of a transit key as the owner first saw them. */
+  transit: { readonly record: KeyRecord; created?: number }[] = [];
   /** The custodian that has failed, until the repair. */
   failed: { readonly machine: Machine; readonly cause: Values<"fail">["cause"] } | undefined;
 
@@ -90,6 +93,7 @@ export class World {
     const key = newKey(servers, threshold, this.neighbour.identity.pin);
     this.neighbourKey = await this.neighbour.command((access) => createKey(access, NAME, key));
     for (const machine of this.machines) await machine.backUp();
+    for (const client of this.#clients) this.backups.set(client, [await client.copyTo(this.newPath())]);
     if (mesh === "first") await this.addMesh();
   }
 
@@ -113,6 +117,8 @@ export class World {
 
   handOver(): void {
     this.#handovers++;
+    // The new client cannot read the labels of the previous one.
+    this.transit = this.transit.map(({ record }) => ({ record }));
     if (this.stolen !== undefined) this.former.push(this.stolen);
     this.stolen = undefined;
   }

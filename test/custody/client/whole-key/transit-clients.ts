@@ -10,6 +10,7 @@ import { TransitKeys } from "../../../../src/custody/vault/keys.js";
 import { startTransitServer } from "../../../../src/custody/vault/server.js";
 import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
+import type { Clock } from "../../../../src/base/runtime/clock.js";
 
 export const PLAINTEXT = Buffer.from("an order").toString("base64");
 
@@ -33,9 +34,13 @@ export interface Application {
 
 export type KeySharing = Omit<NewKey, "kind">;
 
-export async function startApplication(client: KeyAccess, sharing?: KeySharing): Promise<Application> {
+export async function startApplication(client: KeyAccess, sharing?: KeySharing, clock?: Clock): Promise<Application> {
   const tokens = join(client.folder.path, "vault-tokens");
-  const keys = new TransitKeys(client, sharing && ((name, kind) => createKey(client, name, { ...sharing, kind })));
+  const keys = new TransitKeys(
+    client,
+    sharing && ((name, kind) => createKey(client, name, { ...sharing, kind })),
+    clock,
+  );
   const server = await startTransitServer({ port: 0, keys, tokens, log: silentLogger });
   const token = (await readFile(tokens, "utf8")).trim();
   const vault = nodeVault({ endpoint: `http://127.0.0.1:${server.port}`, token });

@@ -1,0 +1,118 @@
+/** The list of all keys that custodians hold for this client, and the ways to add one that has no label. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { inParallel } from "../../../base/runtime/in-parallel.js";
+import type { Target } from "../../core/mandate.js";
+import { followsListed } from "../../core/directory.js";
+import { type KeyRecord, recordDigest } from "../../core/record.js";
+import { versionsAt } from "../catching-up.js";
+import { type KeyAccess, isCustomerOf } from "../custody-keys.js";
+import { releaseName } from "../deleted-keys.js";
+import { addRecord, exportedRecord } from "../exported-keys.js";
+import { isRecoveryContent, readRecoveryFile } from "../recovery-files.js";
+import { findSubkeys } from "../whole-key/finding.js";
+import { labelOf } from "./labels.js";
+import { learnKeys } from "./learning.js";
+import { confirmedRecord, isGone, surveyKeys } from "./survey.js";
+
+export interface HeldEntry {
+  /** In hexadecimal. */
+  readonly id: string;
+  /** Undefined if the folder lacks the key. */
+  readonly name: string | undefined;
+  /** Undefined if no custodian has sent a record that can be confirmed. */
+  readonly record: KeyRecord | undefined;
+  /** Endpoints of the custodians that report it. */
+  readonly custodians: readonly string[];
+}
+
+/** Keys without a name whose records are fetched. Those that most custodians report come first, since one can invent any number. */
+const MAXIMUM_FETCHED = 256;
+const KEYS_AT_ONCE = 16;
+
+/** Adds what the folder lacks, and lists all keys of this customer. `warnings` name the sources that did not answer. */
+export async function heldKeys(
+  access: KeyAccess,
+  custodians: readonly Target[],
+): Promise<{ readonly keys: readonly HeldEntry[]; readonly warnings: readonly string[] }> {
+  await learnKeys(access, { custodians });
+  const survey = await surveyKeys(access, custodians);
+  const { known, listed, reports, ledgerProblem } = survey;
+  const holdersOf = (id: string): string[] =>
+    reports.flatMap(({ target, held }) => (held.has(id) ? target.endpoint : []));
+  const own = [...known].filter(([, { record }]) => isCustomerOf(access, record));
+  const unknown = [...new Set([...listed.keys(), ...reports.flatMap(({ held }) => [...held.keys()])])]
+    .filter((id) => !known.has(id))
+    .map((id) => ({ id, name: undefined, custodians: holdersOf(id) }))
+    .toSorted(
+      (a, b) => Number(listed.has(b.id)) - Number(listed.has(a.id)) || b.custodians.length - a.custodians.length,
+    );
+  const unnamed = await inParallel(unknown, KEYS_AT_ONCE, async (key, i): Promise<HeldEntry[]> => {
+    if (i >= MAXIMUM_FETCHED) return [{ ...key, record: undefined }];
+    const entry = listed.get(key.id);
+    if (entry !== undefined && key.custodians.length === 0 && (await isGone(access, survey, entry))) return [];
+    return [{ ...key, record: await confirmedRecord(access, survey, key.id) }];
+  });
+  return {
+    keys: [...own.map(([id, key]) => ({ id, ...key, custodians: holdersOf(id) })), ...unnamed.flat()],
+    warnings: [
+      ...(reports.length === 0 ? ["this folder knows no custodian: name one with --custodian"] : []),
+      ...(ledgerProblem === undefined ? [] : [`the ledger was not read: ${ledgerProblem}`]),
+      ...reports.flatMap(({ target, problem }) => (problem ? `${target.endpoint} has sent no list: ${problem}` : [])),
+    ],
+  };
+}
+
+/** Returns the record of a key in the list of `heldKeys`. @throws SwarmkeepError `key-not-held` */
+export async function heldRecord(access: KeyAccess, keyId: Uint8Array, others: readonly Target[]): Promise<KeyRecord> {
+  const id = bytesToHex(keyId);
+  const survey = await surveyKeys(access, others);
+  const record = survey.known.get(id)?.record ?? (await confirmedRecord(access, survey, id));
+  if (record !== undefined) return record;
+  throw new SwarmkeepError(`no custodian has sent a record of the key 0x${id} that can be confirmed`, {
+    kind: "refused",
+    code: "key-not-held",
+    advice: "Name all its custodians with --custodian, or give a recovery file instead of the id.",
+    details: { id },
+  });
+}
+
+/**
+ * Returns an exported record, or the newest record of the key in a recovery file. The file's private key is not used.
+ * @param path for messages
+ * @throws Refusal `malformed`; SwarmkeepError `recovery-without-key`, and as `readRecoveryFile`
+ */
+export async function recordOfFile({ custodians }: KeyAccess, content: Uint8Array, path: string): Promise<KeyRecord> {
+  if (!isRecoveryContent(content)) return exportedRecord(content);
+  const { record } = await readRecoveryFile(path, Uint8Array.from(content));
+  if (record !== undefined) return (await custodians.successor(record))?.record ?? record;
+  throw new SwarmkeepError(`the recovery file ${path} has no record of a key`, {
+    kind: "usage",
+    code: "recovery-without-key",
+    advice: "Give another recovery file of the key, or find the key with `swarmkeep keys held`.",
+    details: { path },
+  });
+}
+
+/** Adds a key, with its versions if this client is its customer. Takes the folder's lock. @throws SwarmkeepError as `addRecord` */
+export async function addKey(access: KeyAccess, name: string, record: KeyRecord): Promise<KeyRecord> {
+  const created = (await labelOf(access, record))?.created;
+  const isProven = await isAheadOfLedger(access, record);
+  await access.folder.alone(async () => {
+    await releaseName(access, name);
+    await addRecord(access, name, record, { created, isProven });
+  });
+  if (isCustomerOf(access, record)) await findSubkeys(access, name, record);
+  return record;
+}
+
+/** Whether custodians of the listed version have completed this later one. Only the customer can list it, and needs the record for that. */
+async function isAheadOfLedger(access: KeyAccess, record: KeyRecord): Promise<boolean> {
+  const reader = isCustomerOf(access, record) ? access.directory?.reader : undefined;
+  const entry = await reader?.entryOf(record);
+  const listed = entry && (await reader?.shortRecordOf(record.plan.customer, entry));
+  if (listed === undefined || !followsListed(record, listed)) return false;
+  return (await versionsAt(access, record)).some((one) => equalBytes(recordDigest(one.record), recordDigest(record)));
+}

@@ -1,0 +1,103 @@
+/**
+ * Labels: the name, creation time and record of a key, which its customer encrypts and stores at the key's custodians (docs/protocol.md,
+ * section 21.17). Every copy of the client can open them, and no custodian can read or forge one.
+ */
+import { createCipheriv, createDecipheriv, createHmac, hkdfSync, randomBytes } from "node:crypto";
+
+import { concatBytes, equalBytes } from "../../../base/crypto/bytes.js";
+import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { boolean, bytes, tuple, uint } from "../../../base/encoding/reader.js";
+import type { TlsIdentity } from "../../../base/net/tls-identity.js";
+import { TAG } from "../../../base/statements/tags.js";
+import { LABEL_BYTES } from "../../core/holdings.js";
+import type { Target } from "../../core/mandate.js";
+import { type KeyRecord, decodeRecord, encodeRecord } from "../../core/record.js";
+import { mainKeyId } from "../../core/subkeys.js";
+import type { Access } from "../catching-up.js";
+import { type KeyFolder, MAXIMUM_NAME_LENGTH, checkedName } from "../key-folder.js";
+import { isInferred, noteInferred } from "../whole-key/inferred.js";
+import { forgetAttempt } from "../recovery-files.js";
+
+export interface Label {
+  readonly name: string;
+  /** Seconds since 1970. */
+  readonly created: number;
+  /** Whether the key is a version that a previous client has made (`inferred.ts`). */
+  readonly isInherited: boolean;
+  readonly record: KeyRecord;
+}
+
+const [NONCE_BYTES, TAG_BYTES, SALT_BYTES] = [12, 16, 6];
+const readLabel = tuple({
+  name: bytes(MAXIMUM_NAME_LENGTH),
+  created: uint(),
+  isInherited: boolean,
+  record: bytes(1, 32_768),
+});
+
+function secretOf({ key }: TlsIdentity, use: "label" | "name"): Buffer {
+  const scalar = Buffer.from(key.export({ format: "jwk" }).d as string, "base64url");
+  return Buffer.from(hkdfSync("sha256", scalar, TAG.custodyLabel, use, 32));
+}
+
+/** Draws the id of a new key. The client can recognise the name in it, also on the ledger; to all others it is random. */
+export function idForName(identity: TlsIdentity, name: string, salt: Uint8Array = randomBytes(SALT_BYTES)): Uint8Array {
+  const code = createHmac("sha256", secretOf(identity, "name")).update(salt).update(name).digest();
+  return mainKeyId((length) => concatBytes(salt, code).subarray(0, length));
+}
+
+export function isIdForName(identity: TlsIdentity, name: string, keyId: Uint8Array): boolean {
+  return equalBytes(keyId, idForName(identity, name, keyId.subarray(0, SALT_BYTES)));
+}
+
+function seal(identity: TlsIdentity, { name, created, isInherited, record }: Label): Uint8Array {
+  const padded = new TextEncoder().encode(name.padEnd(MAXIMUM_NAME_LENGTH));
+  const nonce = randomBytes(NONCE_BYTES);
+  const cipher = createCipheriv("aes-256-gcm", secretOf(identity, "label"), nonce).setAAD(record.plan.keyId);
+  const content = encodeCbor([padded, created, isInherited, encodeRecord(record)]);
+  return concatBytes(nonce, cipher.update(content), cipher.final(), cipher.getAuthTag());
+}
+
+/** @throws unless this client has sealed it for this key */
+function unseal(identity: TlsIdentity, keyId: Uint8Array, sealed: Uint8Array): Label {
+  const nonce = sealed.subarray(0, NONCE_BYTES);
+  const decipher = createDecipheriv("aes-256-gcm", secretOf(identity, "label"), nonce, { authTagLength: TAG_BYTES });
+  decipher.setAAD(keyId).setAuthTag(sealed.subarray(-TAG_BYTES));
+  const content = concatBytes(decipher.update(sealed.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final());
+  const label = readLabel(decodeCbor(content, "label", { maximumLength: LABEL_BYTES, maximumDepth: 1 }), "label");
+  const name = checkedName(new TextDecoder().decode(label.name).trimEnd());
+  return { ...label, name, record: decodeRecord(label.record) };
+}
+
+/** Stores the label of a key in the folder at one custodian. @throws SwarmkeepError of the request */
+export async function storeLabel(access: Access, target: Target, name: string, record: KeyRecord): Promise<void> {
+  const { folder, custodians } = access;
+  const label = { name, record, created: await folder.time(name), isInherited: await isInferred(folder, record) };
+  const { keyId, version } = record.plan;
+  await custodians.exchangeLabel(target, { keyId, labelled: version, sealed: seal(folder.identity, label) });
+}
+
+/** Returns undefined if the custodian does not answer with a label that this client has sealed for the key. */
+export async function fetchLabel(access: Access, target: Target, keyId: Uint8Array): Promise<Label | undefined> {
+  try {
+    const { sealed } = await access.custodians.exchangeLabel(target, { keyId, labelled: 0, sealed: null });
+    return sealed === null ? undefined : unseal(access.folder.identity, keyId, sealed);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the first valid label that a key's custodians send. */
+export async function labelOf(access: Access, { plan }: KeyRecord): Promise<Label | undefined> {
+  if (!equalBytes(plan.customer, access.custodians.user)) return undefined;
+  const valid = async (target: Target): Promise<Label> =>
+    (await fetchLabel(access, target, plan.keyId)) ?? Promise.reject(new Error("no label"));
+  return Promise.any(plan.custodians.map(valid)).catch(() => undefined);
+}
+
+/** Writes a key that was found at its custodians. The caller has the folder's lock. */
+export async function storeFound(folder: KeyFolder, { name, created, isInherited, record }: Label): Promise<void> {
+  if (isInherited) await noteInferred(folder, record);
+  await folder.write(name, { record, pending: undefined, unfinished: undefined }, created);
+  await forgetAttempt(folder, name, record);
+}

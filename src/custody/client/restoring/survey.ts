@@ -1,0 +1,129 @@
+/** Asks custodians and the ledger which keys this client has as their customer. Changes no key in the folder. */
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
+import { anchorId } from "../../core/audit-anchor.js";
+import { followsListed } from "../../core/directory.js";
+import type { Target } from "../../core/mandate.js";
+import { type KeyRecord, recordDigest } from "../../core/record.js";
+import { isCompleteVersion } from "../../core/succession.js";
+import { offeredCandidates } from "../candidates.js";
+import type { Access } from "../catching-up.js";
+import { releasedIds } from "../deleted-keys.js";
+import type { DirectoryEntry } from "../directory-reader.js";
+
+export interface Report {
+  readonly target: Target;
+  /** Version of each key's label by the key's id, 0 for none. Unverified. */
+  readonly held: ReadonlyMap<string, number>;
+  /** Why the custodian has sent no list. */
+  readonly problem: string | undefined;
+}
+
+/** Ids are in hexadecimal. */
+export interface Survey {
+  /** The finished keys of the folder by id. */
+  readonly known: ReadonlyMap<string, { readonly name: string; readonly record: KeyRecord }>;
+  /** Ids of keys that the folder has put aside as deleted. */
+  readonly released: ReadonlySet<string>;
+  /** The ledger's entries for keys that are neither known nor released, by id. */
+  readonly listed: ReadonlyMap<string, DirectoryEntry>;
+  /** Why the ledger could not be read. */
+  readonly ledgerProblem: string | undefined;
+  readonly reports: readonly Report[];
+}
+
+/**
+ * Asks the custodians of the folder's keys, and `others`. If the ledger lists an unknown key, it also asks those that offer themselves there.
+ * @throws SwarmkeepError of files
+ */
+export async function surveyKeys(access: Access, others: readonly Target[] = []): Promise<Survey> {
+  const { folder } = access;
+  const { pin } = folder.identity;
+  const [all, released] = await Promise.all([folder.all(), releasedIds(folder)]);
+  const known = new Map(all.flatMap(({ name, record }) => (record ? [[idOf(record), { name, record }] as const] : [])));
+  const plans = all.flatMap(({ record, pending }) => (record ?? pending?.record)?.plan ?? []);
+  const targets = [
+    ...others,
+    ...plans.flatMap(({ custodians, mandate }) => [...custodians, ...(mandate?.standby ?? [])]),
+  ];
+  const listed = new Map<string, DirectoryEntry>();
+  let ledgerProblem: string | undefined;
+  try {
+    for (const entry of await listedKeys(access)) {
+      const id = bytesToHex(entry.keyId);
+      if (!known.has(id) && !released.has(id)) listed.set(id, entry);
+    }
+    if (listed.size > 0 && folder.ledger) targets.push(...(await offeredCandidates(folder.ledger.mesh, pin, [])));
+  } catch (error) {
+    ledgerProblem = (error as Error).message;
+  }
+  const distinct = new Map(targets.map((target) => [`${bytesToHex(target.pin)} ${target.endpoint}`, target]));
+  const reports = await Promise.all([...distinct.values()].map((target) => reportOf(access, target)));
+  return { known, released, listed, ledgerProblem, reports };
+}
+
+/** The ledger's entries for this customer's keys, deleted ones included. @throws LedgerError */
+export async function listedKeys({ folder, directory }: Access): Promise<DirectoryEntry[]> {
+  const entries = [...((await directory?.reader.newest(folder.identity.pin))?.entries.values() ?? [])];
+  const anchors = new Set(entries.map(({ keyId }) => bytesToHex(anchorId(keyId))));
+  return entries.filter(({ keyId }) => !anchors.has(bytesToHex(keyId)));
+}
+
+async function reportOf({ custodians }: Access, target: Target): Promise<Report> {
+  try {
+    const held = new Map(
+      (await custodians.holdings(target)).map(({ keyId, labelled }) => [bytesToHex(keyId), labelled]),
+    );
+    return { target, held, problem: undefined };
+  } catch (error) {
+    const { code, message } = error as Error & { code?: string };
+    const problem = code === "not-custodian" ? "it is not a custodian, or runs a release before 0.4.0" : message;
+    return { target, held: new Map(), problem };
+  }
+}
+
+/**
+ * Fetches the record of a key without a label, by a request that every release answers. The ledger has to confirm the record. If the ledger
+ * does not list the key, all custodians of the record have to be among those that were asked, and to have signed it.
+ * @throws LedgerError
+ */
+export async function confirmedRecord(access: Access, survey: Survey, id: string): Promise<KeyRecord | undefined> {
+  const { pin } = access.folder.identity;
+  const targets = survey.reports.filter(({ held, problem }) => held.has(id) || problem).map(({ target }) => target);
+  const answers = await Promise.allSettled(targets.map((target) => access.custodians.newest(target, hexToBytes(id))));
+  const records = answers
+    .flatMap((one) => (one.status === "fulfilled" && one.value !== undefined ? [one.value] : []))
+    .filter((one) => isCompleteVersion(one, one.record, nativeSignatures))
+    .map(({ record }) => record)
+    .filter((record) => idOf(record) === id && equalBytes(record.plan.customer, pin))
+    .toSorted((a, b) => b.plan.threshold - a.plan.threshold || b.plan.version - a.plan.version);
+  const entry = survey.listed.get(id);
+  if (entry === undefined) {
+    const isAsked = (one: Target): boolean => survey.reports.some(({ target }) => equalBytes(target.pin, one.pin));
+    return records.find(({ plan }) => plan.custodians.every(isAsked));
+  }
+  const same = records.find((record) => equalBytes(recordDigest(record), entry.digest));
+  if (same !== undefined || records.length === 0) return same;
+  const short = await access.directory?.reader.shortRecordOf(pin, entry);
+  return short && records.find((record) => followsListed(record, short));
+}
+
+/** Whether so many custodians of a listed key report no share of it that the others are below its threshold. @throws LedgerError */
+export async function isGone(access: Access, { reports }: Survey, entry: DirectoryEntry): Promise<boolean> {
+  const short = await access.directory?.reader.shortRecordOf(access.folder.identity.pin, entry);
+  if (short === undefined) return false;
+  const possible = await Promise.all(
+    short.custodians.map(async ({ pin, shares }) => {
+      const target = reports.find((one) => equalBytes(one.target.pin, pin))?.target;
+      const status = target && (await access.custodians.status(target, entry.keyId).catch(() => undefined));
+      return status?.records.length === 0 ? 0 : shares;
+    }),
+  );
+  return possible.reduce((sum, shares) => sum + shares, 0) < short.threshold;
+}
+
+export function idOf({ plan }: KeyRecord): string {
+  return bytesToHex(plan.keyId);
+}
