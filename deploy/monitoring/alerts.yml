@@ -88,7 +88,7 @@ groups:
         annotations:
           summary: Validator {{ $labels.instance }} has a problem with a key of the experimental P-256 issuer
           description: After a failed handover no twins are signed, and their CRL expires. See `issuer.warnings` in /health.
-  # For registrars, from `swarmkeep fleet metrics`.
+  # For registrars, from `swarmkeep fleet run --listen` or `fleet metrics`.
   - name: swarmkeep-fleets
     rules:
       - alert: SwarmkeepDevicesOverdue
@@ -109,6 +109,20 @@ groups:
         annotations:
           summary: "{{ $value }} devices of fleet {{ $labels.fleet }} have never enrolled, no fewer than a day ago"
           description: "`swarmkeep fleet devices --never-enrolled --refused` lists those that have tried."
+      - alert: SwarmkeepChannelKeysMissing
+        expr: swarmkeep_fleet_missing_channel_keys_count > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Members lack {{ $value }} channel keys of fleet {{ $labels.fleet }}"
+          description: "`swarmkeep fleet run` sends them, or prints why it cannot. `fleet list` names the members."
+      - alert: SwarmkeepEnrolmentBlocked
+        expr: swarmkeep_fleet_blocked_batches_count > 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "No quorum has the channel keys of {{ $value }} batches of fleet {{ $labels.fleet }}"
+          description: "Devices with these pre-shared keys cannot enrol. `swarmkeep fleet list` gives the remedy."
       - alert: SwarmkeepFleetsUnread
         expr: time() - swarmkeep_fleet_read_timestamp_seconds > 1800
         for: 15m

@@ -13,6 +13,10 @@ tests:
       - { series: 'swarmkeep_fleet_never_enrolled_devices_count{fleet="3"}', values: "0x100" }
       - { series: 'swarmkeep_fleet_read_timestamp_seconds{instance="a"}', values: "0+900x94 84600x5" }
       - { series: 'swarmkeep_fleet_read_timestamp_seconds{instance="b"}', values: "0+900x100" }
+      - { series: 'swarmkeep_fleet_missing_channel_keys_count{fleet="1"}', values: "0x94 20x5" }
+      - { series: 'swarmkeep_fleet_blocked_batches_count{fleet="1"}', values: "0x94 1x5" }
+      # Just after a rotation.
+      - { series: 'swarmkeep_fleet_missing_channel_keys_count{fleet="2"}', values: "0x99 20" }
     promql_expr_test:
       - expr: count by (alertname, fleet, instance) (ALERTS{alertstate="firing"})
         eval_time: 23h
@@ -22,4 +26,6 @@ tests:
         exp_samples:
           - { labels: '{alertname="SwarmkeepDevicesOverdue", fleet="1"}', value: 1 }
           - { labels: '{alertname="SwarmkeepDevicesNeverEnrolled", fleet="2"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepChannelKeysMissing", fleet="1"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepEnrolmentBlocked", fleet="1"}', value: 1 }
           - { labels: '{alertname="SwarmkeepFleetsUnread", instance="a"}', value: 1 }

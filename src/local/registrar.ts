@@ -5,11 +5,14 @@ import { RELEASES } from "../base/ledger/release.js";
 import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
+import { visibleText } from "../base/statements/text.js";
+import { type KeyEvent, keepKeys, textOf, uncheckedEvent } from "../ca/client/registrar/channel-keys/service.js";
 import { grantsAndFleets, takeFleet } from "../ca/client/registrar/grants.js";
 import {
   type RegistrarFolder,
   createRegistrarFolder,
   openRegistrarFolder,
+  openSharedRegistrar,
 } from "../ca/client/registrar/registrar-folder.js";
 import type { Progress } from "../cli/shared/progress.js";
 import { fundFromNode } from "../committee/client/dev-account.js";
@@ -39,6 +42,21 @@ export async function grantRegistrar(
     if (!exists) await createMaster(registrar);
     return { detail: await provideGrant(local, registrar, scopes, !exists), value: registrar };
   });
+}
+
+/** Does the work of `fleet run` until the mesh stops, without the folder's lock. */
+export async function keepChannelKeys({ workspace, running }: LocalMesh, progress: Progress): Promise<void> {
+  const [path, { passphrase }] = [workspace.folder.file("registrar"), workspace];
+  const onEvent = (event: KeyEvent): void => progress.say(`Registrar: ${visibleText(textOf(event))}`);
+  try {
+    if (!(await hasDataFolder(path))) return;
+    const registrar = await openSharedRegistrar(path, passphrase);
+    await keepKeys(registrar, { passphrases: [passphrase], onEvent }, running.stop.signal).finally(() =>
+      registrar.close(),
+    );
+  } catch (error) {
+    onEvent(uncheckedEvent(error));
+  }
 }
 
 /** @returns the detail of the step */

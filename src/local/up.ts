@@ -25,7 +25,7 @@ import { LOCALHOST } from "./validator-folders.js";
 import { provideOwnNames } from "./own-names.js";
 import { grantsOf } from "../committee/client/mesh/mesh-state.js";
 import { announceReady } from "./ready-file.js";
-import { grantRegistrar } from "./registrar.js";
+import { grantRegistrar, keepChannelKeys } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
 import { expectAllHere, reportSpread } from "./spread-mesh.js";
 import { reportReady } from "./up-report.js";
@@ -208,6 +208,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       else if (local.elsewhere.length > 0) reportSpread(context, local);
       else reportReady(context, local, next, custody, acme, contextName);
       void keepIssuer(local, progress);
+      void keepChannelKeys(local, progress);
     },
   });
 }

@@ -3,6 +3,7 @@ import { randomInt } from "node:crypto";
 
 import { expect } from "chai";
 
+import { batchBeforeRotation } from "./channel-keys.js";
 import { ROTATION_FAILPOINTS } from "./crashes.js";
 import { ON_DEMAND, rotate, rotateUntil } from "./epochs.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
@@ -12,6 +13,7 @@ import type { ValidatorProcess } from "./validator-process.js";
 describe("rotation with members that are killed", function () {
   this.timeout(900_000);
   let mesh: ScenarioMesh;
+  let expectKeysDelivered: () => Promise<void>;
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
@@ -21,6 +23,7 @@ describe("rotation with members that are killed", function () {
       skipsWaits: true,
       parameters: { ...ON_DEMAND, committeeSize: 4, phaseSeconds: 30, headSeconds: 20 },
     });
+    expectKeysDelivered = await batchBeforeRotation(mesh);
   });
   after(() => mesh?.close());
 
@@ -43,6 +46,9 @@ describe("rotation with members that are killed", function () {
     await rotate(mesh);
     expect(await groupKeys.edKey()).to.equal(key);
   });
+
+  it("channel keys that new members lack are reported, until the registrar's daemon has delivered them", () =>
+    expectKeysDelivered());
 
   it("a short soak: no valid request is lost while a member of each committee is killed at random, and the key stays", async () => {
     const report = await soak(mesh, { epochs: 1, seed: randomInt(1_000_000), devices: 6, isOnDemand: true });

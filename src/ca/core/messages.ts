@@ -1,4 +1,6 @@
 /** Bodies of the CA's routes (docs/protocol.md, section 9): deterministic CBOR with strict decoders. */
+import { keccak_256 } from "@noble/hashes/sha3.js";
+
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, expectAscending, list, map, optional, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
@@ -131,30 +133,58 @@ export interface PreSharedKeys {
   readonly keys: readonly { readonly index: number; readonly key: Uint8Array }[];
   /** By the registrar's account over PreSharedKeys, 65 bytes. */
   readonly signature: Uint8Array;
+  /** Account of the validator, 20 bytes. Without it, as before Swarmkeep 0.4.0, one validator can pass its keys to another. */
+  readonly recipient?: Uint8Array | undefined;
 }
 
 const readKeys = list(tuple({ index: uint(), key: bytes(32) }), 1, MAXIMUM_PRE_SHARED_KEYS);
-const readPreSharedKeys = tuple<PreSharedKeys>({
-  fleetId: uint(),
-  expiry: uint(),
-  keys: readKeys,
-  signature: bytes(65),
-});
+const KEY_FIELDS = { fleetId: uint(), expiry: uint(), keys: readKeys, signature: bytes(65) };
+const readUnaddressedKeys = tuple(KEY_FIELDS);
+const readAddressedKeys = tuple({ ...KEY_FIELDS, recipient: bytes(20) });
 
-/** Encodes the signed part: its keccak256 is `keysHash` of the statement PreSharedKeys. */
-export function encodeKeyList(keys: PreSharedKeys["keys"]): Uint8Array {
-  return encodeCbor(keys.map(({ index, key }) => [index, key]));
+/** Encodes the signed part. */
+export function encodeKeyList(keys: PreSharedKeys["keys"], recipient?: Uint8Array): Uint8Array {
+  const pairs = keys.map(({ index, key }) => [index, key]);
+  return encodeCbor(recipient === undefined ? pairs : [recipient, pairs]);
 }
 
-export function encodePreSharedKeys({ fleetId, expiry, keys, signature }: PreSharedKeys): Uint8Array {
-  return encodeCbor([fleetId, expiry, keys.map(({ index, key }) => [index, key]), signature]);
+/** Returns `keysHash` of the statement PreSharedKeys. */
+export function keysHashOf({ keys, recipient }: Pick<PreSharedKeys, "keys" | "recipient">): Uint8Array {
+  return keccak_256(encodeKeyList(keys, recipient));
+}
+
+export function encodePreSharedKeys({ fleetId, expiry, keys, signature, recipient }: PreSharedKeys): Uint8Array {
+  const fields = [fleetId, expiry, keys.map(({ index, key }) => [index, key]), signature];
+  return encodeCbor(recipient === undefined ? fields : [...fields, recipient]);
 }
 
 export function decodePreSharedKeys(encoded: Uint8Array): PreSharedKeys {
-  const message = readPreSharedKeys(decodeCbor(encoded, "preSharedKeys", LARGE), "preSharedKeys");
+  const value = decodeCbor(encoded, "preSharedKeys", LARGE);
+  const read = Array.isArray(value) && value.length === 5 ? readAddressedKeys : readUnaddressedKeys;
+  const message = read(value, "preSharedKeys");
   expectAscending(
     message.keys.map(({ index }) => index),
     "preSharedKeys.keys",
   );
   return message;
+}
+
+/** Numbers of the channel keys that a validator has of one batch. */
+export interface KeyCount {
+  /** First index of the batch. */
+  readonly base: number;
+  readonly all: number;
+  /** Those whose message names this validator. */
+  readonly addressed: number;
+}
+
+export const MAXIMUM_KEY_COUNTS_BYTES = LARGE.maximumLength;
+const readKeyCounts = list(tuple<KeyCount>({ base: uint(), all: uint(), addressed: uint() }), 0, 65_536);
+
+export function encodeKeyCounts(counts: readonly KeyCount[]): Uint8Array {
+  return encodeCbor(counts.map(({ base, all, addressed }) => [base, all, addressed]));
+}
+
+export function decodeKeyCounts(encoded: Uint8Array): readonly KeyCount[] {
+  return readKeyCounts(decodeCbor(encoded, "keyCounts", LARGE), "keyCounts");
 }

@@ -30,7 +30,7 @@ import { signedRoute } from "./issuing/late-repeats.js";
 import { coSignCandidacy } from "./candidacy.js";
 import type { FleetIssuers } from "./issuer/fleet-issuers.js";
 
-export interface DeviceRouteOptions extends Pick<Stores, "psk" | "heads" | "files" | "listPath"> {
+export interface DeviceRouteOptions extends Pick<Stores, "heads" | "files" | "listPath"> {
   readonly revoking: RevokingOptions;
   readonly est: Pick<EstService, "codes" | "hostNames" | "serials" | "naming">;
   readonly acme: AcmeService;
@@ -39,12 +39,12 @@ export interface DeviceRouteOptions extends Pick<Stores, "psk" | "heads" | "file
   readonly rootCertificate: Uint8Array;
 }
 
-/** Limit in bytes of a list of revocations, pre-shared keys or codes. */
+/** Limit in bytes of a list of revocations or codes. */
 const LIST_BODY_BYTES = 1 << 20;
 
 export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: DeviceRouteOptions): CalledRoute[] {
   const { context, signingStatus, nowSeconds } = issuing;
-  const { revoking, est, acme, fleetIssuers, psk, heads, files, listPath, identity, rootCertificate } = options;
+  const { revoking, est, acme, fleetIssuers, heads, files, listPath, identity, rootCertificate } = options;
   const health = new HealthStatements(issuing.issued, identity, context.separators.anchor);
   const members = () => term().expectOffice().signing;
   const named = { ...issuing, members, namingOf: (index: number) => est.naming.of(index) };
@@ -151,15 +151,6 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
       handle: async (exchange) => {
         limited(exchange);
         return { body: encodeCbor(await submitRevocation(revoking, exchange.body)) };
-      },
-    },
-    {
-      method: "POST",
-      path: CA_PATH.preSharedKeys,
-      bodyBytes: LIST_BODY_BYTES,
-      handle: async (exchange) => {
-        limited(exchange);
-        return { body: encodeCbor(await psk.take(exchange.body, signingStatus, nowSeconds())) };
       },
     },
     {

@@ -18,6 +18,7 @@ import { FleetIssuers } from "./issuer/fleet-issuers.js";
 import { RevokedBook } from "./revocation/revoked-book.js";
 import { RECORD_PATHS } from "./replication/carrying.js";
 import type { Replication } from "./replication/replication.js";
+import { pskRoutes } from "./issuing/psk-routes.js";
 import { recordRoute } from "./record/routes.js";
 import type { Stores } from "./stores.js";
 import { deviceRoutes } from "./device-routes.js";
@@ -122,6 +123,7 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
     routes: [
       ...deviceRoutes(member, { ...stores, revoking, est, acme, fleetIssuers, identity, rootCertificate }),
       ...inTerm.routes,
+      ...pskRoutes({ ...issuing, psk: stores.psk, account: member.account, limited: member.limited }),
       recordRoute({ ...issuing, inheritance, account: member.account, separator: context.separators.fleets }),
       ...records.routes,
       ...fleetIssuers.routes(member.limited),

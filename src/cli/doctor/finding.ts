@@ -20,6 +20,7 @@ export type Check =
   | "registration"
   | "reachability"
   | "signing"
+  | "channel-keys"
   | "certificate";
 
 export type Finding = {

@@ -9,6 +9,7 @@ import { LedgerSource } from "../../base/ledger/source.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { issuerStatus } from "../../ca/cli/mesh-issuer.js";
+import { checkKeys } from "../../ca/client/registrar/channel-keys/service.js";
 import { accountOf } from "../../committee/cli/mesh/next.js";
 import { type MeshLedger, blockTime, withLedger } from "../../committee/client/ledger.js";
 import { type MeshStatus, meshStatus } from "../../committee/client/mesh/mesh-status.js";
@@ -151,7 +152,17 @@ async function checkMember({ path, role }: Examined, ledger: MeshLedger, status:
       return warning("balance", `${has}, which may be too little for its next transaction`, remedy);
     return (funds.daysLeft === 0 ? problem : warning)("balance", `the account ${account} ${funds.warning}`, remedy);
   });
-  return [...history, ...balance, ...(role === "validator" ? standingOf(member) : [])];
+  const keys = role === "registrar" ? await attempt("channel-keys", () => checkChannelKeys(mesh, account, path)) : [];
+  return [...history, ...balance, ...keys, ...(role === "validator" ? standingOf(member) : [])];
+}
+
+async function checkChannelKeys(mesh: MeshFile, address: string, path: string): Promise<Finding[]> {
+  const { holdings, shortages, unread } = await checkKeys({ mesh, address, batches: join(path, "batches") });
+  const findings = [
+    ...shortages.map((one) => (one.blocksEnrolment ? problem : warning)("channel-keys", one.message, one.remedy)),
+    ...unread.map((error) => failure("channel-keys", error)),
+  ];
+  return findings.length > 0 || holdings.length === 0 ? findings : [ok("channel-keys", "no member lacks channel keys")];
 }
 
 export function standingOf(member: MeshStatus["members"][number] | undefined): Finding[] {

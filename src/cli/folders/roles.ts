@@ -63,7 +63,7 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
   validator: [
     "Make sure that the original is stopped, then start it with `swarmkeep validator run`. The other members repair its shares.",
     "If the original ran after the backup began, it signs nothing until another committee takes office or a certificate period is over.",
-    "Registrars have to send channel keys, codes and host names of the time since then again.",
+    "It gets later codes and rules from the other members, and channel keys from the `swarmkeep fleet run` of each registrar.",
     CUSTOMERS,
   ],
   holder: [

@@ -5,9 +5,10 @@
  */
 import { ZeroAddress } from "ethers";
 
+import { equalBytes } from "../../base/crypto/bytes.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { type MeshTrust, verifyBundle } from "../../ca/core/bundle.js";
-import type { CommitteeMember } from "../../ca/core/committee-list.js";
+import { type CommitteeMember, listedEndpoint } from "../../ca/core/committee-list.js";
 import { CryptoError } from "../../base/crypto/errors.js";
 import { type SharedBlsKey, assembleSignature, verifyPartial } from "../../base/crypto/threshold-bls.js";
 import { type Client, createClient } from "../../base/net/client.js";
@@ -57,24 +58,41 @@ export async function contactsOf({ contracts }: MeshLedger): Promise<Contact[]> 
   );
 }
 
+/** Returns the entry of a signed list that has the account and the TLS key of a member on the ledger. */
+export function listedMember(members: readonly CommitteeMember[], contact: Contact): CommitteeMember | undefined {
+  const account = fromHex0x(contact.account);
+  return members.find((one) => equalBytes(one.account, account) && equalBytes(one.tlsPin, contact.tlsPin));
+}
+
 /**
- * Fetches the trust bundle from the first validator that has a valid one with a committee. @throws SwarmkeepError
- * `no-committee`
+ * Fetches the first valid trust bundle that lists the committee on the ledger, or else the one that lists most of it: one
+ * member must not hide the others behind an earlier list. @throws SwarmkeepError `no-committee`
  */
 export async function openValidators(ledger: MeshLedger): Promise<Validators> {
   const problems = new Set<string>();
-  for (const contact of await contactsOf(ledger)) {
+  const contacts = await contactsOf(ledger);
+  let best: { readonly validators: Validators; readonly listed: number } | undefined;
+  for (const contact of contacts) {
     try {
       const bundle = await fetchBundle(contact);
       const { rootFingerprint, meshId } = ledger.mesh;
       const pins = { rootFingerprint, meshId, now: Math.floor(Date.now() / 1000) };
       const trust = verifyBundle(bundle, pins, { bls: blstBls, device: nativeSignatures });
-      if (trust.committee !== undefined) return validatorsOf(trust, trust.committee.members);
-      problems.add("the committee has not signed its list yet");
+      const members = trust.committee?.members;
+      if (members === undefined) {
+        problems.add("the committee has not signed its list yet");
+        continue;
+      }
+      const listed = contacts.filter(
+        (one) => listedMember(members, one)?.endpoint === listedEndpoint(one.endpoint),
+      ).length;
+      if (listed > (best?.listed ?? -1)) best = { validators: validatorsOf(trust, members), listed };
+      if (listed === contacts.length) break;
     } catch (error) {
       problems.add(error instanceof Error ? error.message : String(error));
     }
   }
+  if (best !== undefined) return best.validators;
   const why = problems.size === 0 ? "the ledger has no committee in office" : [...problems].join("; ");
   throw new SwarmkeepError(`no validator has a trust bundle with a committee: ${why}`, {
     kind: "network",

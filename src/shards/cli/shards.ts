@@ -36,6 +36,13 @@ import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../../cli/s
 import { type TokenOptions, choose, parseKeyType, tokenPlace, withTokenOptions } from "../../cli/shared/options.js";
 import { withRegistrar, withSharedRegistrar } from "../../cli/shared/sessions.js";
 import { YES } from "../../cli/shared/terminal.js";
+import {
+  type DeliveryOptions,
+  devicePassphraseOption,
+  passphrasesOf,
+  printKeyEvent,
+} from "../../ca/cli/fleet/channel-keys.js";
+import { keepKeys } from "../../ca/client/registrar/channel-keys/service.js";
 import { DEVICE, confirmDevices, namedDevice } from "../../ca/cli/fleet/named-devices.js";
 import type { RegistrarFolder } from "../../ca/client/registrar/registrar-folder.js";
 import { registerVerify } from "./verify.js";
@@ -64,10 +71,15 @@ export function registerGeneratorCommands(group: Command): void {
       .description("create the next version of a fleet's shards; repeat the command to continue after an interruption"),
   ).action(action(generate));
   orderOptions(
-    group.command("run").description("rotate a fleet's shards on schedule and monitor their holders, until stopped"),
+    group
+      .command("run")
+      .description(
+        "rotate a fleet's shards on schedule, monitor their holders, and deliver its channel keys, until stopped",
+      ),
   )
     .option("--interval <time>", "interval between checks", "30s")
     .addOption(dailyFeesOption())
+    .addOption(devicePassphraseOption())
     .action(action(serve));
   group
     .command("check")
@@ -154,18 +166,20 @@ function changesOf(options: OrderOptions): OrderChanges {
 async function withTurns(
   context: CommandContext,
   fleetId: number,
-  work: (turn: GeneratorTurn) => Promise<void>,
+  work: (turn: GeneratorTurn, registrar: RegistrarFolder) => Promise<void>,
   limits?: { readonly dailyFees: bigint | undefined },
 ): Promise<void> {
   await withSharedRegistrar(context, async (registrar) => {
     const source = await openMaster(registrar);
     try {
-      await work((step, signal) =>
-        during(`shards of fleet ${fleetId}`, (report) => {
-          const onProgress: Generator["onProgress"] = (done, total, what) =>
-            report(`${what}, ${done.toLocaleString("en-US")} of ${total.toLocaleString("en-US")}`, done / total);
-          return generatorTurns(registrar, source, fleetId, onProgress, limits)(step, signal);
-        }),
+      await work(
+        (step, signal) =>
+          during(`shards of fleet ${fleetId}`, (report) => {
+            const onProgress: Generator["onProgress"] = (done, total, what) =>
+              report(`${what}, ${done.toLocaleString("en-US")} of ${total.toLocaleString("en-US")}`, done / total);
+            return generatorTurns(registrar, source, fleetId, onProgress, limits)(step, signal);
+          }),
+        registrar,
       );
     } finally {
       await source.close();
@@ -252,7 +266,7 @@ async function generate(context: CommandContext, options: OrderOptions): Promise
 
 async function serve(
   context: CommandContext,
-  options: OrderOptions & DailyFeesOptions & { readonly interval: string },
+  options: OrderOptions & DailyFeesOptions & DeliveryOptions & { readonly interval: string },
 ): Promise<void> {
   const changes = changesOf(options);
   const intervalSeconds = parseDuration(options.interval, "--interval");
@@ -261,15 +275,23 @@ async function serve(
   process.once("SIGINT", stop).once("SIGTERM", stop);
   try {
     const { fleetId } = changes;
-    const keep = (turn: GeneratorTurn): Promise<void> => {
+    const keep = async (turn: GeneratorTurn, registrar: RegistrarFolder): Promise<void> => {
+      const passphrases = await passphrasesOf(context, registrar, options);
       context.print(
         { event: "started", fleetId, intervalSeconds },
         `started      checks the shards of fleet ${fleetId} and their holders every ${intervalSeconds} s, and reports changes; Ctrl-C stops it`,
       );
-      return keepShards(
-        { turn, changes, clock: systemClock, intervalSeconds, onEvent: (event) => tell(context, event) },
-        controller.signal,
-      );
+      await Promise.all([
+        keepShards(
+          { turn, changes, clock: systemClock, intervalSeconds, onEvent: (event) => tell(context, event) },
+          controller.signal,
+        ),
+        keepKeys(
+          registrar,
+          { fleetId, passphrases, onEvent: (event) => printKeyEvent(context, event) },
+          controller.signal,
+        ),
+      ]);
     };
     await withTurns(context, fleetId, keep, { dailyFees: dailyFeesOf(options) });
   } finally {

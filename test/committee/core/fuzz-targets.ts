@@ -239,9 +239,24 @@ export const protocolTargets: readonly FuzzTarget[] = [
     api.encodeStatementRequest,
     api.decodeStatementRequest,
   ),
-  target(
+  target<readonly caMessages.KeyCount[]>(
+    "decodeKeyCounts",
+    [[{ base: 256, all: 3, addressed: 2 }]],
+    caMessages.encodeKeyCounts,
+    caMessages.decodeKeyCounts,
+  ),
+  target<caMessages.PreSharedKeys>(
     "decodePreSharedKeys",
-    [{ fleetId: 1, expiry: 9, keys: [{ index: 1, key: word }], signature: new Uint8Array(65) }],
+    [
+      { fleetId: 1, expiry: 9, keys: [{ index: 1, key: word }], signature: new Uint8Array(65) },
+      {
+        fleetId: 1,
+        expiry: 9,
+        keys: [{ index: 1, key: word }],
+        signature: new Uint8Array(65),
+        recipient: new Uint8Array(20),
+      },
+    ],
     caMessages.encodePreSharedKeys,
     caMessages.decodePreSharedKeys,
   ),

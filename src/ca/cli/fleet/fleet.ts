@@ -44,7 +44,7 @@ import { registerInventory } from "./inventory.js";
 import { registerProvision } from "./provision.js";
 import { registerPay } from "./pay.js";
 import { registerFollow } from "./follow.js";
-import { registerMetrics } from "./metrics.js";
+import { registerRun } from "./run.js";
 import { DEVICE, namedDevice, namedDevices } from "./named-devices.js";
 import { registerQuestions } from "./questions.js";
 
@@ -75,7 +75,7 @@ export function register(group: Command): void {
   registerGrants(group);
   registerQuestions(group);
   registerFollow(group);
-  registerMetrics(group);
+  registerRun(group);
   group
     .command("export")
     .description("write the provisioning files of some devices of a registered batch")

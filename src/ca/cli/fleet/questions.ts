@@ -17,6 +17,8 @@ import {
   STOPPED,
 } from "../../client/registrar/answers/answers.js";
 import type { RegistrarAnswers } from "../../client/registrar/answers/registrar-answers.js";
+import type { RegistrarFolder } from "../../client/registrar/registrar-folder.js";
+import { warnOfMissingKeys } from "./channel-keys.js";
 import { deviceScreen } from "./device-screen.js";
 import {
   type Column,
@@ -68,10 +70,13 @@ export function registerQuestions(group: Command): void {
     .action(action(show));
 }
 
-function answering(context: CommandContext, work: (answers: RegistrarAnswers) => Promise<void>): Promise<void> {
+function answering(
+  context: CommandContext,
+  work: (answers: RegistrarAnswers, registrar: RegistrarFolder) => Promise<void>,
+): Promise<void> {
   return withSharedRegistrar(context, (registrar) =>
     withFleetAnswers(registrar, async (answers) => {
-      await work(answers);
+      await work(answers, registrar);
       for (const warning of answers.warnings()) warn(context, warning);
     }),
   );
@@ -147,8 +152,9 @@ function withInventory<Row extends DeviceStatus>(
 
 async function list(context: CommandContext, options: FormatOptions): Promise<void> {
   const format = formatOf(context, options);
-  await answering(context, async (answers) => {
+  await answering(context, async (answers, registrar) => {
     await writeAll(listingText(format, { name: "fleets", columns: FLEET_COLUMNS, rows: await answers.fleets() }));
+    await warnOfMissingKeys(context, registrar);
   });
 }
 

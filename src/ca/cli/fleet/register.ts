@@ -3,6 +3,7 @@ import type { Command } from "commander";
 
 import { JOIN_METHOD_BITS } from "../../client/device/provisioning.js";
 import { type BatchFolder, openBatchFolder } from "../../client/registrar/batch-folder.js";
+import { keyedPositions, withhold } from "../../client/registrar/channel-keys/keyed-batch.js";
 import { range, rebaseBatch, writeProvisioning } from "../../client/registrar/factory.js";
 import { expectX509, policyOf } from "../../client/registrar/fleet-policy.js";
 import {
@@ -18,9 +19,11 @@ import { type MeshLedger, withLedger, withSender } from "../../../committee/clie
 import { GRANT_COUNTING } from "../../../base/ledger/release.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { checkedScope, parseCount, parseDuration } from "../../../base/runtime/option-values.js";
+import { visibleText } from "../../../base/statements/text.js";
 import { type CommandContext, LIFETIMES, action } from "../../../cli/shared/command.js";
 import { withRegistrar, withValidators } from "../../../cli/shared/sessions.js";
 import { batchPath, provisioningContext } from "./batches.js";
+import { type DeliveryOptions, devicePassphraseOption, passphrasesOf } from "./channel-keys.js";
 
 const U32 = 0xffff_ffff;
 
@@ -43,9 +46,11 @@ export function registerRegistration(group: Command): void {
   group
     .command("keys")
     .description(
-      "send the channel keys of a registered batch to the validators again, for example after a change of the committee",
+      "send the channel keys of a registered batch to the members that lack them, and let `fleet run` do so from now on",
     )
     .argument("<name>", "name of the batch")
+    .option("--withhold", "instead, stop sending and reporting them; members keep the keys that they have")
+    .addOption(devicePassphraseOption())
     .action(action(sendKeys));
 }
 
@@ -133,7 +138,7 @@ async function onLedger(
       const registered = await work(ledger, registrar, batch);
       const { facts, file } = registered.batch;
       await writeProvisioning(file, await batch.records(), facts, provisioning, range(facts.deliveries));
-      const uploads = await handOver(ledger, registrar, registered);
+      const uploads = await handOver(ledger, registrar, registered, await passphrasesOf(context, registrar, {}));
       const withoutX509 = await x509Problem(ledger, registered.fleetId);
       const { grantId } = await ledger.contracts.fleets.fleetOf(registered.fleetId);
       const { remaining } = await ledger.contracts.fleets.grantOf(grantId);
@@ -153,7 +158,7 @@ async function onLedger(
           `grant        ${grantId}, ${remaining} devices left; ${GRANT_COUNTING[await ledger.release()]}`,
           `gas          ${registered.receipt?.gasUsed ?? "none: it was already on the ledger"}`,
           `X.509        ${withoutX509 ?? "available to its devices"}`,
-          ...uploads.map(({ account, keys, problem }) => `channel keys ${account} ${problem ?? keys}`),
+          ...uploadLines(context, uploads),
         ].join("\n"),
       );
     }),
@@ -178,12 +183,15 @@ interface UploadLine {
   readonly [key: string]: string | number | undefined;
 }
 
-async function handOver(ledger: MeshLedger, registrar: RegistrarFolder, registered: Registered): Promise<UploadLine[]> {
-  const records = await registered.batch.records();
-  const bit = JOIN_METHOD_BITS["pre-shared-key"];
-  if (!joinMethodsIn(records).has(bit)) return [];
+async function handOver(
+  ledger: MeshLedger,
+  registrar: RegistrarFolder,
+  registered: Registered,
+  passphrases: readonly string[],
+): Promise<UploadLine[]> {
+  if ((await keyedPositions(registered.batch)).length === 0) return [];
   const uploads = await withValidators(ledger, (validators) =>
-    uploadChannelKeys(ledger, validators, registrar, registered),
+    uploadChannelKeys(ledger, validators, { ...registrar, passphrases }, registered),
   );
   return uploads.map(({ account, keys, error }) => ({
     account,
@@ -192,13 +200,26 @@ async function handOver(ledger: MeshLedger, registrar: RegistrarFolder, register
   }));
 }
 
-function joinMethodsIn(records: Uint8Array): Set<number> {
-  const found = new Set<number>();
-  for (let at = 0; at < records.length; at += 67) found.add(records[at] as number);
-  return found;
+function uploadLines(context: CommandContext, uploads: readonly UploadLine[]): string[] {
+  const lines = uploads.map(
+    ({ account, keys, problem }) => `channel keys ${account} ${visibleText(problem ?? String(keys))}`,
+  );
+  const daemon = `daemon       members that lack keys, now or later, get them from: ${context.next("fleet run")}`;
+  return lines.length === 0 ? [] : [...lines, daemon];
 }
 
-async function sendKeys(context: CommandContext, _: object, name = ""): Promise<void> {
+async function sendKeys(
+  context: CommandContext,
+  options: DeliveryOptions & { readonly withhold?: boolean },
+  name = "",
+): Promise<void> {
+  if (options.withhold === true) {
+    await withRegistrar(context, async (registrar) => withhold(await openBatchFolder(batchPath(registrar, name))));
+    return context.print(
+      { uploads: [], withheld: true },
+      `withheld     the channel keys of batch ${name} are not sent any more`,
+    );
+  }
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {
       const batch = await openBatchFolder(batchPath(registrar, name));
@@ -210,11 +231,13 @@ async function sendKeys(context: CommandContext, _: object, name = ""): Promise<
           advice: `Run \`swarmkeep fleet register ${name}\` first.`,
         });
       }
-      const uploads = await handOver(ledger, registrar, { batch, fleetId, receipt: undefined });
-      context.print(
-        { uploads },
-        uploads.map(({ account, keys, problem }) => `channel keys ${account} ${problem ?? keys}`).join("\n"),
+      const uploads = await handOver(
+        ledger,
+        registrar,
+        { batch, fleetId, receipt: undefined },
+        await passphrasesOf(context, registrar, options),
       );
+      context.print({ uploads }, uploadLines(context, uploads).join("\n"));
     }),
   );
 }

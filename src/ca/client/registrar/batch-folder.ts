@@ -6,6 +6,7 @@
  * devices.bin           a record for each device, in index order: join method 1, key type 1, public key 33, salt 32
  * inventory.bin         serial numbers, names and other columns, if the batch has them (inventory/inventory-file.ts)
  * psk/<account>.sealed  the channel keys of that validator: 4-byte position | 32-byte key, repeated
+ * psk/released-by-<account>, psk/withheld   whether a daemon sends these keys (channel-keys/keyed-batch.ts)
  * devices/<position>/   files for the device: provisioning.json, and its generated secret, sealed
  * ```
  *
@@ -35,7 +36,8 @@ import { JOIN_METHOD, KEY_TYPE, type KeyType } from "../../../base/statements/co
 import { isScope } from "../../../base/statements/scope.js";
 
 const FORMAT = 1;
-const FILE = { facts: "batch.json", devices: "devices.bin", deliveries: "devices", keys: "psk" } as const;
+const FILE = { facts: "batch.json", devices: "devices.bin", deliveries: "devices" } as const;
+export const CHANNEL_KEYS_FOLDER = "psk";
 /** Derivation of the key that seals all deliveries of a batch. */
 export const DEVICE_SEAL_FILE = "device-seal.json";
 export const RECORD_LENGTH = 67;
@@ -236,7 +238,7 @@ export function deliveryPath(position: number): [folder: string, name: string] {
 
 /** File of one validator's channel keys. */
 export function channelKeysPath(account: string): [folder: string, name: string] {
-  return [FILE.keys, `${account.toLowerCase()}.sealed`];
+  return [CHANNEL_KEYS_FOLDER, `${account.toLowerCase()}.sealed`];
 }
 
 /** Purpose of the sealed file of one validator's channel keys. */

@@ -177,20 +177,26 @@ function* channelKeyFiles(
 ): Generator<FolderContent> {
   if (preSharedKeys.size === 0) return;
   for (const account of order.accounts) {
-    const list = Buffer.alloc(preSharedKeys.size * 36);
-    let at = 0;
-    for (const [position, preSharedKey] of preSharedKeys) {
-      const key = validatorPreSharedKey(preSharedKey, order.mesh.meshId, fromHex0x(account));
-      list.writeUInt32BE(position, at);
-      list.set(key, at + 4);
-      key.fill(0);
-      at += 36;
-    }
+    const keyOf = (whole: Uint8Array): Uint8Array =>
+      validatorPreSharedKey(whole, order.mesh.meshId, fromHex0x(account));
+    const keys = new Map([...preSharedKeys].map(([position, whole]) => [position, keyOf(whole)]));
+    const list = encodeChannelKeys(keys);
+    for (const key of keys.values()) key.fill(0);
     const content = order.sealer.seal(channelKeysPurpose(account), list);
     list.fill(0);
     const [folder, name] = channelKeysPath(account);
     yield { folder: file(folder), files: [{ name, content }] };
   }
+}
+
+/** Returns the content of a validator's file, in the order of `keys`. The caller must erase it. */
+export function encodeChannelKeys(keys: ReadonlyMap<number, Uint8Array>): Uint8Array {
+  const list = Buffer.alloc(keys.size * 36);
+  for (const [i, [position, key]] of [...keys].entries()) {
+    list.writeUInt32BE(position, 36 * i);
+    list.set(key, 36 * i + 4);
+  }
+  return list;
 }
 
 /** Returns one validator's channel keys of a batch, by position. The caller must erase them. */

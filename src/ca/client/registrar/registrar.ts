@@ -2,22 +2,21 @@
  * A registrar's operations on the ledger and at the validators: registers batches of devices, and delivers channel
  * keys.
  */
-import { keccak_256 } from "@noble/hashes/sha3.js";
 import { ZeroAddress } from "ethers";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
 import { type Account, signAsAccount } from "../../../base/ledger/account.js";
-import type { CommitteeMember } from "../../core/committee-list.js";
-import { encodeKeyList, encodePreSharedKeys } from "../../core/messages.js";
-import { CA_PATH } from "../../core/paths.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
+import { seconds, systemClock } from "../../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { type StatementName, type StatementValues, statementDigest } from "../../../base/statements/eip712.js";
 import type { ContractName } from "../../../base/ledger/contracts.js";
 import type { BatchFolder } from "./batch-folder.js";
-import { channelKeys } from "./factory.js";
+import { endWithholding, keyedPositions, release } from "./channel-keys/keyed-batch.js";
+import { keyMembers } from "./channel-keys/members.js";
+import { deliverKeys } from "./channel-keys/round.js";
 import { expectRoom, grantOf } from "./grants.js";
 import { type MeshLedger, expectSettled } from "../../../committee/client/ledger.js";
 import type { Validators } from "../../../committee/client/swarm-signature.js";
@@ -26,10 +25,6 @@ import { readMeshState } from "../../../committee/client/mesh/mesh-state.js";
 
 /** Batches begin at multiples of this number, so that no two share a word of the revocation list. */
 const BATCH_ALIGNMENT = 256;
-/** Validity of a signed list of channel keys in seconds. */
-const KEYS_LIFETIME_SECONDS = 600;
-/** Below the limit of the HTTP interface, so that a request stays below a megabyte. */
-const KEYS_AT_ONCE = 8_192;
 
 export interface FleetPolicy {
   readonly scopes: readonly string[];
@@ -123,6 +118,8 @@ async function registerOnce(
   await expectBase(ledger, batch);
   const { manifestRoot, base, count } = batch.facts;
   const call = await callOf([toHex0x(manifestRoot), base, count]);
+  // Before the transaction, so that the daemon sends the keys even if this process does not get that far.
+  if ((await keyedPositions(batch)).length > 0) await release(batch, sender.address);
   const receipt = await sendForBase(ledger, sender, batch, { to: ledger.addresses.fleets, ...call });
   return afterwards(ledger, batch, receipt);
 }
@@ -177,37 +174,31 @@ export interface Upload {
   readonly error: unknown;
 }
 
-/** Sends each validator of the committee its channel keys of a registered batch, and returns the result for each. */
+/** Releases a registered batch for the registrar's daemon, and sends its channel keys to the members that lack them. */
 export async function uploadChannelKeys(
   ledger: MeshLedger,
   validators: Validators,
-  registrar: { readonly wallet: Account; readonly sealer: Sealer },
+  {
+    wallet,
+    sealer,
+    passphrases = [],
+  }: { readonly wallet: Account; readonly sealer: Sealer; readonly passphrases?: readonly string[] },
   { batch, fleetId }: Registered,
 ): Promise<readonly Upload[]> {
-  const upload = async (member: CommitteeMember): Promise<Upload> => {
-    const account = toHex0x(member.account);
-    const keys = await channelKeys(batch, registrar.sealer, account);
-    try {
-      const list = [...keys].map(([position, key]) => ({ index: batch.facts.base + position, key }));
-      for (let at = 0; at < list.length; at += KEYS_AT_ONCE) {
-        const part = list.slice(at, at + KEYS_AT_ONCE);
-        const expiry = Math.floor(Date.now() / 1000) + KEYS_LIFETIME_SECONDS;
-        const signature = await signByAccount(ledger, registrar.wallet, "fleets", "PreSharedKeys", {
-          fleetId,
-          keysHash: keccak_256(encodeKeyList(part)),
-          expiry,
-        });
-        const body = encodePreSharedKeys({ fleetId, expiry, keys: part, signature });
-        await validators.client(member).request({ method: "POST", path: CA_PATH.preSharedKeys, body });
-      }
-      return { account, keys: keys.size, error: undefined };
-    } catch (error) {
-      return { account, keys: 0, error };
-    } finally {
-      for (const key of keys.values()) key.fill(0);
-    }
-  };
-  return Promise.all(validators.members.map(upload));
+  await release(batch, wallet.address);
+  await endWithholding(batch);
+  const holdings = await deliverKeys({
+    wallet,
+    sealer,
+    passphrases,
+    meshId: ledger.mesh.meshId,
+    separator: ledger.separator("fleets"),
+    nowSeconds: () => seconds(systemClock),
+    batches: [{ batch, fleetId, positions: await keyedPositions(batch) }],
+    members: await keyMembers(ledger, validators),
+    f: validators.quorum.f,
+  });
+  return holdings.map(({ member, held = 0, error }) => ({ account: member.account, keys: held, error }));
 }
 
 type Batch = Omit<AppendedBatch, "blockNumber">;

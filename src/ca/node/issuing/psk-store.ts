@@ -6,11 +6,19 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
-import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { type PreSharedKeys, decodePreSharedKeys, encodeKeyList, encodePreSharedKeys } from "../../core/messages.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
+import { WORD_BITS } from "../../core/drl.js";
+import {
+  type KeyCount,
+  type PreSharedKeys,
+  decodePreSharedKeys,
+  encodePreSharedKeys,
+  keysHashOf,
+} from "../../core/messages.js";
 import { indexOfIdentity } from "../../core/pre-shared-key.js";
+import { makeFolder } from "../../../base/runtime/atomic-file.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
@@ -20,13 +28,16 @@ import type { Projection } from "../../../base/ledger/projection.js";
 import { type MeshContext, type SigningStatus, expectOfRegistrar, recover } from "../../../committee/node/published.js";
 
 const PURPOSE = "pre-shared keys";
+/** Subfolder for messages that name their recipient. Versions before 0.4.0 could not decode them, and ignore it. */
+const ADDRESSED = "addressed";
 
 /**
- * Keys of one message. If two messages have a key for a device, the one that expires later applies, whichever arrived
- * first.
+ * Keys of one message. If two messages have a key for a device, one that names this validator applies before one that
+ * does not, and then the one that expires later, whichever arrived first.
  */
 interface KeyFile {
   readonly path: string;
+  readonly isAddressed: boolean;
   readonly expiry: number;
   /** Hex; decides between two with the same expiry. */
   readonly hash: string;
@@ -40,6 +51,8 @@ interface KeptKey {
 export class PskStore {
   /** By the registrar that sent them, then by device: those of a former registrar neither count nor displace others. */
   readonly #keys = new Map<string, Map<number, KeptKey>>();
+  /** By registrar, then by word of the revocation list. No two batches share a word, and a start has not read them yet. */
+  readonly #counts = new Map<string, Map<number, { all: number; addressed: number }>>();
   readonly #files = new FileUses();
   readonly #folder: string;
   readonly #sealer: Sealer;
@@ -55,7 +68,7 @@ export class PskStore {
 
   static async open(folder: string, sealer: Sealer, context: MeshContext, projection: Projection): Promise<PskStore> {
     const store = new PskStore(folder, sealer, context, projection);
-    for (const name of (await readdir(folder)).filter((file) => file.endsWith(".sealed"))) {
+    for (const name of (await readdir(folder, { recursive: true })).filter((file) => file.endsWith(".sealed"))) {
       const path = join(folder, name);
       const bytes = await sealer.read(path, PURPOSE);
       await store.#keep(path, decodePreSharedKeys(bytes));
@@ -72,10 +85,36 @@ export class PskStore {
     return this.#keys.get(fleet?.registrar.toLowerCase() ?? "")?.get(index)?.key ?? null;
   }
 
-  /** Stores keys of a fleet that its registrar signed. @throws SwarmkeepError of kind `refused` */
-  async take(body: Uint8Array, signingStatus: SigningStatus, now: number): Promise<number> {
+  /** Returns the numbers of keys in force in the batches of a registrar, by ascending index. */
+  countsOf(account: string): KeyCount[] {
+    const registrar = account.toLowerCase();
+    const counts = new Map<number, KeyCount>();
+    for (const [word, own] of this.#counts.get(registrar) ?? []) {
+      const batch = this.#projection.batchOf(BigInt(word * WORD_BITS));
+      if (batch === undefined || this.#projection.fleets.get(batch.fleetId)?.registrar.toLowerCase() !== registrar)
+        continue;
+      const base = Number(batch.base);
+      const { all = 0, addressed = 0 } = counts.get(base) ?? {};
+      counts.set(base, { base, all: all + own.all, addressed: addressed + own.addressed });
+    }
+    return [...counts.values()].toSorted((a, b) => a.base - b.base);
+  }
+
+  /**
+   * Stores keys of a fleet that its registrar signed.
+   * @param account of this validator; without it, every message that names a recipient is refused
+   * @throws SwarmkeepError of kind `refused`
+   */
+  async take(body: Uint8Array, signingStatus: SigningStatus, now: number, account?: string): Promise<number> {
     const message = decodePreSharedKeys(body);
-    const { fleetId, expiry, keys, signature } = message;
+    const { fleetId, expiry, keys, signature, recipient } = message;
+    if (recipient !== undefined && toHex0x(recipient) !== account?.toLowerCase()) {
+      throw new SwarmkeepError(`these channel keys are for the validator ${toHex0x(recipient)}`, {
+        kind: "refused",
+        code: "wrong-member",
+        advice: "Send each validator its own keys.",
+      });
+    }
     const { keysHash, digest } = this.#digestOf(message);
     if (expiry <= now) {
       throw new SwarmkeepError(`the message expired at ${when(expiry)}; the current time is ${when(now)}`, {
@@ -86,18 +125,20 @@ export class PskStore {
     }
     expectOfRegistrar(signingStatus.projection, { fleetId, digest, signature, devices: keys }, "keys");
     const signer = recover(digest, signature);
+    const folder = recipient === undefined ? this.#folder : join(this.#folder, ADDRESSED);
     // A new registrar may send the same keys as the previous one.
-    const path = join(this.#folder, `${fleetId}-${bytesToHex(keysHash.subarray(0, 16))}-${signer.slice(2)}.sealed`);
-    const from = { path, expiry, hash: bytesToHex(keysHash) };
+    const path = join(folder, `${fleetId}-${bytesToHex(keysHash.subarray(0, 16))}-${signer.slice(2)}.sealed`);
+    const from = { path, isAddressed: recipient !== undefined, expiry, hash: bytesToHex(keysHash) };
     // Also prevents an old message that is sent again from replacing a newer one on disk.
     if (keys.every(({ index }) => isNewerThan(this.#keys.get(signer)?.get(index)?.from, from))) return keys.length;
+    await makeFolder(folder);
     await this.#sealer.write(path, PURPOSE, encodePreSharedKeys(message));
     await this.#keep(path, message);
     return keys.length;
   }
 
-  #digestOf({ fleetId, keys, expiry }: PreSharedKeys): { keysHash: Uint8Array; digest: Uint8Array } {
-    const keysHash = keccak_256(encodeKeyList(keys));
+  #digestOf({ fleetId, keys, expiry, recipient }: PreSharedKeys): { keysHash: Uint8Array; digest: Uint8Array } {
+    const keysHash = keysHashOf({ keys, recipient });
     const values = { fleetId, keysHash, expiry };
     return { keysHash, digest: statementDigest(this.#context.separators.fleets, "PreSharedKeys", values) };
   }
@@ -106,7 +147,7 @@ export class PskStore {
   async #keep(path: string, message: PreSharedKeys): Promise<void> {
     const { expiry, keys, signature } = message;
     const { keysHash, digest } = this.#digestOf(message);
-    const from: KeyFile = { path, expiry, hash: bytesToHex(keysHash) };
+    const from: KeyFile = { path, isAddressed: message.recipient !== undefined, expiry, hash: bytesToHex(keysHash) };
     const signer = recover(digest, signature);
     const kept = this.#keys.get(signer) ?? new Map<number, KeptKey>();
     this.#keys.set(signer, kept);
@@ -115,22 +156,33 @@ export class PskStore {
       const old = kept.get(index);
       if (isNewerThan(old?.from, from)) continue;
       if (old !== undefined) {
-        this.#files.count(old.from.path, -1);
+        this.#count(signer, index, old.from, -1);
         old.key.fill(0);
       }
       // A copy, since slices of a Buffer share its memory.
       kept.set(index, { key: Uint8Array.from(key), from });
-      this.#files.count(path, 1);
+      this.#count(signer, index, from, 1);
     }
     await this.#files.removeUnused();
+  }
+
+  #count(signer: string, index: number, from: KeyFile, by: number): void {
+    this.#files.count(from.path, by);
+    const word = Math.floor(index / WORD_BITS);
+    const words = this.#counts.get(signer) ?? new Map<number, { all: number; addressed: number }>();
+    const { all = 0, addressed = 0 } = words.get(word) ?? {};
+    this.#counts.set(signer, words.set(word, { all: all + by, addressed: addressed + (from.isAddressed ? by : 0) }));
   }
 
   wipe(): void {
     for (const kept of this.#keys.values()) for (const { key } of kept.values()) key.fill(0);
     this.#keys.clear();
+    this.#counts.clear();
   }
 }
 
 function isNewerThan(a: KeyFile | undefined, b: KeyFile): boolean {
-  return a !== undefined && (a.expiry > b.expiry || (a.expiry === b.expiry && a.hash > b.hash));
+  if (a === undefined) return false;
+  if (a.isAddressed !== b.isAddressed) return a.isAddressed;
+  return a.expiry > b.expiry || (a.expiry === b.expiry && a.hash > b.hash);
 }

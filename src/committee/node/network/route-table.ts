@@ -69,6 +69,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/issue": by("device"),
   "POST /v1/candidacy": by("device"),
   "POST /v1/psk": by("registrar"),
+  "GET /v1/psk/:registrar": ANYONE,
   "POST /v1/codes": by("registrar"),
   "POST /v1/host-names": by("registrar"),
   "POST /v1/serials": by("registrar"),

@@ -1,6 +1,7 @@
 /** The states of a registrar's devices as metrics; deploy/monitoring/alerts.yml has their alerts. */
 import { SwarmkeepError } from "../../../../base/runtime/errors.js";
 import { createMetrics } from "../../../../base/runtime/metrics.js";
+import type { KeyState } from "../channel-keys/service.js";
 import { type FleetAnswers, STOPPED } from "./answers.js";
 
 export class FleetMetrics {
@@ -16,7 +17,31 @@ export class FleetMetrics {
     "Devices that never got a certificate, and are neither revoked nor held",
     ["fleet"],
   );
+  readonly #missingKeys = this.metrics.gauge(
+    "swarmkeep_fleet_missing_channel_keys_count",
+    "Channel keys that members lack or do not confirm",
+    ["fleet"],
+  );
+  readonly #blocked = this.metrics.gauge(
+    "swarmkeep_fleet_blocked_batches_count",
+    "Batches whose channel keys no quorum of members has",
+    ["fleet"],
+  );
+  /** Fleets that ever had channel keys to report, so that their numbers return to 0. */
+  readonly #keyed = new Set<number>();
   readonly #read = this.metrics.gauge("swarmkeep_fleet_read_timestamp_seconds", "Time of the last complete reading");
+
+  /** @throws the error of a batch that was not read, and keeps the previous values then */
+  readKeys({ holdings, shortages, unread }: KeyState): void {
+    if (unread.length > 0) throw unread[0];
+    for (const { keyed } of holdings) this.#keyed.add(keyed.fleetId);
+    for (const fleet of this.#keyed) {
+      const own = shortages.filter((one) => one.fleet === fleet);
+      const missing = own.reduce((sum, { keys }) => sum + keys, 0);
+      this.#missingKeys.set({ fleet }, missing);
+      this.#blocked.set({ fleet }, own.filter(({ blocksEnrolment }) => blocksEnrolment).length);
+    }
+  }
 
   /**
    * Keeps the previous values if the record is not available: zeros would end an alert.

@@ -1,0 +1,116 @@
+/** One round of delivery: asks each member which channel keys it has, and sends those that it lacks. */
+import { fromHex0x } from "../../../../base/encoding/hex.js";
+import { type Account, signAsAccount } from "../../../../base/ledger/account.js";
+import { SwarmkeepError } from "../../../../base/runtime/errors.js";
+import { statementDigest } from "../../../../base/statements/eip712.js";
+import { encodePreSharedKeys, keysHashOf } from "../../../core/messages.js";
+import { CA_PATH } from "../../../core/paths.js";
+import { release } from "./keyed-batch.js";
+import { type KeySecrets, memberKeys } from "./member-keys.js";
+import { type Holding, type Survey, missingOf, surveyKeys } from "./survey.js";
+
+/** Validity of a signed list of channel keys. */
+const LIFETIME_SECONDS = 600;
+/**
+ * Batches for one member in one round, whatever it claims to lack. A validator takes six costly requests in 30 s from an
+ * address, and the registrar's revocations are among them.
+ */
+export const BATCHES_IN_A_ROUND = 5;
+/** Limit of the rounds that are left out between two attempts with the same batch and member. */
+const LONGEST_REST = 10;
+
+/** Attempts after which the member has not reported the keys yet, by member and batch. They only delay the next one. */
+export type Attempts = Map<string, { readonly count: number; rest: number; readonly error: unknown }>;
+
+export interface Round extends KeySecrets, Pick<Survey, "batches" | "members" | "signal"> {
+  readonly wallet: Account;
+  /** Domain separator of the fleet registry. */
+  readonly separator: Uint8Array;
+  /** Number of members that may lie. */
+  readonly f: number;
+  readonly nowSeconds: () => number;
+  /** Kept by the caller from round to round. */
+  readonly attempts?: Attempts;
+}
+
+export interface Delivered extends Holding {
+  /** Whether the member has acknowledged keys in this round. */
+  readonly isSent?: boolean;
+}
+
+const nameOf = ({ member, keyed }: Holding): string => `${member.account} ${keyed.batch.facts.base}`;
+
+/** Returns the state after the round. The failure of a member is part of the result. */
+export async function deliverKeys(round: Round): Promise<Delivered[]> {
+  const { attempts = new Map() as Attempts } = round;
+  const survey = (): Promise<Holding[]> => surveyKeys({ ...round, registrar: round.wallet.address });
+  let holdings = await survey();
+  if (await releaseEarlier(holdings, round)) holdings = await survey();
+
+  const lacking = holdings.filter((one) => missingOf(one) > 0);
+  const names = new Set(lacking.map(nameOf));
+  for (const name of attempts.keys()) if (!names.has(name)) attempts.delete(name);
+  const countOf = (one: Holding): number => attempts.get(nameOf(one))?.count ?? 0;
+  const due = lacking
+    .filter((one) => one.isReleased && one.held !== undefined && (attempts.get(nameOf(one))?.rest ?? 0) <= 0)
+    // Batches that keep failing must not hold up the others.
+    .toSorted((a, b) => countOf(a) - countOf(b));
+  for (const attempt of attempts.values()) attempt.rest--;
+
+  const results = new Map<Holding, Delivered>();
+  await Promise.all(
+    round.members.map(async (member) => {
+      for (const one of due.filter((other) => other.member === member).slice(0, BATCHES_IN_A_ROUND)) {
+        const result = await send(one, round).catch((error: unknown) => ({ ...one, error }));
+        const count = countOf(one);
+        attempts.set(nameOf(one), { count: count + 1, rest: Math.min(count, LONGEST_REST), error: result.error });
+        results.set(one, result);
+      }
+    }),
+  );
+  return holdings.map((one) => results.get(one) ?? { ...one, error: one.error ?? attempts.get(nameOf(one))?.error });
+}
+
+/**
+ * Releases the batches that this account has sent with a version before 0.4.0, as more than f members show.
+ * @returns whether there was one
+ */
+async function releaseEarlier(holdings: readonly Holding[], { batches, f, wallet }: Round): Promise<boolean> {
+  const witnesses = holdings.filter((one) => !one.isReleased && missingOf(one) === 0);
+  const sent = batches.filter((keyed) => witnesses.filter((one) => one.keyed === keyed).length > f);
+  for (const { batch } of sent) await release(batch, wallet.address);
+  return sent.length > 0;
+}
+
+/** One message suffices: a batch has fewer generated keys than a message may have. */
+async function send(holding: Holding, round: Round): Promise<Delivered> {
+  const { keyed, member, held = 0, isOutdated } = holding;
+  const { fleetId, batch, positions } = keyed;
+  const { signal } = round;
+  signal?.throwIfAborted();
+  const keys = [...(await memberKeys(keyed, member.account, round))]
+    .map(([position, key]) => ({ index: batch.facts.base + position, key }))
+    .toSorted((a, b) => a.index - b.index);
+  try {
+    const error = keys.length < positions.length ? erased(positions.length - keys.length) : undefined;
+    if (keys.length <= held) return { ...holding, error };
+    const recipient = isOutdated ? undefined : fromHex0x(member.account);
+    const expiry = round.nowSeconds() + LIFETIME_SECONDS;
+    const values = { fleetId, keysHash: keysHashOf({ keys, recipient }), expiry };
+    const signature = await signAsAccount(round.wallet, statementDigest(round.separator, "PreSharedKeys", values));
+    const body = encodePreSharedKeys({ fleetId, expiry, keys, signature, recipient });
+    await member.request({ method: "POST", path: CA_PATH.preSharedKeys, body, ...(signal && { signal }) });
+    return { ...holding, held: keys.length, isSent: true, error };
+  } finally {
+    for (const { key } of keys) key.fill(0);
+  }
+}
+
+function erased(count: number): SwarmkeepError {
+  return new SwarmkeepError(`the deliveries of ${count} devices were erased, and their pre-shared keys with them`, {
+    kind: "environment",
+    code: "key-missing",
+    advice:
+      "Restore the deliveries. If no device of the batch will enrol again, run `swarmkeep fleet keys NAME --withhold`.",
+  });
+}

@@ -1,0 +1,193 @@
+/** Checks and delivers the channel keys of all batches in a registrar's folder. */
+import { basename, join } from "node:path";
+
+import { toHex0x } from "../../../../base/encoding/hex.js";
+import { pause, seconds, systemClock } from "../../../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../../../base/runtime/errors.js";
+import type { MeshFile } from "../../../../base/runtime/mesh-file.js";
+import type { Sealer } from "../../../../base/runtime/sealed-file.js";
+import type { Quorum } from "../../../../base/statements/quorum.js";
+import { type MeshLedger, withLedger } from "../../../../committee/client/ledger.js";
+import { openValidators } from "../../../../committee/client/swarm-signature.js";
+import { batchNames, openBatchFolder } from "../batch-folder.js";
+import { type RegistrarFolder, batchesFolder } from "../registrar-folder.js";
+import { type KeyedBatch, isWithheld, keyedPositions } from "./keyed-batch.js";
+import { type KeyMember, keyMembers } from "./members.js";
+import { type Shortage, shortagesOf } from "./report.js";
+import { type Attempts, type Delivered, deliverKeys } from "./round.js";
+import { surveyKeys } from "./survey.js";
+
+export const ROUND_SECONDS = 30;
+/** Time after which an unchanged report is repeated. */
+const REMINDER_SECONDS = 3_600;
+
+export interface KeyFolder {
+  readonly mesh: MeshFile;
+  /** The registrar's account. */
+  readonly address: string;
+  /** The folder of its batches. */
+  readonly batches: string;
+  readonly sealer?: Sealer;
+  /** By default all fleets. */
+  readonly fleetId?: number | undefined;
+}
+
+export interface KeyState {
+  readonly holdings: readonly Delivered[];
+  readonly shortages: readonly Shortage[];
+  /** An error for each batch that could not be read. */
+  readonly unread: readonly unknown[];
+}
+
+export const keyFolderOf = (registrar: RegistrarFolder): KeyFolder => ({
+  ...registrar,
+  batches: batchesFolder(registrar),
+});
+
+/** Reports missing keys without sending any. @throws LedgerError; SwarmkeepError `no-committee` */
+export function checkKeys(folder: KeyFolder): Promise<KeyState> {
+  return visit(folder, new Map(), (found) =>
+    surveyKeys({ ...found, registrar: folder.address, sealer: folder.sealer }),
+  );
+}
+
+export type KeyEvent = { readonly message: string } & (
+  | { readonly event: "keys-sent"; readonly batch: string; readonly member: string }
+  | ({ readonly event: "keys-missing" } & Shortage)
+  | { readonly event: "keys-unchecked"; readonly remedy: string }
+  | { readonly event: "keys-complete" }
+);
+
+export const textOf = (one: KeyEvent | Shortage): string =>
+  "remedy" in one ? `${one.message}. ${one.remedy}` : one.message;
+
+export interface KeepingOptions extends Pick<KeyFolder, "fleetId"> {
+  /** Passphrases that may open the deliveries. */
+  readonly passphrases: readonly string[];
+  readonly intervalSeconds?: number;
+  readonly onEvent: (event: KeyEvent) => void;
+}
+
+/** Delivers keys until `signal` is aborted. It holds no lock, and reads the batches and the committee in each round. */
+export async function keepKeys(
+  registrar: RegistrarFolder,
+  options: KeepingOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { fleetId, passphrases, intervalSeconds = ROUND_SECONDS, onEvent } = options;
+  const { wallet, sealer, mesh } = registrar;
+  const nowSeconds = (): number => seconds(systemClock);
+  const own = { wallet, sealer, meshId: mesh.meshId, passphrases, nowSeconds, signal, attempts: new Map() as Attempts };
+  const positions: Positions = new Map();
+  /** Time of the last report, by message. */
+  const reported = new Map<string, number>();
+  while (!signal.aborted) {
+    const { holdings, shortages, unread } = await visit(
+      { ...keyFolderOf(registrar), fleetId },
+      positions,
+      ({ ledger, quorum, ...found }) =>
+        deliverKeys({ ...own, ...found, f: quorum.f, separator: ledger.separator("fleets") }),
+    ).catch((error: unknown): KeyState => ({ holdings: [], shortages: [], unread: [error] }));
+    if (signal.aborted) return;
+    for (const one of holdings) if (one.isSent) onEvent(sentEvent(one));
+    const problems = [
+      ...shortages.map((one): KeyEvent => ({ event: "keys-missing", ...one })),
+      ...unread.map(uncheckedEvent),
+    ];
+    if (problems.length === 0 && reported.size > 0)
+      onEvent({ event: "keys-complete", message: "no member lacks channel keys" });
+    const current = new Set(problems.map(({ message }) => message));
+    for (const [message, time] of reported)
+      if (!current.has(message) || nowSeconds() >= time + REMINDER_SECONDS) reported.delete(message);
+    for (const problem of problems.filter(({ message }) => !reported.has(message))) {
+      reported.set(problem.message, nowSeconds());
+      onEvent(problem);
+    }
+    await pause(1_000 * intervalSeconds, signal);
+  }
+}
+
+function sentEvent({ keyed, member: { account }, held }: Delivered): KeyEvent {
+  const batch = basename(keyed.batch.path);
+  return {
+    event: "keys-sent",
+    batch,
+    member: account,
+    message: `sent ${held} channel keys of batch ${batch} to ${account}`,
+  };
+}
+
+export function uncheckedEvent(error: unknown): KeyEvent {
+  return {
+    event: "keys-unchecked",
+    message: `channel keys were not checked: ${error instanceof Error ? error.message : String(error)}`,
+    remedy: error instanceof SwarmkeepError ? error.advice : "Run `swarmkeep doctor`.",
+  };
+}
+
+/** By the manifest's root, so that a daemon reads the records of a batch once. */
+type Positions = Map<string, readonly number[]>;
+
+interface Found {
+  readonly ledger: MeshLedger;
+  readonly quorum: Quorum;
+  readonly batches: readonly KeyedBatch[];
+  readonly members: readonly KeyMember[];
+}
+
+/** Makes no request for a registrar without pre-shared keys. */
+async function visit(
+  folder: KeyFolder,
+  known: Positions,
+  work: (found: Found) => Promise<Delivered[]>,
+): Promise<KeyState> {
+  const [all, unread]: [KeyedBatch[], unknown[]] = [[], []];
+  for (const name of await batchNames(folder.batches)) {
+    const keyed = await keyedBatch(join(folder.batches, name), known).catch(
+      (error: unknown) => void unread.push(error),
+    );
+    if (keyed !== undefined && keyed.fleetId === (folder.fleetId ?? keyed.fleetId)) all.push(keyed);
+  }
+  const nothing = { holdings: [], shortages: [], unread };
+  if (all.length === 0) return nothing;
+  return withLedger(folder.mesh, async (ledger) => {
+    const batches = await ownBatches(ledger, folder.address, all, unread);
+    if (batches.length === 0) return nothing;
+    const validators = await openValidators(ledger);
+    try {
+      const { quorum } = validators;
+      const holdings = await work({ ledger, quorum, batches, members: await keyMembers(ledger, validators) });
+      return { holdings, shortages: shortagesOf(holdings, quorum.t), unread };
+    } finally {
+      validators.close();
+    }
+  });
+}
+
+async function keyedBatch(path: string, known: Positions): Promise<KeyedBatch | undefined> {
+  const batch = await openBatchFolder(path);
+  const { registered, manifestRoot } = batch.facts;
+  if (registered === undefined || (await isWithheld(batch))) return undefined;
+  const positions = known.get(toHex0x(manifestRoot)) ?? (await keyedPositions(batch));
+  known.set(toHex0x(manifestRoot), positions);
+  return positions.length === 0 ? undefined : { batch, fleetId: registered.fleetId, positions };
+}
+
+/** Leaves out fleets that have another registrar by now, or none. */
+async function ownBatches(
+  { contracts }: MeshLedger,
+  address: string,
+  all: readonly KeyedBatch[],
+  unread: unknown[],
+): Promise<KeyedBatch[]> {
+  const registrars = new Map<number, string>();
+  for (const { fleetId, batch } of all) {
+    if (registrars.has(fleetId)) continue;
+    const { registered, manifestRoot, base, count } = batch.facts;
+    await contracts.fleets.registrarOf({ fleetId, batch: registered?.batch ?? 0, manifestRoot, base, count }).then(
+      (registrar) => registrars.set(fleetId, registrar),
+      (error: unknown) => unread.push(error),
+    );
+  }
+  return all.filter(({ fleetId }) => registrars.get(fleetId)?.toLowerCase() === address.toLowerCase());
+}
