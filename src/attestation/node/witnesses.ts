@@ -37,6 +37,8 @@ export interface Witnesses {
 /** Connects to the committee in office and to the previous one, whose last records may be in no batch yet. */
 export function witnessesOf(projection: Projection, office: Office, account: string, channel: MemberChannel) {
   const before = projection.takeoverOf(office)?.before;
+  // A committee that returns to office has the number of its first ceremony again.
+  const isRecovery = projection.recoveries.has(office.ceremony) && office.ceremony > (before?.ceremony ?? 0n);
   return [office, ...(before === undefined ? [] : [before])].map(({ committee }, position): Witnesses => {
     const seats = committee.flatMap((one, i) => (one === ZeroAddress ? [] : [[i + 1, one] as const]));
     const accounts = new Map(seats);
@@ -44,7 +46,7 @@ export function witnessesOf(projection: Projection, office: Office, account: str
     return {
       peers,
       f: quorumOf(committee.length).f,
-      isOusted: position > 0 && projection.recoveries.has(office.ceremony),
+      isOusted: position > 0 && isRecovery,
     };
   });
 }

@@ -48,19 +48,21 @@ type Refuse = (reason: "in-flight" | "event-loop") => HttpError;
 
 /** Milliseconds for which a client may block a slot on a full server. */
 const PATIENCE_MILLISECONDS = 1_000;
+const STRANGER_MILLISECONDS = 1_000;
 /** These clients are anonymous, so anybody can push the time to its limit. */
 const RETURNS = { spacingMilliseconds: 20, longestSeconds: 30 } as const;
 
 export function shedLoad(app: App, options: SheddingOptions): void {
   const { limits, measures, urgent } = options;
   // A member is identified again with each request, since its connection may outlast its standing.
-  const strangers = new WeakSet<object>();
+  // Another client is identified again after a second, since it may be a member by then.
+  const strangers = new WeakMap<object, number>();
   const members = new WeakMap<FastifyRequest, string>();
   const memberOf = (request: FastifyRequest): string | undefined => {
     const { socket } = request.raw;
-    if (strangers.has(socket)) return undefined;
+    if (performance.now() < (strangers.get(socket) ?? 0)) return undefined;
     const member = members.get(request) ?? options.memberOf(socket as TLSSocket);
-    if (member === undefined) strangers.add(socket);
+    if (member === undefined) strangers.set(socket, performance.now() + STRANGER_MILLISECONDS);
     else members.set(request, member);
     return member;
   };

@@ -198,7 +198,9 @@ export class Handover {
     // So few can confirm nothing, and one of them could go on with short pages for ever.
     if (isFew && reports.length <= f) return range.to;
     const names = [...later, officeName(from)];
-    const isLast = isGone || table === "refusals" || (table === "certificates" && isFew);
+    // The committee before a recovery may be dishonest as a whole, so only its direct successor reads it.
+    const isRecovery = signingStatus.projection.recoveries.has(from.ceremony);
+    const isLast = isGone || isRecovery || table === "refusals" || (table === "certificates" && isFew);
     if (isLast || isChainWhole(reports, new Set(names), f)) return end;
     const before = signingStatus.projection.takeoverOf(from)?.before;
     if (before === undefined || names.includes(officeName(before))) return end;

@@ -46,6 +46,8 @@ import type { SigningStatus } from "../signing-status.js";
 const INTERVAL = 10_000;
 /** Milliseconds for which it may sign after enough members have accepted a number. */
 const LEASE = 60_000;
+/** No honest process reaches this number. A higher one is not adopted, so that further numbers remain. */
+const HIGHEST_ADOPTED = 2 ** 48;
 /** Maximum number of its own leases that a process recognises. */
 const REMEMBERED = 1_024;
 /** Milliseconds that remaining members have to answer once enough have. */
@@ -97,8 +99,8 @@ interface Seated {
   /** Number of other members whose answers are sufficient: with this one they could sign. */
   readonly needed: number;
   readonly f: number;
-  /** Seats that have shown a newer claim under a replaced TLS key of this validator. */
-  readonly witnesses: Set<number>;
+  /** By seat: the newer claim that it has shown under a replaced TLS key of this validator, and when it first showed one. */
+  readonly witnesses: Map<number, { readonly number: number; readonly since: number }>;
   /** Reports if fewer members respond. */
   readonly halt: HaltWatch;
   readonly stop: AbortController;
@@ -180,7 +182,7 @@ export class InstanceLease {
       peers,
       needed,
       f,
-      witnesses: new Set<number>(),
+      witnesses: new Map(),
       halt,
       stop: new AbortController(),
     };
@@ -223,9 +225,15 @@ export class InstanceLease {
     const isNewer =
       known === undefined || lease.number > known.number || (!lease.isClaim && lease.number === known.number);
     if (!lease.isClaim) this.#remember(account, { encoded: body, tlsKey });
-    if (!isNewer && !isSame) return encodeLeaseAnswer(known);
+    const keep = (): Promise<void> =>
+      book.keep(account, { number: lease.number, nonce: lease.nonce, encoded: body, tlsKey });
+    if (!isNewer && !isSame) {
+      // A thief of the replaced key may have claimed a number that the owner never reaches.
+      if (lease.isClaim && !equalBytes(known.tlsKey, tlsKey)) await keep();
+      return encodeLeaseAnswer(known);
+    }
     if (!lease.isClaim) return encodeLeaseAnswer(null);
-    if (!isSame) await book.keep(account, { number: lease.number, nonce: lease.nonce, encoded: body, tlsKey });
+    if (!isSame) await keep();
     // Informs the signing process of a silent one: a query alone disputes nothing.
     return encodeLeaseAnswer(this.#lastAsking(account) ?? null);
   }
@@ -361,27 +369,38 @@ export class InstanceLease {
     // A restart queries with the number that a previous process of this folder claimed: honest members never return
     // that one.
     if (lease.isClaim && !other.isClaim && !this.#isOwn(other)) return this.#noteCopy(other);
-    const isPast = lease.isClaim ? other.number < lease.number : other.number <= lease.number;
-    if (isPast || !other.isClaim || this.#isOwn(other)) return;
-    this.#expectCredible(seated, seat, answer);
+    const lowest = lease.isClaim ? lease.number : lease.number + 1;
+    if (other.number < lowest || !other.isClaim || this.#isOwn(other)) return;
+    const number = this.#hasCurrentKey(answer) ? other.number : this.#witnessed(seated, seat, other.number, lowest);
+    if (number === undefined) return;
     if (this.#state.name !== "disputed") {
       log.fatal(
-        { toldBy: seat, own: lease.number, other: other.number },
+        { toldBy: seat, own: lease.number, other: number },
         `this validator does not sign at the moment: ${DISPUTED}`,
       );
     }
-    if (this.#contest(other.number)) await this.#options.book.dispute(seated.office, other.number);
+    if (this.#contest(number)) await this.#options.book.dispute(seated.office, Math.min(number, HIGHEST_ADOPTED));
+  }
+
+  #hasCurrentKey({ tlsKey }: ShownLease): boolean {
+    const { identity, signingStatus, account } = this.#options;
+    const current = [toHex0x(identity.pin), signingStatus.projection.member(account)?.contact?.tlsPin.toLowerCase()];
+    return current.includes(toHex0x(createHash("sha256").update(tlsKey).digest()));
   }
 
   /**
-   * A replaced key may be stolen, so a claim under it counts only once more than f members have shown one.
-   * @throws SwarmkeepError `bad-presence` until then, so that the response does not count as consent either
+   * Judges a claim under a replaced key, which may be stolen.
+   * @returns the highest number from `lowest` on that more than f members have shown; undefined if the claim is ignored
+   * @throws SwarmkeepError `bad-presence` for the time of one lease, in which further members may show the claim
    */
-  #expectCredible({ witnesses, f }: Seated, seat: number, { tlsKey }: ShownLease): void {
-    const { identity, signingStatus, account } = this.#options;
-    const current = [toHex0x(identity.pin), signingStatus.projection.member(account)?.contact?.tlsPin.toLowerCase()];
-    if (current.includes(toHex0x(createHash("sha256").update(tlsKey).digest()))) return;
-    if (witnesses.add(seat).size > f) return;
+  #witnessed({ witnesses, f }: Seated, seat: number, number: number, lowest: number): number | undefined {
+    if (number > HIGHEST_ADOPTED) return undefined;
+    const now = this.#options.clock.now();
+    const since = witnesses.get(seat)?.since ?? now;
+    witnesses.set(seat, { number, since });
+    const agreed = [...witnesses.values()].map((one) => one.number).sort((a, b) => b - a)[f];
+    if (agreed !== undefined && agreed >= lowest) return agreed;
+    if (now > since + LEASE) return undefined;
     throw new SwarmkeepError(
       `seat ${seat} shows an instance lease under a replaced TLS key, which too few members have`,
       {

@@ -87,6 +87,18 @@ describe("counters taken over by a committee", () => {
     expect(devicesAt(mesh.at(5))).to.deep.equal([1]);
   });
 
+  it("are not read again, at a later handover, from a committee that a recovery has replaced", async () => {
+    const mesh = await RecordMesh.found(9);
+    for (const number of [1, 2, 3, 4]) await mesh.at(number).issued.inherit([claimEntry(record(2, PERIOD + 5))]);
+    mesh.recoveries.add(2n);
+    await mesh.rotate([5, 6, 7, 8], [7, 8]);
+    await mesh.settled([5, 6]);
+    await mesh.time.advance(5_000 * PERIOD_SECONDS);
+    await mesh.rotate([9, 5, 6, 7]);
+    await mesh.settled([9], true);
+    expect(devicesAt(mesh.at(9))).to.deep.equal([]);
+  });
+
   it("are fetched for a device that asks before its turn, without waiting for a member that is down", async () => {
     const mesh = await RecordMesh.found(5);
     await mesh.sign([1, 2, 4], 70_000);

@@ -97,7 +97,10 @@ export class RecordMesh {
   };
   readonly #members = new Map<number, Member>();
   readonly #offices: { readonly office: Office; readonly time: number }[] = [];
+  /** Numbers of the ceremonies that were recoveries. */
+  readonly recoveries = new Set<bigint>();
   readonly #projection = {
+    recoveries: this.recoveries,
     genesis: { parameters: { certificatePeriodSeconds: BigInt(PERIOD_SECONDS), phaseSeconds: BigInt(PHASE_SECONDS) } },
     fleets: FLEETS,
     office: undefined as Office | undefined,

@@ -183,13 +183,16 @@ describe("the lists of a head with a dishonest member", () => {
     const earlier = at(1).list("crl");
     head.number += 1;
     await at(1).frost.sign(head as never, NEVER);
-    const order = async (body: Uint8Array, original = body.subarray(-64)) => {
-      at(4).member.routes = [{ method: "GET", path: CA_PATH.crl, handle: () => ({ body }) }];
-      return at(2).twinTopic(encodeListOrder({ isDelta: false, number: head.number, original }), issuer, 4);
+    let downloads = 0;
+    const order = async (signer: number, body: Uint8Array, original = body.subarray(-64)) => {
+      at(4).member.routes = [{ method: "GET", path: CA_PATH.crl, handle: () => (downloads++, { body }) }];
+      return at(signer).twinTopic(encodeListOrder({ isDelta: false, number: head.number, original }), issuer, 4);
     };
-    expect(await codeOf(order(earlier))).to.equal("statement-unknown");
-    expect(await codeOf(order(at(1).list("deltaCrl")))).to.equal("statement-unknown");
-    expect(await codeOf(order(at(1).list("crl"), earlier.subarray(-64)))).to.equal("bad-signature");
+    expect(await codeOf(order(1, earlier))).to.equal("statement-unknown");
+    expect(await codeOf(order(2, at(1).list("deltaCrl")))).to.equal("statement-unknown");
+    expect(await codeOf(order(3, at(1).list("crl"), earlier.subarray(-64)))).to.equal("bad-signature");
+    await codeOf(order(1, earlier));
+    expect(downloads, "one for each signer and head").to.equal(3);
   });
 
   it("are not displaced by an earlier list that arrives while they are written", async () => {

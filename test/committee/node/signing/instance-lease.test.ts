@@ -489,6 +489,32 @@ describe("instance leases", () => {
     await disputed(await seated(await scratchFolder()));
   });
 
+  for (const [number, witnesses] of [
+    [1_000_000, [SECOND]],
+    [Number.MAX_SAFE_INTEGER, [SECOND, THIRD]],
+  ] as const) {
+    it(`of a thief, number ${number} at ${witnesses.length} needed members, do not silence the owner of the next key`, async () => {
+      for (const owner of [AWAY, OWN]) {
+        apply("ValidatorUpdated", {
+          account: OWN,
+          endpoint: "127.0.0.1:1",
+          scope: "",
+          tlsPin: hexlify(identityOf(owner).pin),
+        });
+      }
+      const stolen = { encoded: leaseOf(OWN, number, 7, { signer: AWAY }), tlsKey: identityOf(AWAY).spki };
+      for (const witness of witnesses) lies.set(witness, () => encodeLeaseAnswer(stolen));
+      const process = await seated(await scratchFolder());
+      await confirmed(process);
+      expect(process.book.number).to.be.below(100);
+
+      const { instanceLease, book } = await processOf(SECOND, await scratchFolder());
+      await book.keep(OWN, { ...stolen, number, nonce: new Uint8Array(16) });
+      expect(await instanceLease.receive(leaseOf(OWN, 3, 1), callerOf(OWN))).to.deep.equal(encodeLeaseAnswer(stolen));
+      expect(book.known(OWN)?.number).to.equal(3);
+    });
+  }
+
   it("stop a process that finds another one at its own endpoint", async () => {
     const path = await scratchFolder();
     const first = await processOf(OWN, path);

@@ -30,7 +30,6 @@ import type { X509Files } from "../../revocation/x509-files.js";
 import type { ChainStore } from "../chain-store.js";
 import { ISSUER_KIND, type IssuerSigning } from "../signing.js";
 import type { ListFiles } from "./list-files.js";
-import { KeyedQueues } from "../../../../base/runtime/work-queue.js";
 import { CA_PATH } from "../../../core/paths.js";
 import { Refusal } from "../../../../base/encoding/refusal.js";
 
@@ -61,8 +60,8 @@ export class ListTwins {
   readonly #limit: TokenBuckets;
   /** Lists for which this member awaits its turn or a signature. */
   readonly #pending = new Set<string>();
-  /** By seat, so that a slow owner delays only its own orders, and has one download at a time. */
-  readonly #downloads = new KeyedQueues();
+  /** The last download of each seat and kind of list, also a failed one: an owner can cause one for each head. */
+  readonly #downloads = new Map<string, { readonly number: number; readonly list: Promise<Uint8Array> }>();
 
   constructor(options: ListTwinsOptions) {
     this.#options = options;
@@ -166,8 +165,14 @@ export class ListTwins {
   async #listOf(seat: number, isDelta: boolean, number: number): Promise<Uint8Array> {
     const { peers, signal } = this.#options;
     const options = { signal, maximumAnswerBytes: MAXIMUM_CRL_LENGTH };
-    const download = (): Promise<Uint8Array> => peers().get(seat, CA_PATH[originalName(isDelta)], options);
-    const list = readCrlFrame(await this.#downloads.run(String(seat), download));
+    const name = `${seat} ${isDelta}`;
+    let download = this.#downloads.get(name);
+    if (download?.number !== number) {
+      for (const [other, earlier] of this.#downloads) if (earlier.number < number) this.#downloads.delete(other);
+      download = { number, list: peers().get(seat, CA_PATH[originalName(isDelta)], options) };
+      this.#downloads.set(name, download);
+    }
+    const list = readCrlFrame(await download.list);
     if (list.number === number && (list.base !== undefined) === isDelta) return list.tbs;
     throw unknown(`seat ${seat} does not publish the list ${number} whose twin it has ordered`);
   }
