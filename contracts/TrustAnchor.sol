@@ -2,6 +2,7 @@
 pragma solidity ^0.8.37;
 
 import {P256} from "@openzeppelin/contracts/utils/cryptography/P256.sol";
+import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 
 import {MeshContract} from "./MeshContract.sol";
 import {SwarmStatements} from "./SwarmStatements.sol";
@@ -13,9 +14,24 @@ import {BLS12381} from "./libraries/BLS12381.sol";
 import {GenesisRules} from "./libraries/GenesisRules.sol";
 import {P256Signature} from "./libraries/P256Signature.sol";
 import {Statements} from "./libraries/Statements.sol";
+import {Successors} from "./libraries/Successors.sol";
 
 /// @title Implements {ITrustAnchor}
 contract TrustAnchor is ITrustAnchor, SwarmStatements {
+    /// @dev Limits within which these contracts can take over. Predecessors before release 4 record neither the
+    /// generation nor the time of a naming, so the successor enforces both.
+    struct Window {
+        uint64 generation;
+        uint64 until;
+        /// @dev Whether {renewNaming} has replaced the expiry that the predecessor has.
+        bool isRenewed;
+    }
+
+    /// @dev Longest time from a naming to the move. Registrars wait meanwhile.
+    uint256 private constant NAMING_LIFETIME = 7 days;
+    /// @dev Longest time from the deployment to the move.
+    uint256 private constant DEPLOYMENT_LIFETIME = 30 days;
+
     bytes32 private immutable _rootX;
     bytes32 private immutable _rootY;
 
@@ -28,6 +44,11 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     Contracts private _contracts;
     Parameters private _parameters;
     Successor private _successor;
+    /// @dev Programs recognise a later release by these slots and those of `_contracts`: they must not move.
+    SignedGenesis private _signedGenesis;
+    Window private _window;
+    /// @dev Generation of the keys that named `_successor`.
+    uint64 private _namingGeneration;
 
     constructor(
         bytes32 rootX,
@@ -46,6 +67,10 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         _rootX = rootX;
         _rootY = rootY;
         nonce = nonce_;
+        // A naming of this address before the deployment may be that of any earlier generation.
+        if (address(predecessor_) == address(0) || predecessor_.successor().anchor == address(this)) return;
+        _window.generation = IGroupKeys(predecessor_.groupKeys()).generation();
+        _window.until = uint64(block.timestamp + DEPLOYMENT_LIFETIME);
     }
 
     /// @inheritdoc ITrustAnchor
@@ -54,11 +79,17 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         if (genesis.meshId != _meshId) revert WrongMesh(genesis.meshId, _meshId);
         GenesisRules.check(genesis, ITrustAnchor(_predecessor));
         Parameters memory parameters_ = genesis.parameters;
+        SignedGenesis memory signed = SignedGenesis({
+            contractsHash: keccak256(abi.encode(genesis.contracts)),
+            parametersHash: keccak256(abi.encode(parameters_)),
+            r: r,
+            s: s
+        });
         _requireRoot(
             Statements.genesis(
                 genesis.meshId,
-                keccak256(abi.encode(genesis.contracts)),
-                keccak256(abi.encode(parameters_)),
+                signed.contractsHash,
+                signed.parametersHash,
                 keccak256(abi.encode(genesis.members)),
                 keccak256(abi.encode(genesis.registrars))
             ),
@@ -66,6 +97,7 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
             s
         );
 
+        if (_predecessor != address(0)) _signedGenesis = signed;
         // Ticks continue from the predecessor.
         start = _predecessor == address(0) ? uint64(block.timestamp) : ITrustAnchor(_predecessor).start();
         _contracts = genesis.contracts;
@@ -91,9 +123,8 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
 
     /// @inheritdoc ITrustAnchor
     function nameSuccessor(Successor calldata next, BLS12381.G2Point calldata signature) external {
-        // Until the first successor has taken over, the swarm may name another. On another chain this contract cannot
-        // see it.
-        bool isFinal = _successor.anchor != address(0) && (!_isOnThisChain(_successor) || hasMovedOn());
+        // This contract cannot see whether a successor on another chain has taken over.
+        bool isFinal = hasMovedOn() || (successor().anchor != address(0) && !_isOnThisChain(_successor));
         if (isFinal) revert SuccessorAlreadyNamed(_successor.anchor);
         bool isHere = next.chainId == block.chainid && next.anchor == address(this);
         if (isHere || next.anchor == address(0)) revert InvalidSuccessor(next.chainId, next.anchor);
@@ -104,12 +135,30 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         );
 
         _successor = next;
+        _namingGeneration = _groupKeys().generation();
+        if (_isMove(next)) _successor.expiry = _endOfNaming(next.expiry);
         emit SuccessorNamed(next.chainId, next.anchor, next.meshId);
     }
 
     /// @inheritdoc ITrustAnchor
+    function renewNaming(uint64 expiry, BLS12381.G2Point calldata signature) external {
+        if (_predecessor == address(0) || Successors.word(_predecessor, ITrustAnchor.release.selector) != 0) {
+            revert NamingNotRenewable();
+        }
+        if (block.timestamp > expiry) revert StatementExpired(expiry, block.timestamp);
+        // An anchor of release 1 is the first of its mesh, so its domain is the lasting one.
+        bytes32 digest = _digest(Statements.successor(block.chainid, address(this), _meshId, expiry));
+        IGroupKeys keys = _formerKeys();
+        if (!keys.verify(digest, signature)) revert InvalidSwarmSignature(digest);
+        if (statementUsed[digest]) revert StatementUsed(digest);
+
+        statementUsed[digest] = true;
+        _window = Window({generation: keys.generation(), until: _endOfNaming(expiry), isRenewed: true});
+    }
+
+    /// @inheritdoc ITrustAnchor
     function release() external pure returns (uint256) {
-        return 3;
+        return 4;
     }
 
     /// @inheritdoc ITrustAnchor
@@ -173,8 +222,20 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     }
 
     /// @inheritdoc ITrustAnchor
-    function successor() external view returns (Successor memory) {
-        return _successor;
+    function successor() public view returns (Successor memory none) {
+        if (_successor.anchor == address(0)) return none;
+        Successor memory next = _successor;
+        if (_isMove(next)) {
+            if (!Successors.isSignedByRoot(next, this)) return none;
+            if (Successors.claimsOffice(next.anchor)) return next;
+            if (block.timestamp > next.expiry) return none;
+        }
+        if (_namingGeneration == _groupKeys().generation()) return next;
+    }
+
+    /// @inheritdoc ITrustAnchor
+    function signedGenesis() external view returns (SignedGenesis memory) {
+        return _signedGenesis;
     }
 
     /// @inheritdoc ITrustAnchor
@@ -186,14 +247,18 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     function isSuccessor() external view returns (bool) {
         if (_predecessor == address(0)) return false;
         Successor memory next = ITrustAnchor(_predecessor).successor();
-        return _isOnThisChain(next) && next.anchor == address(this) && next.meshId == _meshId;
+        if (!_isMove(next) || next.anchor != address(this)) return false;
+        if (start != 0 && _groupKeys().epoch() != 0) return true;
+        Window memory window = _window;
+        bool isInTime = block.timestamp <= window.until && (window.isRenewed || block.timestamp <= next.expiry);
+        return isInTime && window.generation == _formerKeys().generation();
     }
 
     /// @inheritdoc ITrustAnchor
     function hasMovedOn() public view returns (bool) {
-        if (_successor.anchor == address(0) || !_isOnThisChain(_successor)) return false;
-        address keys = address(uint160(_ask(_successor.anchor, ITrustAnchor.groupKeys.selector)));
-        return _ask(keys, IGroupKeys.epoch.selector) != 0;
+        if (_successor.anchor == address(0)) return false;
+        Successor memory next = _successor;
+        return _isMove(next) && Successors.isSignedByRoot(next, this) && Successors.claimsOffice(next.anchor);
     }
 
     /// @inheritdoc ITrustAnchor
@@ -220,11 +285,17 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         return next.chainId == block.chainid || next.chainId == _deploymentChainId;
     }
 
-    /// @dev The word that `getter` returns; 0 if the call fails. An invalid successor must not lock stakes by
-    /// reverting.
-    function _ask(address account, bytes4 getter) private view returns (uint256) {
-        (bool success, bytes memory answer) = account.staticcall(abi.encodeWithSelector(getter));
-        return success && answer.length == 32 ? uint256(bytes32(answer)) : 0;
+    /// @dev Whether `next` continues this mesh on this chain. Any other successor is only an announcement.
+    function _isMove(Successor memory next) private view returns (bool) {
+        return _isOnThisChain(next) && next.meshId == _meshId;
+    }
+
+    function _endOfNaming(uint64 expiry) private view returns (uint64) {
+        return uint64(Math.min(expiry, block.timestamp + NAMING_LIFETIME));
+    }
+
+    function _formerKeys() private view returns (IGroupKeys) {
+        return IGroupKeys(ITrustAnchor(_predecessor).groupKeys());
     }
 
     /// @dev Verifies the root CA's signature in this contract's own domain: in the lasting domain, a statement for

@@ -134,7 +134,7 @@ export async function agedMesh(days: number): Promise<AgedMesh> {
       if (method === "eth_blockNumber") return toQuantity(head);
       if (method === "eth_getBlockByNumber") return headerOf(kept(params[0]));
       if (method === "eth_getLogs") return kept((params[0] as { fromBlock: string }).fromBlock) && [];
-      const readsState = ["eth_getProof", "eth_call", "eth_getCode"].includes(method);
+      const readsState = ["eth_getProof", "eth_call", "eth_getCode", "eth_getStorageAt"].includes(method);
       return on.provider.request({ method, params: readsState ? [...params.slice(0, -1), "latest"] : params });
     },
   });

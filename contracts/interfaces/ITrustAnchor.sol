@@ -99,6 +99,15 @@ interface ITrustAnchor {
         uint64 expiry;
     }
 
+    /// @notice The root CA's signature over the genesis of a successor, with the signed values that differ from one
+    /// successor to another.
+    struct SignedGenesis {
+        bytes32 contractsHash;
+        bytes32 parametersHash;
+        bytes32 r;
+        bytes32 s;
+    }
+
     /// @notice The mesh has begun, at the time and block of this event.
     event GenesisAccepted(bytes32 indexed meshId, Contracts contracts, Parameters parameters);
 
@@ -135,6 +144,8 @@ interface ITrustAnchor {
     error SuccessorAlreadyNamed(address anchor);
     /// @notice The successor must be another anchor than this one, and not zero.
     error InvalidSuccessor(uint256 chainId, address anchor);
+    /// @notice Only a naming by contracts of release 1 can be renewed: deploy other contracts, and name those.
+    error NamingNotRenewable();
 
     /// @notice Begins the mesh, once. Anyone may submit the root CA's signature over the Genesis statement. Checks
     /// everything that the ledger can see, and passes members and registrars to their contracts. If the mesh comes from
@@ -147,17 +158,24 @@ interface ITrustAnchor {
     function certifyKeys(uint64 generation, bytes calldata certificate, bytes32 r, bytes32 s) external;
 
     /// @notice Names the successor, by an order-free statement of the swarm. This is final once the successor has taken
-    /// over; on another chain at once.
+    /// over. Until then the naming ends with the generation of the keys, and that of a move on this chain also at its
+    /// expiry or after 7 days. A generation that has named a successor on another chain can name no other.
     function nameSuccessor(Successor calldata next, BLS12381.G2Point calldata signature) external;
 
-    /// @notice The release of this deployment's contracts, 3. Contracts of release 1 do not have this function.
+    /// @notice Renews the naming of this anchor by a predecessor of release 1, which accepts only one naming.
+    /// @param signature Of the keys in office, over the Successor statement for the predecessor with this `expiry`.
+    function renewNaming(uint64 expiry, BLS12381.G2Point calldata signature) external;
+
+    /// @notice The release of this deployment's contracts, 4. Contracts of release 1 do not have this function.
     function release() external view returns (uint256);
     /// @notice The anchor that the mesh moved from; zero if it began here.
     function predecessor() external view returns (ITrustAnchor);
-    /// @notice Whether the predecessor names this anchor on this chain as the mesh's successor.
+    /// @notice Whether the predecessor names this anchor on this chain as the mesh's successor. Unless these
+    /// contracts have taken over, that ends with the naming's expiry, 30 days after their deployment, and with the
+    /// generation that was in office at their deployment.
     function isSuccessor() external view returns (bool);
-    /// @notice Whether a successor on this chain has taken over the office. The contracts here then bind nobody's
-    /// stake.
+    /// @notice Whether a successor whose genesis the root CA has signed has taken over the office. The contracts here
+    /// then bind nobody's stake.
     function hasMovedOn() external view returns (bool);
     /// @notice keccak256(abi.encode(rootX, rootY, nonce)): identifies the mesh, and is the salt of every domain.
     function meshId() external view returns (bytes32);
@@ -187,8 +205,11 @@ interface ITrustAnchor {
     function revocations() external view returns (address);
     /// @notice The {IRotation}; zero before genesis.
     function rotation() external view returns (address);
-    /// @notice The successor that the swarm named; all zero if there is none.
+    /// @notice The successor that the swarm named; all zero if there is none, if the naming has ended, or if it names
+    /// an anchor for this mesh and chain whose genesis the root CA has not signed.
     function successor() external view returns (Successor memory);
+    /// @notice The root CA's signature for this anchor; all zero before the genesis, and if the mesh began here.
+    function signedGenesis() external view returns (SignedGenesis memory);
     /// @notice keccak256 of the newest cross-certificate for a generation, that of the predecessor if none was
     /// certified here; zero if there is none. The event has the certificate.
     function certificateHash(uint64 generation) external view returns (bytes32);

@@ -11,6 +11,7 @@ import {ITrustAnchor} from "../interfaces/ITrustAnchor.sol";
 import {BLS12381} from "./BLS12381.sol";
 import {P256Signature} from "./P256Signature.sol";
 import {Statements} from "./Statements.sol";
+import {Successors} from "./Successors.sol";
 
 /// @title Verifies certificates and signed messages of devices, for contracts of applications (docs/applications.md)
 /// @notice `certificateArgument` and `messageArgument` of `swarmkeep/contracts` make the arguments. The certificate
@@ -155,19 +156,13 @@ library DeviceMessages {
     }
 
     /// @dev Contracts that the mesh has left (docs/protocol.md, section 3.9) get no more revocations. The successor is
-    /// not followed: a thief of the group keys could name its own, and a recovery would not undo that. Anchors of
+    /// not followed: anchors before release 4 also report one that a thief of the group keys has named. Anchors of
     /// release 1 lack `hasMovedOn`.
     function _requireInUse(ITrustAnchor anchor) private view {
         ITrustAnchor.Successor memory next = anchor.successor();
-        if (next.chainId == block.chainid && _hasTakenOver(ITrustAnchor(next.anchor), anchor)) {
-            revert AnchorSuperseded(next.anchor);
-        }
-    }
-
-    function _hasTakenOver(ITrustAnchor next, ITrustAnchor previous) private view returns (bool) {
-        if (address(next).code.length == 0) return false;
-        address keys = next.groupKeys();
-        return keys != address(0) && IGroupKeys(keys).epoch() != 0 && address(next.predecessor()) == address(previous);
+        if (next.chainId != block.chainid || next.meshId != anchor.meshId()) return;
+        bool follows = Successors.word(next.anchor, ITrustAnchor.predecessor.selector) == uint160(address(anchor));
+        if (follows && Successors.claimsOffice(next.anchor)) revert AnchorSuperseded(next.anchor);
     }
 
     /// @dev ["Signature1", header, domain, payload] (RFC 9052, section 4.4).

@@ -1,5 +1,6 @@
-// Generates the files that programs need from the contracts: `deploy/compiled`, with the contracts of a mesh, and
-// `src/base/ledger/error-notices.ts`, with the notices of their errors. Both are in the repository: this pins the deployed
+// Generates the files that programs need from the contracts: `deploy/compiled`, with the contracts of a mesh,
+// `src/base/ledger/error-notices.ts`, with the notices of their errors, and `src/base/ledger/moves/code-prints.ts`, with the
+// fingerprints of their code. All are in the repository: this pins the deployed
 // code, and programs are built without the Solidity compiler, which takes minutes.
 //
 //   node scripts/tooling/contracts.mjs           writes types for programs, from deploy/compiled; compiles if sources have changed
@@ -49,8 +50,10 @@ function artifactOf(name) {
 async function generatedFiles() {
   // Imported here, because installations without development dependencies lack the formatter.
   const { NOTICES, errorNotices } = await import("./error-notices.mjs");
+  const { PRINTS, codePrints } = await import("./code-prints.mjs");
+  const prints = await codePrints((name) => artifactOf(name).bytecode);
   const files = DEPLOYED.map((name) => [`deploy/compiled/${name}.json`, `${JSON.stringify(artifactOf(name))}\n`]);
-  return [...files, [NOTICES, await errorNotices()], [DEPLOYED_SOURCES, deployedSources()]];
+  return [...files, [PRINTS, prints], [NOTICES, await errorNotices()], [DEPLOYED_SOURCES, deployedSources()]];
 }
 
 function compile(options, env = {}) {

@@ -36,7 +36,7 @@ export function combSource(): string {
 pragma solidity ^0.8.37;
 
 /// @title Multiples of the Ed25519 base point B, for a fixed-base comb
-/// @notice Written by scripts/ed25519-comb.ts: change the script, not this file.
+/// @notice Written by scripts/tooling/ed25519-comb.ts: change the script, not this file.
 library Ed25519Comb {
     /// @dev Entry i, for i from 1 to ${(1 << TEETH) - 1}, is the point (x, y) = sum over the set bits k of i of 2^(${SPACING} k) * B,
     /// as three big-endian words modulo 2^255 - 19: (y - x) / 2, (y + x) / 2, d * x * y.

@@ -69,6 +69,8 @@ interface Target extends CompanionAddresses {
   readonly anchor: string;
   readonly chainId: bigint;
   readonly firstBlock: number;
+  /** Those of the mesh file. */
+  readonly confirmedAnchors?: readonly string[] | undefined;
 }
 
 /** @param own the mesh of the registrar, which is the default */
@@ -95,6 +97,7 @@ async function targetOf(options: ExplorerCommandOptions, own: MeshFile | undefin
       anchor,
       chainId,
       firstBlock: first ?? deployedBlock,
+      confirmedAnchors: mesh.confirmedAnchors,
       ...companionsOf(mesh),
       ...given,
     };

@@ -29,6 +29,8 @@ export interface ExplorerOptions extends CompanionAddresses {
   readonly webSocket?: string;
   /** Address of the TrustAnchor. */
   readonly anchor: string;
+  /** Those of the mesh file. */
+  readonly confirmedAnchors?: readonly string[] | undefined;
   readonly chainId: bigint;
   /** First block of the index: no event of the mesh may be older. */
   readonly firstBlock?: number;
@@ -86,6 +88,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
     views,
     firstBlock,
     retained: options.retained,
+    confirmedAnchors: options.confirmedAnchors,
     companions: companionsOf(options),
     pollMs,
     onChange(status, events) {

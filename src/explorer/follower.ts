@@ -18,7 +18,7 @@ import { Decoder, type MeshContracts } from "./decoding.js";
 import { Indexer } from "./indexer.js";
 import { keepCopy } from "./kept-index.js";
 import { ROOT_KEY, readRootKey } from "./root-key.js";
-import { CORE_TABLES, INDEX_FORMAT, readMeta, writeMeta, eventsFrom } from "./schema.js";
+import { CORE_TABLES, INDEX_FORMAT, NAMED_SUCCESSOR, readMeta, writeMeta, eventsFrom } from "./schema.js";
 import type { IndexStatus, Phase } from "./status.js";
 import type { IndexedEvent, ViewServer } from "./view.js";
 import { isHistoryMissing } from "../base/ledger/pruning.js";
@@ -28,6 +28,8 @@ import { startOf } from "./snapshot-start.js";
 export interface FollowerOptions extends Pick<SnapshotOptions, "servers"> {
   readonly endpoint: Endpoint;
   readonly anchor: string;
+  /** Those of the mesh file. */
+  readonly confirmedAnchors?: readonly string[] | undefined;
   readonly companions?: CompanionAddresses;
   readonly database: Database;
   readonly views: readonly ViewServer[];
@@ -153,7 +155,7 @@ export class Follower {
     const [indexer, mesh] = [this.#indexer, this.#mesh];
     if (!isHistoryMissing(error) || indexer === undefined || mesh === undefined) throw error;
     const { endpoint, anchor, database, servers } = this.#options;
-    const places = await placesOf(anchor, endpoint.provider);
+    const places = await placesOf(anchor, endpoint.provider, this.#options.confirmedAnchors);
     let snapshot: DatedSnapshot;
     try {
       snapshot = await newestSnapshot({ endpoint, places, servers, signal: this.#stop.signal });
@@ -170,7 +172,7 @@ export class Follower {
   async #ready(): Promise<Indexer> {
     if (this.#indexer !== undefined) return this.#indexer;
     const { endpoint, anchor, database, views, firstBlock, retained } = this.#options;
-    const places = await placesOf(anchor, endpoint.provider);
+    const places = await placesOf(anchor, endpoint.provider, this.#options.confirmedAnchors);
     this.#isMoving = places.next !== undefined;
     const known = await contractsOf(places, endpoint, this.#options.companions);
     const rootKey = await readRootKey(known.first.anchor, endpoint);
@@ -182,6 +184,7 @@ export class Follower {
       prepare(database, `${endpoint.chainId}/${anchor.toLowerCase()}`, views);
     }
     writeMeta(database, CONTRACTS, JSON.stringify(known));
+    writeMeta(database, NAMED_SUCCESSOR, JSON.stringify(places.next ?? {}));
     writeMeta(database, ROOT_KEY, rootKey);
     this.#mesh = meshOf(known, views);
     const { decoder } = this.#mesh;

@@ -4,6 +4,7 @@ import type { AnyContractName } from "../base/ledger/contracts.js";
 const BY_METHOD: Readonly<Record<string, string>> = {
   submitGenesis: "founding",
   certifyKeys: "certifying the keys",
+  renewNaming: "governance",
   nameSuccessor: "governance",
   admit: "governance",
   admitDevice: "joining and leaving",

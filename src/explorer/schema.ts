@@ -89,3 +89,6 @@ export function readMeta(database: Database, name: string): string | undefined {
 export function writeMeta(database: Database, name: string, value: string): void {
   database.run("INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)", name, value);
 }
+
+/** Name under which the index stores the result of the check of a named successor, as JSON. */
+export const NAMED_SUCCESSOR = "successor";

@@ -299,6 +299,7 @@ const CALLS: Readonly<Record<string, Tell>> = {
   submitGenesis: () => say`submitted the genesis document`,
   certifyKeys: (args) =>
     say`published the root CA's certificate for the keys of generation ${text(args["generation"])}`,
+  renewNaming: () => say`submitted the committee's statement that renews the naming of the successor`,
   nameSuccessor: () => say`submitted the committee's statement with the successor of the mesh`,
   admitDevice: (args) =>
     say`submitted the committee's admission of ${link("device", text(args["index"]))} as a candidate`,

@@ -28,6 +28,7 @@ import {
   batchesOf,
   begin,
   deploySuccessor,
+  install,
   move,
   nameSuccessor,
   prepare,
@@ -142,7 +143,7 @@ describe("a mesh that moves to other contracts", () => {
       const validFrom = BigInt(await time.latest());
       const terms = mapOf({ version: 4n, validFrom, validUntil: validFrom + 1_000n });
       await next.shards.connect(next.registrar).rotate(1, terms, HOLDERS);
-      await next.ceremony.install(officeOf(next, office.epoch + 2n));
+      await install(next, officeOf(next, office.epoch + 2n));
       expect(await next.groupKeys.inProbation()).to.equal(true);
       await passProbation(next);
     });
@@ -164,7 +165,7 @@ describe("a mesh that moves to other contracts", () => {
       expect(await third[part].domainSeparator()).to.equal(hexlify(domainSeparator(domain)));
     }
     expect(await third.anchor.predecessor()).to.equal(second.anchor.target);
-    expect([await second.anchor.release(), await third.anchor.release()]).to.deep.equal([3n, 3n]);
+    expect([await second.anchor.release(), await third.anchor.release()]).to.deep.equal([4n, 4n]);
     expect((await third.groupKeys.office()).epoch).to.equal(3n);
   });
 
@@ -339,7 +340,7 @@ describe("a mesh that moves to other contracts", () => {
 
     it("accepts no revocations of the old list once the keys that sign there were replaced", async () => {
       const { from, next } = await loadFixture(moved);
-      await next.ceremony.install(officeOf(next, 3n, 2n, ROOT_SECRET));
+      await install(next, officeOf(next, 3n, 2n, ROOT_SECRET));
       await revoke(from, [0], [64n]);
       await expect(next.revocations.adopt(0, 4)).to.be.revertedWithCustomError(next.registry, "MoveOver");
     });
@@ -396,7 +397,7 @@ describe("a mesh that moves to other contracts", () => {
       const { from, next } = await loadFixture(prepared);
       expect([await next.groupKeys.generation(), await next.groupKeys.epoch()]).to.deep.equal([1n, 0n]);
       for (const generation of [1n, 2n]) {
-        await expect(next.ceremony.install(officeOf(next, 1n, generation))).to.be.revertedWithCustomError(
+        await expect(install(next, officeOf(next, 1n, generation))).to.be.revertedWithCustomError(
           next.registry,
           "MovePending",
         );

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { hexlify, sha256 } from "ethers";
 
 import { append, deployLog, headOf, loggedBatch, signBatch, withLog } from "./attestation-log-fixture.js";
-import { move, use } from "./move-fixture.js";
+import { install, move, use } from "./move-fixture.js";
 import { DAY, connection, deployMesh, gasOf, officeOf, openMesh, secretOf, word } from "./mesh.js";
 import { ALL_RELEASES, release1 } from "./releases.js";
 
@@ -132,7 +132,7 @@ describe("AttestationLog", () => {
       await log.connect(mesh.registrar).changePolicy(1, POLICY);
       const next = await move(mesh);
       // The next generation of keys, and new fleets, exist only there.
-      await next.ceremony.install(officeOf(next, (await next.groupKeys.epoch()) + 1n, 2n, secretOf(99n)));
+      await install(next, officeOf(next, (await next.groupKeys.epoch()) + 1n, 2n, secretOf(99n)));
       const second = loggedBatch({ number: 2n, previousHead: (await log.head()).digest });
       await expect(append(mesh, log, second)).to.be.revertedWithCustomError(log, "InvalidSwarmSignature");
       await log.connect(mesh.registrar).changePolicy(1, "0x");

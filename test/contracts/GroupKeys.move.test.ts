@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { getBytes } from "ethers";
 
 import { Phase, deployMesh, register, type CeremonyMesh } from "./ceremony-fixture.js";
-import { type Deployer, release1, release2 } from "./releases.js";
+import { type Deployer, release1, release2, release3 } from "./releases.js";
 import {
   handOver,
   passProbation,
@@ -36,7 +36,7 @@ async function prepare(from: CeremonyMesh): Promise<CeremonyMesh> {
 }
 
 describe("a committee of a mesh that moves", () => {
-  for (const [i, deployer] of [release1, release2].entries()) {
+  for (const [i, deployer] of [release1, release2, release3].entries()) {
     it(`signs with its shares of release ${i + 1} at the new contracts, and hands them over there`, async () => {
       const from = await founded(deployer);
       const next = await prepare(from);

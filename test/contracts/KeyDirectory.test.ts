@@ -23,7 +23,7 @@ import {
   updateOf,
   withDirectory,
 } from "./key-directory-fixture.js";
-import { move, prepare, use } from "./move-fixture.js";
+import { install, move, prepare, use } from "./move-fixture.js";
 import { release1, release2 } from "./releases.js";
 
 const { ethers, networkHelpers } = connection;
@@ -134,7 +134,7 @@ describe("KeyDirectory", () => {
       await post(mesh, directory, second());
       // The next generation of keys exists only there.
       const secret = secretOf(99n);
-      await next.ceremony.install(officeOf(next, (await next.groupKeys.epoch()) + 1n, 2n, secret));
+      await install(next, officeOf(next, (await next.groupKeys.epoch()) + 1n, 2n, secret));
       const third = second({ version: 3n, previousRoot: rootOf(2), root: rootOf(3) });
       expect(GROUP_SECRET).not.to.deep.equal(secret);
       await expect(post(mesh, directory, third)).to.be.revertedWithCustomError(directory, "InvalidSwarmSignature");

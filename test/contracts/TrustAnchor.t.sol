@@ -9,6 +9,8 @@ import {CHEATS} from "./Cheats.sol";
 contract FormerAnchor {
     bytes32 public immutable meshId;
     uint64 public constant start = 1;
+    uint64 public constant generation = 1;
+    address public immutable groupKeys = address(this);
     ITrustAnchor.Successor private _next;
 
     constructor(bytes32 meshId_) {
@@ -16,7 +18,7 @@ contract FormerAnchor {
     }
 
     function name(address anchor) external {
-        _next = ITrustAnchor.Successor(block.chainid, anchor, meshId, 0);
+        _next = ITrustAnchor.Successor(block.chainid, anchor, meshId, type(uint64).max);
     }
 
     function successor() external view returns (ITrustAnchor.Successor memory) {

@@ -112,10 +112,12 @@ export interface Deployment {
   readonly from?: Place;
   /** Default: the contracts of this source. */
   readonly deploy?: Connection["ethers"]["deployContract"];
+  /** Whether the key ceremony is the real one, without the functions of the stub. Readers follow no other successor. */
+  readonly isGenuine?: boolean;
 }
 
 /** Deploys all contracts of a mesh, before its genesis. The key ceremony is a stub. */
-export async function deployMesh(on: Connection, nonce: bigint = 1n, { from, deploy }: Deployment = {}) {
+export async function deployMesh(on: Connection, nonce: bigint = 1n, { from, deploy, isGenuine }: Deployment = {}) {
   const { ethers } = on;
   const deployContract = deploy ?? ethers.deployContract;
   const [x, y] = rootPoint(ROOT_SECRET);
@@ -126,7 +128,16 @@ export async function deployMesh(on: Connection, nonce: bigint = 1n, { from, dep
   const revocations = await deployContract("RevocationList", [anchor, groupKeys, fleets]);
   const shards = await ethers.getContractAt("ShardMap", await fleets.shards());
   const rotation = await deployContract("Rotation", [anchor, groupKeys, registry]);
-  const ceremony = await deployContract("CeremonyStandIn", [anchor, groupKeys, registry, rotation]);
+  const realCeremony = async () => {
+    const ed25519 = await deployContract("Ed25519");
+    const judge = await deployContract("CeremonyJudge", [], { libraries: { Ed25519: ed25519.target } });
+    const libraries = { CeremonyJudge: judge.target };
+    const { target } = await deployContract("KeyCeremony", [anchor, groupKeys, registry, rotation], { libraries });
+    return ethers.getContractAt("CeremonyStandIn", target);
+  };
+  const ceremony = await (isGenuine
+    ? realCeremony()
+    : deployContract("CeremonyStandIn", [anchor, groupKeys, registry, rotation]));
   const signers = await ethers.getSigners();
   const meshId = await anchor.meshId();
   const { chainId } = await ethers.provider.getNetwork();

@@ -1,15 +1,19 @@
 /** Moves of a mesh to other contracts: all steps separately, and a complete move. */
 import { p256 } from "@noble/curves/nist.js";
-import { AbiCoder, ZeroAddress, getBytes, hexlify, keccak256, solidityPacked } from "ethers";
+import { AbiCoder, type Addressable, ZeroAddress, getBytes, hexlify, keccak256, solidityPacked } from "ethers";
 
 import {
   FAR,
+  GROUP_SECRET,
   PARAMETERS,
   SCOPES,
+  type Deployment,
   type Mesh,
   type Signer,
+  blsSign,
   deployMesh,
   genesisOf,
+  type officeOf,
   postHead,
   registrationOf,
   rootSign,
@@ -126,8 +130,8 @@ export async function reportTwoHeads(mesh: Mesh, i: number, number: bigint) {
 }
 
 /** Deploys the contracts to which `from` will move, before their genesis. */
-export async function deploySuccessor(from: Mesh): Promise<Mesh> {
-  return deployMesh(from.on, 1n, { from });
+export async function deploySuccessor(from: Mesh, deployment: Deployment = {}): Promise<Mesh> {
+  return deployMesh(from.on, 1n, { from, isGenuine: true, ...deployment });
 }
 
 /** Submits the genesis of a place to which a mesh moves. */
@@ -136,7 +140,7 @@ export async function begin(next: Mesh, parameters: Partial<typeof PARAMETERS> =
 }
 
 /** Names `next` as the successor of `from`, by a statement of the swarm. */
-export async function nameSuccessor(from: Mesh, next: Mesh, expiry = FAR) {
+export async function nameSuccessor(from: Mesh, next: { readonly anchor: Addressable }, expiry = FAR) {
   const named = {
     chainId: from.chainId,
     anchor: await next.anchor.getAddress(),
@@ -145,6 +149,20 @@ export async function nameSuccessor(from: Mesh, next: Mesh, expiry = FAR) {
   };
   const values = { ...named, anchor: getBytes(named.anchor), meshId: getBytes(named.meshId) };
   return from.anchor.nameSuccessor(named, await from.swarmSign(from.anchor, "Successor", values));
+}
+
+/** Renews a naming by contracts of release 1, by a statement of the group key `secret`. */
+export async function renewNaming(from: Mesh, next: Mesh, secret = GROUP_SECRET) {
+  const anchor = getBytes(await next.anchor.getAddress());
+  const values = { chainId: from.chainId, anchor, meshId: getBytes(from.meshId), expiry: FAR };
+  return next.anchor.renewNaming(FAR, blsSign(secret, await from.digest(from.anchor, "Successor", values)));
+}
+
+/** Puts a committee into office at a successor, in the name of its key ceremony. */
+export async function install({ on, ceremony, groupKeys }: Mesh, office: ReturnType<typeof officeOf>) {
+  const address = await ceremony.getAddress();
+  await on.networkHelpers.setBalance(address, 10n ** 20n);
+  return groupKeys.connect(await on.ethers.getImpersonatedSigner(address)).setOffice(office);
 }
 
 /** Returns all batches of a place, in the order of their indexes. */
@@ -180,8 +198,8 @@ export async function prepare(from: Mesh, deployed?: Mesh): Promise<Mesh> {
 }
 
 /** Completes a move. */
-export async function move(from: Mesh): Promise<Mesh> {
-  const next = await prepare(from);
+export async function move(from: Mesh, deployment?: Deployment): Promise<Mesh> {
+  const next = await prepare(from, await deploySuccessor(from, deployment));
   await next.groupKeys.takeOver();
   return next;
 }

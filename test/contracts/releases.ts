@@ -1,6 +1,6 @@
 /**
- * The contracts of earlier releases as deployed: creation bytecode of Swarmkeep 0.1.0 (release 1) and 0.2.0 (release
- * 2), compiled with their settings. The compiled code of later sources differs, and existing meshes keep the old
+ * The contracts of earlier releases as deployed: creation bytecode of Swarmkeep 0.1.0 (release 1), 0.2.0 and
+ * 0.3.0, compiled with their settings. The compiled code of later sources differs, and existing meshes keep the old
  * contracts.
  */
 import { readFileSync } from "node:fs";
@@ -51,10 +51,13 @@ function deployerOf(release: number): Deployer {
 
 export const release1 = deployerOf(1);
 export const release2 = deployerOf(2);
+export const release3 = deployerOf(3);
+export const newest: Deployer = ({ ethers }) => ethers.deployContract;
 
 /** Every release from which a mesh can move, the current source last. */
 export const ALL_RELEASES: readonly (readonly [release: number, deployer: Deployer])[] = [
   [1, release1],
   [2, release2],
-  [3, ({ ethers }) => ethers.deployContract],
+  [3, release3],
+  [4, newest],
 ];

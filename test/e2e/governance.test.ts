@@ -10,6 +10,7 @@ import { newestCeremony } from "../../src/base/ledger/newest-ceremony.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { quorumOf } from "../../src/base/statements/quorum.js";
+import { SUCCESSOR } from "../../src/committee/client/proposals/kinds/successor.js";
 import { approveAt, storeApprovals } from "./approvals.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
 import { RARE_HEADS, ScenarioMesh, tellLogsOnFailure } from "./harness.js";
@@ -196,6 +197,25 @@ describe("governance of a swarm of processes", () => {
       (await command(["mesh", "resize", operator(), `--seats=${seats}`, `--out=${mine("resize.json")}`]).ended).stderr;
     for (const seats of ["3", "33", "seven"]) expect(await refusal(seats)).to.include("from 4 to 32");
     expect(await refusal("8")).to.include("founded without epochs");
+  });
+
+  it("approves no move unchecked, reports a false successor, and withdraws its naming", async () => {
+    const { chainId, anchor } = mesh.ledger.mesh;
+    const meshId = await mesh.ledger.contracts.anchor.meshId();
+    const [statement, nextAnchor] = [mine("move.json"), Wallet.createRandom().address];
+    const terms = { nextChainId: chainId, nextAnchor, nextMeshId: meshId, expiry: 5_000_000_000n };
+    await writeFile(statement, SUCCESSOR.format({ meshId, chainId, anchor, ...terms }));
+    const words = ["validator", "approve", `--data=${mesh.validator(1).place.folder}`, `--statement=${statement}`];
+    expect((await command([...words, "--yes"]).ended).stderr).to.include("Add --mesh");
+    // Stands for stolen shares.
+    await storeApprovals(mesh.validators, statement);
+    await succeed(["mesh", "succeed", operator(), `--statement=${statement}`]);
+    expect(await succeed(["mesh", "status", operator()])).to.include(`${nextAnchor} is named, but`);
+
+    const abandon = ["mesh", "migrate", "--abandon", operator(), `--out=${statement}`];
+    expect((await command([...abandon, "--wait=1s"]).ended).stderr).to.include("migration-waits");
+    await storeApprovals(mesh.validators, statement);
+    expect(await succeed(abandon)).to.include(`--abandoned ${nextAnchor}`);
   });
 
   it("names its successor, which is permanent if it is on another chain", async () => {

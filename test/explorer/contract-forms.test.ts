@@ -1,7 +1,6 @@
 /** Checks of values in the forms that read contracts, and of deployed code. */
 import { expect } from "chai";
 
-import { compareCode } from "../../src/explorer/views/contracts/sources.js";
 import { expectationOf } from "../../src/explorer/views/contracts/types.js";
 
 describe("the explorer's contracts", () => {
@@ -23,20 +22,5 @@ describe("the explorer's contracts", () => {
       for (const text of good) expect(accepts(text), `${type}: ${text}`).to.equal(true);
       for (const text of bad) expect(accepts(text), `${type}: ${text}`).to.equal(false);
     }
-  });
-
-  it("compare code except for immutable values and addresses of libraries", () => {
-    const zeros = "00".repeat(32);
-    // The data of the compiler, with its length.
-    const data = "a2646970667358220008";
-    const compiled = `0x6001f3fe60027f${zeros}73__$${"ab".repeat(17)}$__5b${data}ffff`;
-    const [value, library] = ["12".repeat(32), "cd".repeat(20)];
-    const deployed = (code = "6002", end = data): string => `0x${code}7f${value}73${library}5b${end}`;
-    expect([...(compareCode(compiled, deployed()) ?? [])]).to.deep.equal([[40, `0x${library}`]]);
-    for (const other of [deployed("6003"), deployed("6002", `b${data.slice(1)}`), "0x", "0x6001", `0x${data}`])
-      expect(compareCode(compiled, other), other).to.equal(undefined);
-    // A library's own address.
-    const own = `0x6001f3fe73${"00".repeat(20)}30${data}`;
-    expect(compareCode(own, `0x73${library}30${data}`)?.size).to.equal(0);
   });
 });

@@ -2,9 +2,8 @@
 import { expect } from "chai";
 import { network } from "hardhat";
 
-import { earlierReleaseOf, isCompiledHere } from "../../src/explorer/views/contracts/sources.js";
+import { knownCode } from "../../src/base/ledger/moves/known-code.js";
 import type { AnyContractName } from "../../src/base/ledger/contracts.js";
-import { NEWEST_RELEASE } from "../../src/base/ledger/release.js";
 import { deployMesh } from "../contracts/mesh.js";
 import { ALL_RELEASES } from "../contracts/releases.js";
 
@@ -37,7 +36,7 @@ describe("the explorer's comparison of code", () => {
           if (place.toLowerCase() !== String(changed).toLowerCase()) return code;
           return `${code.slice(0, 2)}${code[2] === "0" ? "1" : "0"}${code.slice(3)}`;
         };
-        return (await isCompiledHere(name, address, codeAt)) ? NEWEST_RELEASE : earlierReleaseOf(name, address, codeAt);
+        return (await knownCode(name, address, codeAt))?.release;
       };
       for (const [name, address] of Object.entries(addresses) as [AnyContractName, string][]) {
         expect(await releaseOf(name, address), name).to.equal(release);

@@ -48,6 +48,7 @@ const SHAPES: ReadonlyMap<string, RegExp> = new Map([
   ["eth_getBalance", AMOUNT],
   ["eth_call", BYTES],
   ["eth_getCode", BYTES],
+  ["eth_getStorageAt", /^0x[0-9a-f]{64}$/i],
 ]);
 /**
  * JSON-RPC "limit exceeded" (EIP-1474). The limit may be on requests, but also on blocks, results or the size of a
@@ -413,13 +414,13 @@ function revertData(data: unknown, depth = 0): string | undefined {
  * once, which the caller's own node usually allows, and in ranges if the endpoint refuses.
  */
 class EndpointProvider extends JsonRpcApiProvider {
-  readonly #endpoint: Endpoint;
+  readonly endpoint: Endpoint;
   readonly #ranges = new BlockRanges(Number.MAX_SAFE_INTEGER);
 
   constructor(endpoint: Endpoint) {
     const network = Network.from(endpoint.chainId);
     super(network, { batchMaxCount: 1, staticNetwork: network, cacheTimeout: -1 });
-    this.#endpoint = endpoint;
+    this.endpoint = endpoint;
     this._start();
   }
 
@@ -429,7 +430,7 @@ class EndpointProvider extends JsonRpcApiProvider {
       payloads.map(async ({ id, method, params }) => {
         try {
           const list = Array.isArray(params) ? params : [params];
-          const result = method === "eth_getLogs" ? this.#logs(list[0]) : this.#endpoint.send(method, list);
+          const result = method === "eth_getLogs" ? this.#logs(list[0]) : this.endpoint.send(method, list);
           return { id, result: await result };
         } catch (error) {
           if (!(error instanceof LedgerError) || error.code !== "rpc") throw error;
@@ -443,18 +444,23 @@ class EndpointProvider extends JsonRpcApiProvider {
   async #logs(filter: { readonly fromBlock?: string; readonly toBlock?: string }): Promise<unknown> {
     const from = filter.fromBlock ?? "latest";
     const to = filter.toBlock ?? "latest";
-    const head = to === "latest" ? await this.#endpoint.send("eth_blockNumber") : to;
-    if (!COUNT.test(from) || !COUNT.test(String(head))) return this.#endpoint.send("eth_getLogs", [filter]);
+    const head = to === "latest" ? await this.endpoint.send("eth_blockNumber") : to;
+    if (!COUNT.test(from) || !COUNT.test(String(head))) return this.endpoint.send("eth_getLogs", [filter]);
     const logs: unknown[] = [];
     const ask = async (fromBlock: number, toBlock: number): Promise<readonly unknown[]> => {
       const range = { fromBlock: toQuantity(fromBlock), toBlock: toQuantity(toBlock) };
-      const answer = await this.#endpoint.send("eth_getLogs", [{ ...filter, ...range }]);
+      const answer = await this.endpoint.send("eth_getLogs", [{ ...filter, ...range }]);
       if (Array.isArray(answer)) return answer;
-      throw new LedgerError("bad-answer", `${this.#endpoint.label} answered eth_getLogs without a list`);
+      throw new LedgerError("bad-answer", `${this.endpoint.label} answered eth_getLogs without a list`);
     };
     for await (const part of this.#ranges.read(Number(from), Number(head), ask)) {
       for (const log of part) logs.push(log);
     }
     return logs;
   }
+}
+
+/** Returns the endpoint whose `provider` this is; undefined for a provider of another library. */
+export function endpointBehind(provider: unknown): Endpoint | undefined {
+  return provider instanceof EndpointProvider ? provider.endpoint : undefined;
 }

@@ -161,6 +161,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   MovePending: [
     "The mesh has not moved here yet: use the predecessor's contracts until {IGroupKeys-takeOver} has succeeded here.",
   ],
+  NamingNotRenewable: [
+    "Only a naming by contracts of release 1 can be renewed: deploy other contracts, and name those.",
+  ],
   NoAppraisalPolicy: ["Fleet `fleetId` has no appraisal policy: its registrar has to set one first."],
   NoCandidateLeft: ["The grant allows no further candidates for the committee."],
   NoCommittee: ["No committee is in office yet: the first one comes from the key generation."],

@@ -108,7 +108,8 @@ export class MeshHistory {
   async #follow(): Promise<boolean> {
     const { source, mesh } = this.#options;
     const known = this.places.all.length;
-    const name = { meshId: toHex0x(mesh.meshId), chainId: mesh.chainId };
+    // Nodes keep the blocks of a move until it is final: a running member does not stop for one that claims older ones.
+    const name = { meshId: toHex0x(mesh.meshId), chainId: mesh.chainId, confirmedAnchors: [] };
     const found = await provenPlaces(this.places.all, name, source, await source.finalised());
     for (const place of found.all.slice(known)) this.places.add(place);
     this.places.next = found.next;

@@ -5,29 +5,14 @@
  */
 import { type ContractRunner, ZeroAddress } from "ethers";
 
-import { GroupKeys__factory } from "../../../typechain-types/factories/GroupKeys__factory.js";
 import { TrustAnchor__factory } from "../../../typechain-types/factories/TrustAnchor__factory.js";
 import { CONTRACT_NAMES, type ContractName, type MeshAddresses, addressesAt } from "./contracts.js";
 import { LedgerError } from "./errors.js";
+import { placeReader } from "./moves/place-reader.js";
+import type { NamedSuccessor, Place, PlaceReader } from "./moves/place.js";
+import { newestState } from "./moves/stored-state.js";
 
-/** Block of a move, and block of the deployment of the new group keys contract. */
-export interface Move {
-  readonly blockNumber: number;
-  readonly deployedIn: number;
-}
-
-export interface Place {
-  readonly addresses: MeshAddresses;
-  /** The move that brought the mesh here; undefined for the first place. */
-  readonly move: Move | undefined;
-}
-
-/** A successor on this chain that the committee has named, and that has not taken over yet. */
-export interface NamedSuccessor {
-  readonly anchor: string;
-  /** Undefined until the anchor has accepted its genesis. */
-  readonly addresses: MeshAddresses | undefined;
-}
+export type { Move, NamedSuccessor, Place, PlaceReader } from "./moves/place.js";
 
 /**
  * Shared by all parts of a process: when the mesh moves, the new place is added, and every holder of a reference uses
@@ -38,7 +23,7 @@ export interface NamedSuccessor {
  * ```
  */
 export class Places {
-  /** The place to which the mesh is moving, if any. */
+  /** The successor that the current anchor names, if any. */
   next: NamedSuccessor | undefined;
   readonly #all: [Place, ...Place[]];
 
@@ -85,15 +70,6 @@ export class Places {
   }
 }
 
-/** Contract state needed to follow a mesh, read by calls or by proofs. */
-export interface PlaceReader {
-  successorOf(anchor: string): Promise<{ readonly chainId: bigint; readonly anchor: string; readonly meshId: string }>;
-  /** @throws LedgerError `no-mesh` if the anchor has no genesis (yet) */
-  addressesOf(anchor: string): Promise<MeshAddresses>;
-  /** Undefined if the mesh did not move there. */
-  moveTo(groupKeys: string): Promise<Move | undefined>;
-}
-
 /**
  * Follows the successors of a mesh from the last known place.
  * @param mesh its id, `0x` and 64 digits, and its chain: a successor with other ones has its own mesh file
@@ -120,42 +96,47 @@ export async function followSuccessors(
       addresses = await read.addressesOf(anchor);
     } catch (error) {
       if (!(error instanceof LedgerError) || error.code !== "no-mesh") throw error;
-      places.next = { anchor, addresses: undefined };
+      places.next = { anchor, addresses: undefined, obstacle: { kind: "false", reason: "it has no genesis" } };
       return places;
     }
     const move = await read.moveTo(addresses.groupKeys);
-    if (move === undefined) {
-      places.next = { anchor, addresses };
-      return places;
-    }
+    places.next = await read.examine?.(places.current.addresses, { addresses, move });
+    if (move === undefined) places.next ??= { anchor, addresses, isUnderWay: true };
+    if (places.next !== undefined) return places;
     places.add({ addresses, move });
   }
 }
 
 /**
- * Reads the places of a mesh from one node, without proofs.
+ * Reads the places of a mesh from one node, without proofs. Follows only successors that have the code of a known
+ * release and the root CA's signature.
  * @param anchor the first one, from the mesh file
+ * @param confirmedAnchors those of the mesh file
+ * @throws LedgerError `unknown-release` or `move-unproven` after a move that cannot be checked
  * @throws LedgerError `no-mesh` if there is no anchor at the address, or it has not accepted its genesis
  * @example
  * ```ts
  * (await placesOf(address, provider)).first.addresses; // => addresses
  * ```
  */
-export async function placesOf(anchor: string, runner: ContractRunner): Promise<Places> {
+export async function placesOf(
+  anchor: string,
+  runner: ContractRunner,
+  confirmedAnchors?: readonly string[],
+): Promise<Places> {
   const first = await addressesAt(anchor, runner);
-  const { chainId, salt: meshId } = await TrustAnchor__factory.connect(anchor, runner).eip712Domain();
-  return followSuccessors(
-    [{ addresses: first, move: undefined }],
-    { chainId, meshId },
-    {
-      successorOf: (at) => TrustAnchor__factory.connect(at, runner).successor(),
-      addressesOf: (at) => addressesAt(at, runner),
-      async moveTo(groupKeys) {
-        const { blockNumber, deployedIn } = await GroupKeys__factory.connect(groupKeys, runner).move();
-        return blockNumber === 0n ? undefined : { blockNumber: Number(blockNumber), deployedIn: Number(deployedIn) };
-      },
-    },
-  );
+  const contract = TrustAnchor__factory.connect(anchor, runner);
+  const { provider } = runner;
+  if (!provider) {
+    const named = await contract.successor();
+    if (named.anchor === ZeroAddress) return Places.of(first);
+    const message = `the successor ${named.anchor} cannot be checked by calls alone`;
+    throw new LedgerError("unfit-node", message, { anchor }, undefined, "Give a provider, or a signer that has one.");
+  }
+  const { chainId, salt: meshId } = await contract.eip712Domain();
+  const mesh = { chainId, meshId, confirmedAnchors };
+  const reader = placeReader({ mesh, state: newestState(provider), providers: [provider] });
+  return followSuccessors([{ addresses: first, move: undefined }], mesh, reader);
 }
 
 /**

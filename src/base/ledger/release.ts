@@ -6,10 +6,10 @@ import { AbiCoder, type Provider, id } from "ethers";
 
 import { LedgerError } from "./errors.js";
 
-export type Release = 1 | 2 | 3;
+export type Release = 1 | 2 | 3 | 4;
 
 /** Release of the contracts that this program deploys. */
-export const NEWEST_RELEASE: Release = 3;
+export const NEWEST_RELEASE: Release = 4;
 
 export interface ReleaseRules {
   /** The statement that changes the size of committees. */
@@ -23,6 +23,10 @@ export interface ReleaseRules {
   readonly copiesLateRecords: boolean;
   /** Whether grants can be cancelled, fleets transferred and validators removed. */
   readonly hasRemedies: boolean;
+  /** Whether the committee can replace a naming. */
+  readonly namesAgain: boolean;
+  /** Whether the anchor keeps the root CA's signature, demands it of a successor, and lets a naming end. */
+  readonly guardsMoves: boolean;
   /** Number of indexes that a batch of `count` devices takes from a grant with `remaining` left. */
   charge(count: bigint, remaining: bigint): bigint;
 }
@@ -37,22 +41,29 @@ function chargeWords(count: bigint, remaining: bigint): bigint {
 
 const chargeDevices = (count: bigint): bigint => count;
 
+const FIRST: ReleaseRules = {
+  resize: "Resize",
+  rekey: "Rekey",
+  copiesLateRecords: false,
+  hasRemedies: false,
+  namesAgain: false,
+  guardsMoves: false,
+  charge: chargeDevices,
+};
+const SECOND: ReleaseRules = {
+  ...FIRST,
+  resize: "CommitteeResize",
+  rekey: "RekeyAfter",
+  namesAgain: true,
+  charge: chargeWords,
+};
+const THIRD: ReleaseRules = { ...SECOND, copiesLateRecords: true, hasRemedies: true, charge: chargeDevices };
+
 export const RELEASES: Readonly<Record<Release, ReleaseRules>> = {
-  1: { resize: "Resize", rekey: "Rekey", copiesLateRecords: false, hasRemedies: false, charge: chargeDevices },
-  2: {
-    resize: "CommitteeResize",
-    rekey: "RekeyAfter",
-    copiesLateRecords: false,
-    hasRemedies: false,
-    charge: chargeWords,
-  },
-  3: {
-    resize: "CommitteeResize",
-    rekey: "RekeyAfter",
-    copiesLateRecords: true,
-    hasRemedies: true,
-    charge: chargeDevices,
-  },
+  1: FIRST,
+  2: SECOND,
+  3: THIRD,
+  4: { ...THIRD, guardsMoves: true },
 };
 
 /** Limit of one grant from release 3 on (`MAXIMUM_BATCHES` of contracts/FleetRegistry.sol). */
@@ -63,6 +74,7 @@ export const GRANT_COUNTING: Readonly<Record<Release, string>> = {
   1: "each device counts once",
   2: `each batch counts as a multiple of ${WORD} devices, or uses up the rest`,
   3: `each device counts once, in up to ${MAXIMUM_BATCHES} batches`,
+  4: `each device counts once, in up to ${MAXIMUM_BATCHES} batches`,
 };
 
 /** Selector of the getter of later anchors. Release 1 has none. */

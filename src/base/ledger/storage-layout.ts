@@ -23,6 +23,12 @@ export const ANCHOR_SLOTS = {
   contracts: [3n, 4n, 5n, 6n, 7n, 8n],
   /** uint256 chainId, address, bytes32 meshId of the successor. */
   successor: [11n, 12n, 13n],
+  /** Expiry of the naming, and from release 4 on the generation of the keys that signed it. */
+  naming: [14n, 20n],
+  /** From release 4 on, in a successor: contractsHash, parametersHash, r and s. Every later release keeps these slots. */
+  signedGenesis: [15n, 16n, 17n, 18n],
+  /** From release 4 on, in a successor: uint64 generation from bit 0, uint64 until, bool isRenewed. */
+  window: 19n,
 } as const;
 
 export const FLEET_SLOTS = {

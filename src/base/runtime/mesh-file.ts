@@ -19,6 +19,7 @@ import { SwarmkeepError } from "./errors.js";
 const FORMAT = 1;
 const MAXIMUM_BYTES = 65_536;
 const MAXIMUM_ENDPOINTS = 16;
+const MAXIMUM_CONFIRMED = 16;
 const MAXIMUM_CHAIN_ID = 10n ** 19n - 1n;
 
 /** Contracts that are deployed beside those of a mesh. */
@@ -55,6 +56,8 @@ export interface MeshFile extends CompanionAddresses {
   readonly rootFingerprint: Uint8Array;
   /** Contract of anonymous credentials; undefined unless the operator has enabled them. */
   readonly anonymousCredentials?: string;
+  /** Later anchors that are trusted like `anchor`, for nodes that have dropped the root CA's signature of a move. */
+  readonly confirmedAnchors?: readonly string[];
 }
 
 /** @throws SwarmkeepError `mesh-file-damaged`, and those of files. */
@@ -80,6 +83,7 @@ export function formatMeshFile(mesh: MeshFile): string {
     rootFingerprint: bytesToHex(rootFingerprint),
     ...companionsOf(mesh),
     anonymousCredentials: mesh.anonymousCredentials,
+    confirmedAnchors: mesh.confirmedAnchors,
   };
   return `${JSON.stringify(fields, undefined, 2)}\n`;
 }
@@ -127,6 +131,9 @@ export function parseMeshFile(text: string, path: string): MeshFile {
     ...(fields.value("anonymousCredentials") !== undefined && {
       anonymousCredentials: address("anonymousCredentials"),
     }),
+    ...(fields.value("confirmedAnchors") !== undefined && {
+      confirmedAnchors: fields.read("confirmedAnchors", `a list of up to ${MAXIMUM_CONFIRMED} addresses`, anchorsOf),
+    }),
   };
 }
 
@@ -151,6 +158,12 @@ function addressOf(text: string): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+function anchorsOf(list: unknown): readonly string[] | undefined {
+  if (!Array.isArray(list) || list.length > MAXIMUM_CONFIRMED) return undefined;
+  const anchors = list.map((one) => (typeof one === "string" ? addressOf(one) : undefined));
+  return anchors.every((one) => one !== undefined) ? anchors : undefined;
 }
 
 function isEndpoint(value: unknown): boolean {

@@ -2,8 +2,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
+import { parseAddress } from "../../base/ledger/address.js";
 import type { TransactionSender } from "../../base/ledger/sender.js";
-import { type MeshLedger, formerPlace, withLedger, withSender } from "../../committee/client/ledger.js";
+import { type MeshLedger, abandonedPlace, formerPlace, withLedger, withSender } from "../../committee/client/ledger.js";
 import { type OperatorFolder, openOperatorFolder } from "../../committee/client/mesh/operator-folder.js";
 import {
   type RegistrarFolder,
@@ -89,20 +90,24 @@ export interface MemberOptions {
   readonly mesh: string;
   /** Use the mesh's previous contracts. */
   readonly former?: boolean;
+  /** Use the contracts of this anchor, to which a move was given up. */
+  readonly abandoned?: string;
 }
 
 /** Performs a ledger operation with the account of the validator in the data folder. */
 export async function asValidator<T>(
   context: CommandContext,
-  { mesh: meshFile, former = false }: MemberOptions,
+  { mesh: meshFile, former = false, abandoned }: MemberOptions,
   work: (ledger: MeshLedger, sender: TransactionSender) => Promise<T>,
 ): Promise<T> {
   const mesh = await meshFileOf(context, meshFile);
   const folder = context.dataFolder("validator");
   const { privateKey } = await readAccount(folder, await context.passphrase(folder));
-  return withLedger(mesh, (ledger) =>
-    withSender(ledger.endpoint, privateKey, (sender) => work(former ? formerPlace(ledger) : ledger, sender)),
-  );
+  return withLedger(mesh, async (ledger) => {
+    let place = former ? formerPlace(ledger) : ledger;
+    if (abandoned !== undefined) place = await abandonedPlace(ledger, parseAddress(abandoned, "--abandoned"));
+    return withSender(ledger.endpoint, privateKey, (sender) => work(place, sender));
+  });
 }
 
 export { decodeText as text } from "../../base/statements/text.js";

@@ -13,6 +13,8 @@ import {
 } from "../../base/ledger/contracts.js";
 import { Endpoint } from "../../base/ledger/endpoint.js";
 import { LedgerError, isPassing } from "../../base/ledger/errors.js";
+import { newestState, storedAddresses } from "../../base/ledger/moves/stored-state.js";
+import { checkSuccessor } from "../../base/ledger/moves/successor-check.js";
 import { type Places, placesOf } from "../../base/ledger/places.js";
 import { RELEASES, type Release, releaseOf } from "../../base/ledger/release.js";
 import { TransactionSender } from "../../base/ledger/sender.js";
@@ -54,7 +56,7 @@ export async function openMeshLedger(mesh: MeshFile): Promise<MeshLedger> {
   const endpoint = await firstEndpoint(mesh.rpc, mesh.chainId);
   try {
     await expectAnchor(endpoint, mesh.anchor, mesh.deployedBlock);
-    const places = await placesOf(mesh.anchor, endpoint.provider);
+    const places = await placesOf(mesh.anchor, endpoint.provider, mesh.confirmedAnchors);
     const { addresses } = places.current;
     const contracts = contractsAt(addresses, endpoint.provider);
     const found = await contracts.anchor.meshId();
@@ -134,15 +136,53 @@ export function formerPlace(ledger: MeshLedger): MeshLedger {
   return { ...ledger, addresses, contracts: contractsAt(addresses, ledger.endpoint.provider) };
 }
 
+/**
+ * Returns the same mesh with the contracts of a move that was given up, where validators may have a stake.
+ * @throws SwarmkeepError `not-abandoned`; LedgerError `no-mesh`
+ */
+export async function abandonedPlace(ledger: MeshLedger, anchor: string): Promise<MeshLedger> {
+  const { mesh, places } = ledger;
+  const { provider } = ledger.endpoint;
+  const addresses = await storedAddresses(newestState(provider), anchor);
+  const isInUse = places.contractAt(anchor) !== undefined || (places.next?.anchor === anchor && places.next.isUnderWay);
+  const at = { provider, chainId: mesh.chainId, meshId: toHex0x(mesh.meshId) };
+  for (const former of isInUse ? [] : places.all) {
+    const { kind } = await checkSuccessor(at, former.addresses.anchor, addresses);
+    // An exit and a withdrawal pay nothing, so known code is enough.
+    if (kind === "genuine" || kind === "unproven")
+      return { ...ledger, addresses, contracts: contractsAt(addresses, provider) };
+  }
+  throw new SwarmkeepError(`${anchor} is not the trust anchor of a move that this mesh has given up`, {
+    kind: "usage",
+    code: "not-abandoned",
+    advice: "Give `nextAnchor` of that move's proposal.",
+    details: { anchor },
+  });
+}
+
+/**
+ * Refuses to deploy a companion while an anchor before release 4 names a false successor, which its constructor would
+ * follow. @throws SwarmkeepError `false-successor`
+ */
+export async function expectNoFalseSuccessor(ledger: MeshLedger): Promise<void> {
+  const { anchor, obstacle } = ledger.places.next ?? {};
+  if (obstacle === undefined || obstacle.kind === "ended" || RELEASES[await ledger.release()].guardsMoves) return;
+  throw new SwarmkeepError(`a new contract could follow the named successor ${anchor}, but ${obstacle.reason}`, {
+    kind: "refused",
+    code: "false-successor",
+    advice: "Withdraw the naming with `swarmkeep mesh migrate --abandon` first.",
+    details: { anchor },
+  });
+}
+
 /** Refuses to write records that a running move may no longer copy. @throws SwarmkeepError `mesh-moving` */
 export function expectSettled({ places }: Pick<MeshLedger, "places">): void {
-  // A successor without a genesis has not begun a move, and may never do so.
-  if (places.next?.addresses === undefined) return;
+  if (places.next?.isUnderWay !== true) return;
   const { anchor } = places.next;
   throw new SwarmkeepError(`the mesh is moving to other contracts, with the trust anchor ${anchor}`, {
     kind: "network",
     code: "mesh-moving",
-    advice: "Try again after the move; `swarmkeep mesh status` shows its state.",
+    advice: "Try again after the move, or once its time is over; `swarmkeep mesh status` shows its state.",
     details: { anchor },
   });
 }
@@ -169,7 +209,7 @@ async function expectAgreement(mesh: MeshFile, first: Endpoint, places: Places):
     mesh.rpc.map(async (url) => {
       const other = new Endpoint({ url, chainId: mesh.chainId });
       try {
-        const found = await placesOf(mesh.anchor, other.provider);
+        const found = await placesOf(mesh.anchor, other.provider, mesh.confirmedAnchors);
         if (JSON.stringify(found.all) === JSON.stringify(places.all)) return;
         const message = `the endpoints ${first.label} and ${other.label} return different contracts for the anchor ${mesh.anchor}`;
         throw new LedgerError("endpoints-disagree", message, { endpoints: [first.label, other.label] });

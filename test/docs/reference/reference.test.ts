@@ -40,6 +40,7 @@ describe("docs/reference", () => {
       keyDirectory: text,
       attestationLog: text,
       anonymousCredentials: text,
+      confirmedAnchors: [],
     };
     expect(JSON.parse(formatMeshFile(mesh))).to.have.all.keys(Object.keys(MESH));
     const key = { type: 1, bytes } as const;

@@ -97,6 +97,11 @@ export const MESH = {
   keyDirectory: ["address", NONE, "contract that lists keys in custody"],
   attestationLog: ["address", NONE, "contract that logs attestation records"],
   anonymousCredentials: ["address", NONE, "contract of anonymous credentials"],
+  confirmedAnchors: [
+    TEXTS,
+    NONE,
+    "up to 16 later anchors that are trusted like `anchor`, for [nodes without the blocks of a move](../guides/upgrade.md#earlier-moves-and-pruned-nodes)",
+  ],
 } satisfies Rows<MeshFile & { format: 1 }>;
 
 const PARAMETERS = {

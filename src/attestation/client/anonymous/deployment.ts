@@ -2,7 +2,7 @@
 import { AnonymousCredentials__factory } from "../../../../typechain-types/factories/AnonymousCredentials__factory.js";
 import { writeMeshFile } from "../../../base/runtime/mesh-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { withLedger, withSender } from "../../../committee/client/ledger.js";
+import { expectNoFalseSuccessor, withLedger, withSender } from "../../../committee/client/ledger.js";
 import type { OperatorFolder } from "../../../committee/client/mesh/operator-folder.js";
 
 /** A third of the shortest life of an attestation record, so that a record from any head lasts until the next period ends. */
@@ -17,7 +17,8 @@ export async function enableAnonymousCredentials(
   periodSeconds?: number,
 ): Promise<{ readonly address: string; readonly periodSeconds: number }> {
   const mesh = await operator.meshFile();
-  return withLedger(mesh, async ({ endpoint }) => {
+  return withLedger(mesh, async (ledger) => {
+    const { endpoint } = ledger;
     const existing = mesh.anonymousCredentials;
     if (existing !== undefined) {
       const found = Number(
@@ -34,6 +35,7 @@ export async function enableAnonymousCredentials(
         },
       );
     }
+    await expectNoFalseSuccessor(ledger);
     const period = periodSeconds ?? DEFAULT_PERIOD_SECONDS;
     const { data } = await new AnonymousCredentials__factory().getDeployTransaction(mesh.anchor, period);
     const action = "deploy the contract for anonymous credentials";

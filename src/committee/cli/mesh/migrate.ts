@@ -1,7 +1,7 @@
 /** `swarmkeep mesh migrate`: moves a running mesh to the contracts of this program's version. */
 import type { Command } from "commander";
 
-import { type Migrated, migrateMesh } from "../../client/mesh/migration.js";
+import { type Migrated, abandonMove, migrateMesh } from "../../client/mesh/migration.js";
 import { parseParameters } from "../../client/mesh/parameters.js";
 import { parseCount, parseDuration } from "../../../base/runtime/option-values.js";
 import { type CommandContext, action, readInput } from "../../../cli/shared/command.js";
@@ -9,6 +9,7 @@ import { text, withOperator } from "../../../cli/shared/sessions.js";
 
 interface MigrateOptions {
   readonly parameters?: string;
+  readonly abandon?: boolean;
   readonly out: string;
   readonly wait: string;
   readonly confirmations: string;
@@ -23,6 +24,7 @@ export function registerMigrate(group: Command): void {
       "move the mesh with all its records to the contracts of this version; repeat the command after an interruption",
     )
     .option("--parameters <file>", "new parameters of the mesh; by default the current ones")
+    .option("--abandon", "give up the move: have the committee withdraw the naming of its successor")
     .option("--out <file>", "file for the proposal that validators' operators approve", "successor.json")
     .option("--wait <time>", "how long to wait for other parties before the command exits; it can be repeated", "1h")
     .option("--confirmations <number>", "confirmations to wait for after a deployment", "5")
@@ -37,6 +39,14 @@ async function migrate(context: CommandContext, options: MigrateOptions): Promis
   const confirmations = parseCount(options.confirmations, "--confirmations", 1_000);
   await withOperator(context, async (operator) => {
     const say = (line: string): void => void process.stderr.write(`${line}\n`);
+    if (options.abandon === true) {
+      const abandoned = await abandonMove(operator, { proposalPath: out, waitSeconds, say });
+      const stake = `validators get it back by \`validator exit\` and \`withdraw\` with --abandoned ${abandoned}`;
+      return context.print(
+        { abandoned },
+        `abandoned    the move to the trust anchor ${abandoned}\nstake        ${stake}`,
+      );
+    }
     const moved = await migrateMesh(operator, { parameters, proposalPath: out, waitSeconds, confirmations, say });
     context.print({ ...moved }, describe(moved));
   });

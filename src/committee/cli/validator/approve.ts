@@ -7,7 +7,9 @@ import { join } from "node:path";
 import type { Command } from "commander";
 
 import { PROPOSAL_KINDS, kindOf } from "../../client/proposals/kinds.js";
-import { proposedDigest } from "../../client/proposals/proposal-kind.js";
+import type { ProposalPlace } from "../../client/proposals/proposal-fields.js";
+import { type AnyProposalKind, proposedDigest } from "../../client/proposals/proposal-kind.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
 import { makeFolder } from "../../../base/runtime/atomic-file.js";
 import { hasDataFolder } from "../../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -29,7 +31,10 @@ export function registerApprove(group: Command): void {
     .command("approve")
     .description("approve a statement, so that this validator signs it on request; without --yes only show it")
     .requiredOption("--statement <file>", `the proposal, as written by one of: swarmkeep mesh ${COMMANDS}`)
-    .option("--mesh <file>", "mesh.json, to check that the ledger would accept it, and show whom it concerns")
+    .option(
+      "--mesh <file>",
+      "mesh.json, to check that the ledger would accept it, and show whom it concerns; required for a move",
+    )
     .option("--yes", "approve the statement")
     .action(
       action<ApproveOptions>(async (context, options) => {
@@ -46,8 +51,7 @@ export function registerApprove(group: Command): void {
             details: { path },
           });
         }
-        const changes =
-          options.mesh === undefined ? [] : await kind.changes(proposal, await readMeshFile(options.mesh));
+        const changes = await changesBy(kind, proposal, options);
         const digest = proposedDigest(proposed);
         const folder = await approvalsFolder(path);
         let approved = true;
@@ -59,6 +63,34 @@ export function registerApprove(group: Command): void {
         context.print({ digest, approved }, [proposed.description, ...changes, verdict].join("\n"));
       }),
     );
+}
+
+/** Returns what the ledger shows of a proposal. @throws SwarmkeepError `option-missing`, `wrong-mesh` */
+async function changesBy(
+  kind: AnyProposalKind,
+  proposal: ProposalPlace,
+  options: ApproveOptions,
+): Promise<readonly string[]> {
+  if (options.mesh === undefined) {
+    if (!kind.needsLedger(proposal)) return [];
+    if (options.yes !== true) return ["Nothing of this is checked: add --mesh."];
+    throw new SwarmkeepError("this proposal has to be checked on the ledger before it is approved", {
+      kind: "usage",
+      code: "option-missing",
+      advice: "Add --mesh with the mesh file that this validator runs with.",
+    });
+  }
+  const mesh = await readMeshFile(options.mesh);
+  if (proposal.meshId.toLowerCase() === toHex0x(mesh.meshId) && proposal.chainId === mesh.chainId)
+    return kind.changes(proposal, mesh);
+  throw new SwarmkeepError(
+    `the proposal is for mesh ${proposal.meshId} on chain ${proposal.chainId}, not for that of ${options.mesh}`,
+    {
+      kind: "usage",
+      code: "wrong-mesh",
+      advice: "Give the mesh file that this validator runs with, and a proposal for that mesh.",
+    },
+  );
 }
 
 /** Does not need the folder's lock, which a running validator holds: approvals are separate files. */

@@ -27,7 +27,10 @@ export function registerStake(group: Command): void {
         });
       }),
     );
-  const atFormer = (command: Command): Command => command.option("--former", FORMER);
+  const atFormer = (command: Command): Command =>
+    command
+      .option("--former", FORMER)
+      .option("--abandoned <address>", "use the contracts of a move that was given up, by their trust anchor");
   atFormer(command("exit", "leave the mesh permanently; the stake can be withdrawn after the unbonding time"))
     .option("--yes", YES)
     .action(

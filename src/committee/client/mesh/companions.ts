@@ -3,7 +3,7 @@ import { AttestationLog__factory } from "../../../../typechain-types/factories/A
 import { KeyDirectory__factory } from "../../../../typechain-types/factories/KeyDirectory__factory.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
 import { type CompanionAddresses, type CompanionName, writeMeshFile } from "../../../base/runtime/mesh-file.js";
-import { withLedger, withSender } from "../ledger.js";
+import { expectNoFalseSuccessor, withLedger, withSender } from "../ledger.js";
 import type { OperatorFolder } from "./operator-folder.js";
 
 const DEPLOYMENTS = {
@@ -36,9 +36,10 @@ export async function addCompanion(operator: OperatorFolder, name: CompanionName
   const mesh = await operator.meshFile();
   const existing = mesh[name];
   if (existing !== undefined) return existing;
-  const address = await withLedger(mesh, ({ endpoint }) =>
-    withSender(endpoint, operator.wallet, (sender) => deploy(sender, mesh.anchor, name)),
-  );
+  const address = await withLedger(mesh, async (ledger) => {
+    await expectNoFalseSuccessor(ledger);
+    return withSender(ledger.endpoint, operator.wallet, (sender) => deploy(sender, mesh.anchor, name));
+  });
   await writeMeshFile(operator.folder.file("mesh.json"), { ...mesh, [name]: address });
   return address;
 }

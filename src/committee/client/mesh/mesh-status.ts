@@ -78,7 +78,8 @@ export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMemb
     release: await ledger.release(),
     /** Number of moves to other contracts, and the trust anchor of a move in progress. */
     moves: places.all.length - 1,
-    movingTo: places.next?.anchor,
+    movingTo: places.next?.obstacle === undefined ? places.next?.anchor : undefined,
+    ignoredSuccessor: places.next?.obstacle && { anchor: places.next.anchor, ...places.next.obstacle },
     parameters: Object.fromEntries(
       (Object.keys(PUBLIC_PARAMETERS) as (keyof MeshParameters)[]).map((name) => [name, parameters[name]]),
     ) as Record<keyof MeshParameters, bigint>,
@@ -229,6 +230,11 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
     ...(status.movingTo === undefined
       ? []
       : [`moving       to the trust anchor ${status.movingTo} (swarmkeep mesh migrate)`]),
+    ...(status.ignoredSuccessor === undefined
+      ? []
+      : [
+          `successor    ${status.ignoredSuccessor.anchor} is named, but ${status.ignoredSuccessor.reason} (docs/guides/upgrade.md)`,
+        ]),
     `keys         ${keys}`,
     ...issuer,
     `quorum       ${t} of ${n} validators sign, ${f} may be faulty`,

@@ -10,6 +10,7 @@ import { toHex0x } from "../../../base/encoding/hex.js";
 import { INTERFACES, type MeshAddresses, type MeshContracts } from "../../../base/ledger/contracts.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { placesOf } from "../../../base/ledger/places.js";
+import { signatureStruct } from "../../../base/ledger/points.js";
 import { NEWEST_RELEASE, type Release, releaseOf } from "../../../base/ledger/release.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
 import { during } from "../../../base/runtime/activity.js";
@@ -21,12 +22,14 @@ import { deviceOfOperator } from "../../../base/statements/device-operator.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import { decodeText } from "../../../base/statements/text.js";
 import { type Adoption, adoptAll, adoptLate, adoptionOf } from "./adoption.js";
-import { type MeshLedger, VALIDATOR_STATES, formerPlace, openMeshLedger, withSender } from "../ledger.js";
-import { type NextPlace, preparePlace } from "./next-place.js";
+import { type MeshLedger, VALIDATOR_STATES, formerPlace, openMeshLedger, withLedger, withSender } from "../ledger.js";
+import { type NextPlace, expectReplaceable, forgetPlace, preparePlace } from "./next-place.js";
 import type { OperatorFolder } from "./operator-folder.js";
-import { type MeshParameters, formatParameters, parametersAt } from "./parameters.js";
-import { SUCCESSOR, type SuccessorProposal } from "../proposals/kinds/successor.js";
-import { openValidators } from "../swarm-signature.js";
+import { type MeshParameters, formatParameters } from "./parameters.js";
+import { NO_SUCCESSOR, SUCCESSOR, type SuccessorProposal } from "../proposals/kinds/successor.js";
+import { swarmSignature } from "../proposals/proposal-kind.js";
+import { parametersInForce, reviewSuccessor } from "./successor-review.js";
+import { type Validators, openValidators } from "../swarm-signature.js";
 
 export interface MigrationOptions {
   /** New parameters; by default those of the mesh. */
@@ -58,8 +61,10 @@ export interface Migrated {
   readonly late: number;
 }
 
-/** Validity of the proposal on the ledger. */
+/** Time for the approvals and the move together. */
 const PROPOSAL_SECONDS = 7n * 86_400n;
+/** A proposal with less time left is replaced: the move could end before it is complete. */
+const LEAST_SECONDS = 86_400n;
 const POLL_MILLISECONDS = 2_000;
 /** Time to wait for all members in office once enough of them have registered: later ones cannot sign until they do. */
 const ALL_SECONDS = 60;
@@ -76,6 +81,31 @@ export async function migrateMesh(operator: OperatorFolder, options: MigrationOp
   }
 }
 
+/**
+ * Has the swarm withdraw the naming of its successor, once enough operators have approved that.
+ * @returns the anchor that was named
+ * @throws SwarmkeepError `nothing-to-abandon`, `successor-final`, `migration-waits`; LedgerError
+ */
+export async function abandonMove(operator: OperatorFolder, options: MigrationOptions): Promise<string> {
+  return withLedger(await operator.meshFile(), async (ledger) => {
+    const anchor = ledger.places.next?.anchor;
+    if (anchor === undefined) {
+      throw new SwarmkeepError("the mesh has named no contracts to move to", {
+        kind: "usage",
+        code: "nothing-to-abandon",
+        advice: "Omit --abandon to begin a move.",
+      });
+    }
+    await expectReplaceable(ledger);
+    const proposal = await keptProposal(ledger, NO_SUCCESSOR, options.proposalPath, ledger.contracts.anchor);
+    await withSender(ledger.endpoint, operator.wallet, (sender) =>
+      untilApproved(ledger, options, (validators) => SUCCESSOR.submit(ledger, validators, sender, proposal)),
+    );
+    await forgetPlace(operator);
+    return anchor;
+  });
+}
+
 async function migrate(
   operator: OperatorFolder,
   ledger: MeshLedger,
@@ -84,14 +114,18 @@ async function migrate(
 ): Promise<Migrated> {
   const { say, parameters } = options;
   const release = await ledger.release();
-  const former = await parametersAt(ledger.contracts.anchor);
+  const former = await parametersInForce(ledger);
   const hasMoved = ledger.places.all.length > 1;
   // The command is repeated after a move, with the same options.
   const isSame =
     parameters === undefined || (hasMoved && formatParameters(parameters.values) === formatParameters(former));
   // The last chance for late records of the previous move: the next one copies from the current contracts only.
   if (hasMoved) await adoptLate(adoptionOf(formerPlace(ledger), ledger.addresses, sender, say));
-  if (release === NEWEST_RELEASE && isSame && ledger.places.next === undefined) {
+  if (
+    release === NEWEST_RELEASE &&
+    isSame &&
+    (ledger.places.next === undefined || ledger.places.next.obstacle?.kind === "false")
+  ) {
     throw new SwarmkeepError(`the mesh already has the contracts of release ${release}`, {
       kind: "usage",
       code: "nothing-to-migrate",
@@ -114,19 +148,41 @@ async function nameSuccessor(
   options: MigrationOptions,
 ): Promise<void> {
   const { say, proposalPath } = options;
-  if ((await ledger.contracts.anchor.successor()).anchor === addresses.anchor) return;
+  const isNamed = ledger.places.next?.anchor === addresses.anchor;
+  if (isNamed && ledger.places.next?.obstacle === undefined) return;
+  await reviewSuccessor(ledger, addresses.anchor);
   await expectUsable(ledger, next);
   await expectEnoughMembers(ledger);
-  const proposal = await keptProposal(ledger, addresses.anchor, parameters, proposalPath);
+  const terms = { nextAnchor: addresses.anchor, nextMeshId: toHex0x(ledger.mesh.meshId), parameters };
+  const proposal = await keptProposal(ledger, terms, proposalPath, isNamed ? next.anchor : ledger.contracts.anchor);
+  const submit = async (validators: Validators): Promise<unknown> => {
+    if (!isNamed) return SUCCESSOR.submit(ledger, validators, sender, proposal);
+    // Contracts of release 1 accept one naming: their successor takes the statement that renews it.
+    const signature = signatureStruct(await swarmSignature(validators, SUCCESSOR.proposed(proposal)));
+    const data = INTERFACES.anchor.encodeFunctionData("renewNaming", [proposal.expiry, signature]);
+    return sender.send({ to: addresses.anchor, data, action: "renew the naming" });
+  };
+  await untilApproved(ledger, options, submit, () => expectEnoughMembers(ledger));
+  say(`successor    the committee named the trust anchor ${addresses.anchor}`);
+}
+
+/** Repeats `submit` until enough validators sign. @param expectPossible ends the wait by an error */
+async function untilApproved(
+  ledger: MeshLedger,
+  options: MigrationOptions,
+  submit: (validators: Validators) => Promise<unknown>,
+  expectPossible?: () => Promise<void>,
+): Promise<void> {
+  const { say, proposalPath } = options;
   say(
     `proposal     ${proposalPath}: the validators' operators approve it with \`swarmkeep validator approve --mesh mesh.json --statement <file> --yes\``,
   );
   await until("enough validators' operators have approved the successor", options, async () => {
-    await expectEnoughMembers(ledger);
+    await expectPossible?.();
     try {
       const validators = await openValidators(ledger);
       try {
-        await SUCCESSOR.submit(ledger, validators, sender, proposal);
+        await submit(validators);
       } finally {
         validators.close();
       }
@@ -137,18 +193,16 @@ async function nameSuccessor(
       return error.message;
     }
   });
-  say(`successor    the committee named the trust anchor ${addresses.anchor}`);
 }
 
 /**
  * Checks that the next contracts can take over the mesh: contracts of release 1 name a successor only once.
  * @throws SwarmkeepError `wrong-successor`
  */
-async function expectUsable({ contracts, addresses }: MeshLedger, next: MeshContracts): Promise<void> {
-  const isForUs = (await next.anchor.predecessor()) === addresses.anchor && (await next.anchor.start()) !== 0n;
+async function expectUsable({ contracts }: MeshLedger, next: MeshContracts): Promise<void> {
   // Shares are stored under the number of their ceremony.
   const countsOn = (await next.ceremony.current()) > (await contracts.ceremony.current());
-  if (isForUs && countsOn) return;
+  if (countsOn) return;
   throw new SwarmkeepError(
     `the contracts of the trust anchor ${await next.anchor.getAddress()} cannot take over this mesh`,
     {
@@ -160,7 +214,7 @@ async function expectUsable({ contracts, addresses }: MeshLedger, next: MeshCont
 }
 
 /**
- * Checks that enough members in office will count at the next contracts: a naming cannot be withdrawn, and stops
+ * Checks that enough members in office will count at the next contracts: a naming stops
  * registrations until the move.
  * @throws SwarmkeepError `committee-cannot-move`
  */
@@ -193,31 +247,32 @@ export async function expectEnoughMembers({ contracts }: Pick<MeshLedger, "contr
 }
 
 /**
- * Returns the proposal of an earlier run, which operators may have approved, until it expires; afterwards a new one.
+ * Returns the proposal of an earlier run, which operators may have approved, while it can be used; otherwise a new one.
+ * @param accepting the anchor to which it is submitted
  */
 async function keptProposal(
   { mesh, addresses }: MeshLedger,
-  nextAnchor: string,
-  parameters: MeshParameters,
+  terms: Pick<SuccessorProposal, "nextAnchor" | "nextMeshId" | "parameters">,
   path: string,
+  accepting: MeshContracts["anchor"],
 ): Promise<SuccessorProposal> {
   const now = BigInt(Math.floor(Date.now() / 1000));
   const meshId = toHex0x(mesh.meshId);
   const existing = await readReplaced(path, 65_536);
   if (existing !== undefined) {
     const known = SUCCESSOR.parse(decodeText(existing));
-    const isSame = known.anchor === addresses.anchor && known.nextAnchor === nextAnchor && known.meshId === meshId;
-    if (isSame && known.expiry > now) return known;
+    const isSame =
+      known.anchor === addresses.anchor && known.nextAnchor === terms.nextAnchor && known.meshId === meshId;
+    const isOpen = known.expiry > now + LEAST_SECONDS && !(await accepting.statementUsed(SUCCESSOR.digest(known)));
+    if (isSame && isOpen) return known;
   }
   const proposal: SuccessorProposal = {
     meshId,
     chainId: mesh.chainId,
     anchor: addresses.anchor,
     nextChainId: mesh.chainId,
-    nextAnchor,
-    nextMeshId: meshId,
+    ...terms,
     expiry: now + PROPOSAL_SECONDS,
-    parameters,
   };
   await writeOutput(path, SUCCESSOR.format(proposal), PUBLIC_FILE);
   return proposal;
@@ -312,7 +367,7 @@ async function summary(
   next: MeshContracts,
   late: number,
 ): Promise<Migrated> {
-  const moved = await placesOf(ledger.mesh.anchor, ledger.endpoint.provider);
+  const moved = await placesOf(ledger.mesh.anchor, ledger.endpoint.provider, ledger.mesh.confirmedAnchors);
   if (moved.current.addresses.anchor !== addresses.anchor) {
     throw new LedgerError("behind", "the node does not show the move after its transaction", {
       anchor: addresses.anchor,

@@ -1,10 +1,13 @@
 /**
  * The contracts to which a mesh moves: deployed for the same root key and nonce, with a genesis signed by the root CA.
  */
+import { randomUUID } from "node:crypto";
+import { rm } from "node:fs/promises";
+
 import { TrustAnchor__factory } from "../../../../typechain-types/factories/TrustAnchor__factory.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { type MeshAddresses, addressesAt } from "../../../base/ledger/contracts.js";
-import { NEWEST_RELEASE, releaseOf } from "../../../base/ledger/release.js";
+import { NEWEST_RELEASE, RELEASES, releaseOf } from "../../../base/ledger/release.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { expectDeployable, expectFunds } from "./deployment-checks.js";
@@ -13,6 +16,7 @@ import { genesisCall, rootCoordinates } from "./founding.js";
 import { type MeshLedger, withSender } from "../ledger.js";
 import type { OperatorFolder } from "./operator-folder.js";
 import { type MeshParameters, formatParameters, parametersAt, parseParameters } from "./parameters.js";
+import { parametersInForce, whyOutdated } from "./successor-review.js";
 
 export interface NextPlace {
   readonly addresses: MeshAddresses;
@@ -30,6 +34,8 @@ interface MoveState {
   /** The previous anchor. */
   readonly from: string;
   readonly parameters: MeshParameters;
+  /** Distinguishes the journal of this deployment from those of moves that were given up. */
+  readonly attempt?: string;
   readonly addresses?: MeshAddresses;
 }
 
@@ -45,18 +51,15 @@ export async function preparePlace(
   ledger: MeshLedger,
   options: PlaceOptions,
 ): Promise<NextPlace> {
-  const { endpoint, places } = ledger;
-  const named = places.next?.addresses;
+  const { endpoint } = ledger;
+  const named = await continuedSuccessor(ledger);
   if (named !== undefined) {
     const anchor = TrustAnchor__factory.connect(named.anchor, endpoint.provider);
     return { addresses: named, parameters: await parametersAt(anchor) };
   }
   const state = await decided(operator, ledger, options);
   const { parameters } = state;
-  // Contracts that an earlier version of this program deployed are replaced as long as the swarm has not named them.
-  const kept = state.addresses;
-  const isNewest = kept !== undefined && (await releaseOf(kept.anchor, endpoint.provider)) === NEWEST_RELEASE;
-  const addresses = isNewest ? kept : await deploy(operator, ledger, state, options);
+  const addresses = state.addresses ?? (await deploy(operator, ledger, state, options));
   const anchor = TrustAnchor__factory.connect(addresses.anchor, endpoint.provider);
   if ((await anchor.start()) === 0n) {
     const { registry, ceremony, groupKeys, fleets, revocations, rotation } = addresses;
@@ -74,6 +77,41 @@ export async function preparePlace(
   return { addresses: await addressesAt(addresses.anchor, endpoint.provider), parameters };
 }
 
+/** Forgets the contracts and parameters of a move that is given up. */
+export async function forgetPlace(operator: OperatorFolder): Promise<void> {
+  await rm(operator.folder.file(STATE_FILE), { force: true });
+}
+
+/** Returns the named contracts if the move continues with them. @throws SwarmkeepError `successor-final` */
+async function continuedSuccessor(ledger: MeshLedger): Promise<MeshAddresses | undefined> {
+  const { next } = ledger.places;
+  if (next?.obstacle === undefined) return next?.addresses;
+  const isRenewed = next.obstacle.kind === "ended" && !RELEASES[await ledger.release()].namesAgain;
+  if (isRenewed) return addressesAt(next.anchor, ledger.endpoint.provider);
+  await expectReplaceable(ledger);
+  return undefined;
+}
+
+/** @throws SwarmkeepError `successor-final` if the anchor accepts no further naming */
+export async function expectReplaceable(ledger: MeshLedger): Promise<void> {
+  const release = await ledger.release();
+  if (RELEASES[release].namesAgain && !(await ledger.contracts.anchor.hasMovedOn())) return;
+  const { anchor, obstacle } = ledger.places.next ?? {};
+  const although = obstacle === undefined ? "" : `, although ${obstacle.reason}`;
+  throw new SwarmkeepError(`the contracts of release ${release} accept no other successor than ${anchor}${although}`, {
+    kind: "refused",
+    code: "successor-final",
+    advice: "See docs/guides/upgrade.md for moves that are not completed, and for false successors.",
+    details: { anchor, release },
+  });
+}
+
+/** Returns why contracts of an earlier run are replaced; undefined if they are kept. */
+async function whyReplaced(ledger: MeshLedger, kept: MeshAddresses): Promise<string | undefined> {
+  const release = await releaseOf(kept.anchor, ledger.endpoint.provider);
+  return release === NEWEST_RELEASE ? whyOutdated(ledger, kept, release) : `it has release ${release}`;
+}
+
 /** Returns the parameters of the move, which are fixed when it begins. */
 async function decided(
   operator: OperatorFolder,
@@ -83,8 +121,11 @@ async function decided(
   const path = operator.folder.file(STATE_FILE);
   const { anchor: from } = ledger.addresses;
   const content = await readIfPresent(path, 65_536);
-  const begun = content === undefined ? undefined : parseState(content, path);
-  if (begun?.from === from) {
+  const stored = content === undefined ? undefined : parseState(content, path);
+  const begun = stored?.from === from ? stored : undefined;
+  const replaced = begun?.addresses && (await whyReplaced(ledger, begun.addresses));
+  if (replaced !== undefined) say(`given up     the trust anchor ${begun?.addresses?.anchor}: ${replaced}`);
+  else if (begun !== undefined) {
     if (given === undefined || formatParameters(given.values) === formatParameters(begun.parameters)) return begun;
     throw new SwarmkeepError("this move began with other parameters", {
       kind: "usage",
@@ -92,10 +133,8 @@ async function decided(
       advice: `Omit --parameters to continue with them, or remove ${path} to deploy other contracts.`,
     });
   }
-  const current = await parametersAt(ledger.contracts.anchor);
-  // The last size decided by the swarm.
-  const committeeSize = Number(await ledger.contracts.rotation.seats());
-  const parameters = given?.values ?? { ...current, committeeSize };
+  const current = await parametersInForce(ledger);
+  const parameters = given?.values ?? begun?.parameters ?? current;
   const lasting = ["tickSeconds", "certificatePeriodSeconds"] as const;
   const changed = lasting.find((name) => parameters[name] !== current[name]);
   if (changed !== undefined) {
@@ -108,7 +147,7 @@ async function decided(
     });
   }
   await expectDeployable(ledger.endpoint, { parameters, path: given?.path ?? "the mesh's parameters", onWait: say });
-  return keep(operator, { from, parameters });
+  return keep(operator, { from, parameters, attempt: randomUUID() });
 }
 
 async function deploy(
@@ -128,7 +167,9 @@ async function deploy(
     nonce: fromHex0x(await ledger.contracts.anchor.nonce()),
     predecessor: state.from,
     // A journal continues only with the code with which it began.
-    journalFolder: operator.folder.file(`ignition-${state.from.slice(2, 10).toLowerCase()}-${NEWEST_RELEASE}`),
+    journalFolder: operator.folder.file(
+      `ignition-${state.attempt ?? state.from.slice(2, 10).toLowerCase()}-${NEWEST_RELEASE}`,
+    ),
     ...(confirmations === undefined ? {} : { confirmations }),
   });
   await keep(operator, { ...state, addresses });
@@ -147,12 +188,16 @@ async function keep(operator: OperatorFolder, state: MoveState): Promise<MoveSta
 
 function parseState(content: Uint8Array, path: string): MoveState {
   try {
-    const { from, parameters, addresses } = JSON.parse(Buffer.from(content).toString("utf8")) as Record<
+    const { from, parameters, attempt, addresses } = JSON.parse(Buffer.from(content).toString("utf8")) as Record<
       string,
       unknown
     >;
     if (typeof from !== "string") throw new TypeError("a field is missing");
-    const kept = { from, parameters: parseParameters(JSON.stringify(parameters), path) };
+    const kept = {
+      from,
+      parameters: parseParameters(JSON.stringify(parameters), path),
+      ...(typeof attempt === "string" && { attempt }),
+    };
     return addresses === undefined ? kept : { ...kept, addresses: addresses as MeshAddresses };
   } catch (cause) {
     throw new SwarmkeepError(`${path} has invalid content`, {

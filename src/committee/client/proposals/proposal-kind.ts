@@ -92,6 +92,8 @@ export interface ProposalDefinition<Name extends ContractStatement, Fields, Opti
     proposal: Proposal<Name, Fields>,
     receipt: Receipt,
   ): Promise<Readonly<Record<string, bigint>>>;
+  /** Returns whether an operator cannot judge the proposal without `changes`. */
+  needsLedger?(proposal: Proposal<Name, Fields>): boolean;
   /** Returns the changes by the proposal, read from the mesh's chain, for an operator who has to approve it. */
   changes?(proposal: Proposal<Name, Fields>, mesh: MeshFile): Promise<readonly string[]>;
 }
@@ -132,6 +134,7 @@ export interface AnyProposalKind {
   ): Promise<Submitted>;
   expectPossible(ledger: MeshLedger, proposal: ProposalPlace): Promise<unknown>;
   notes(ledger: MeshLedger, proposal: ProposalPlace): Promise<readonly string[]>;
+  needsLedger(proposal: ProposalPlace): boolean;
   changes(proposal: ProposalPlace, mesh: MeshFile): Promise<readonly string[]>;
 }
 
@@ -269,6 +272,10 @@ export class ProposalKind<
     return { receipt, outcome: (await outcome?.(ledger, proposal, receipt)) ?? {} };
   }
 
+  needsLedger(proposal: Proposal<Name, Fields>): boolean {
+    return this.#definition.needsLedger?.(proposal) ?? false;
+  }
+
   async notes(ledger: MeshLedger, proposal: Proposal<Name, Fields>): Promise<readonly string[]> {
     return (await this.#definition.notes?.(ledger, proposal)) ?? [];
   }
@@ -345,7 +352,7 @@ export class ProposalKind<
 }
 
 /** Collects the swarm's signature over a proposal of one statement, 96 bytes. */
-function swarmSignature(validators: Validators, proposed: Proposed): Promise<Uint8Array> {
+export function swarmSignature(validators: Validators, proposed: Proposed): Promise<Uint8Array> {
   const body = encodeStatementRequest(proposed.request);
   return gatherSwarmSignature(validators, proposedDigest(proposed), async (client, signal) =>
     decodePartialAnswer((await client.request({ method: "POST", path: PATH.statement, body, signal })).body),

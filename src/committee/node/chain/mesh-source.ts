@@ -40,10 +40,10 @@ export interface MeshSource {
 /** @throws LedgerError `endpoints-disagree`, `too-few-endpoints`, `no-mesh`, `unfit-node`; SwarmkeepError `wrong-mesh` */
 export async function openMeshSource(mesh: MeshFile, endpoints: readonly Endpoint[]): Promise<MeshSource> {
   await Promise.all(endpoints.map((endpoint) => expectAnchor(endpoint, mesh.anchor, mesh.deployedBlock)));
-  const { first, finalityBlocks } = await agreedMesh(endpoints, mesh.anchor, mesh.meshId);
+  const { first, finalityBlocks } = await agreedMesh(endpoints, mesh);
   await expectFitNodes(endpoints, finalityBlocks);
   const source = new LedgerSource({ endpoints, ownNode: mesh.ownNode, finalityBlocks });
-  const name = { meshId: toHex0x(mesh.meshId), chainId: mesh.chainId };
+  const name = { meshId: toHex0x(mesh.meshId), chainId: mesh.chainId, confirmedAnchors: mesh.confirmedAnchors };
   const places = await provenPlaces([{ addresses: first, move: undefined }], name, source, await source.finalised());
   return { source, places };
 }
@@ -73,12 +73,11 @@ export function openFollowedMesh(
 /** Returns the first contracts of the mesh and its finality rule, on which all endpoints have to agree. */
 async function agreedMesh(
   endpoints: readonly Endpoint[],
-  anchor: string,
-  meshId: Uint8Array,
+  { anchor, meshId, confirmedAnchors }: MeshFile,
 ): Promise<{ readonly first: MeshAddresses; readonly finalityBlocks: number }> {
   const answers = await Promise.all(
     endpoints.map(async ({ provider }) => {
-      const places = await placesOf(anchor, provider);
+      const places = await placesOf(anchor, provider, confirmedAnchors);
       const contract = contractsAt(places.current.addresses, provider).anchor;
       const found = await contract.meshId();
       if (found !== toHex0x(meshId)) {

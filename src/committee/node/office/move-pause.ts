@@ -9,7 +9,7 @@ import type { MeshContext } from "../mesh-context.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
 
 /**
- * Length of the pause, from the naming of the successor. A naming cannot be withdrawn, so a move that nobody completes
+ * Length of the pause, from the naming of the successor. A move that nobody completes
  * would otherwise keep the committee in office and its stake bound for ever.
  */
 export const PAUSE_SECONDS = 7 * 86_400;
@@ -25,8 +25,7 @@ export async function isPausedByMove(
   { context, signingStatus, source }: PauseOptions,
   { timestamp }: Pick<FinalisedBlock, "timestamp">,
 ): Promise<boolean> {
-  // A successor without a genesis cannot take over: stolen shares suffice to name one.
-  if (context.places.next?.addresses === undefined) return false;
+  if (context.places.next?.isUnderWay !== true) return false;
   const { successorNamedIn } = signingStatus.projection;
   // Places are proven at a later block than the events have reached.
   if (successorNamedIn === undefined) return true;

@@ -8,6 +8,7 @@ import type { Provider } from "ethers";
 import { INTERFACES, type MeshAddresses, contractsAt } from "../../../base/ledger/contracts.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import type { Move } from "../../../base/ledger/places.js";
+import { RELEASES, releaseOf } from "../../../base/ledger/release.js";
 import type { BlockPosition } from "../chain/repeated-sender.js";
 import { LateCopying } from "./late-copying.js";
 import { type MembershipOptions, register } from "./membership.js";
@@ -122,10 +123,20 @@ export class MoveWatch {
     const { state } = await registry.validator(own);
     if (state < ADMITTED) return;
     if (state === ADMITTED) {
+      if (await this.#hasNamingEnded()) return;
       await register(this.#options, next.registry, await anchor.minimumStake());
       log.info({ registry: next.registry }, "registered at the contracts to which the mesh moves");
     }
     progress.isRegistered = true;
+  }
+
+  /** Successors before release 4 do not end a naming themselves. That of release 1 lasts, since no other can follow. */
+  async #hasNamingEnded(): Promise<boolean> {
+    const { context, projection, provider } = this.#options;
+    const { current, next } = context.places;
+    if (!RELEASES[await releaseOf(current.addresses.anchor, provider)].namesAgain) return false;
+    const naming = projection.officeAt(projection.successorNamedIn ?? Infinity);
+    return next?.obstacle !== undefined || naming?.generation !== projection.office?.generation;
   }
 
   /** An exit after the move, `validator exit --former`, only frees the former stake, and is not in the projection. */

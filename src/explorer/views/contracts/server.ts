@@ -15,7 +15,9 @@ import { words } from "../../purposes.js";
 import { type Parameter as Definition, oneOf } from "../../parameters.js";
 import { type Query, badParameter, notFound } from "../../query.js";
 import type { ViewContext, ViewServer } from "../../view.js";
-import { earlierReleaseOf, isCompiledHere, sourcesOf } from "./sources.js";
+import { knownCode } from "../../../base/ledger/moves/known-code.js";
+import { NEWEST_RELEASE } from "../../../base/ledger/release.js";
+import { sourcesOf } from "./sources.js";
 import { expectationOf } from "./types.js";
 import {
   type ComparedCode,
@@ -171,9 +173,10 @@ async function compared({ endpoint, addresses }: ViewContext, name: AnyContractN
   const codeAt = async (place: string): Promise<string> =>
     String(await endpoint.send("eth_getCode", [place, "latest"]));
   const address = addresses[name] as string;
-  if (await isCompiledHere(name, address, codeAt)) return { isSame: true };
-  const earlierRelease = await earlierReleaseOf(name, address, codeAt);
-  return earlierRelease === undefined ? { isSame: false } : { isSame: false, earlierRelease };
+  // Code ends with a hash over all sources and settings of the compiler, so equal code has equal sources.
+  const release = (await knownCode(name, address, codeAt))?.release;
+  if (release === NEWEST_RELEASE) return { isSame: true };
+  return release === undefined ? { isSame: false } : { isSame: false, earlierRelease: release };
 }
 
 async function sourceOf(context: ViewContext, name: AnyContractName): Promise<ContractSource> {

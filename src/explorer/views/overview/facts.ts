@@ -1,4 +1,6 @@
 /** Collects the evidence for the state of the mesh from the index and from side ports. */
+import type { NamedSuccessor } from "../../../base/ledger/places.js";
+import { NAMED_SUCCESSOR, readMeta } from "../../schema.js";
 import { type RunningMesh, postingInterval } from "../../../committee/client/mesh/running-costs.js";
 import { placeInTurn } from "../../../committee/core/turns.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
@@ -87,6 +89,7 @@ export interface Facts {
   /** Expiry of the root CA's certificate for the keys, seconds since 1970. */
   readonly certifiedUntil: number | undefined;
   readonly successor: string | undefined;
+  readonly successorObstacle?: NamedSuccessor["obstacle"];
   /** Status of the fleets' shard maps; empty if there are none. */
   readonly shards: readonly Schedule[];
   /** As the validators report it. */
@@ -115,6 +118,7 @@ export function factsOf(context: ViewContext): Facts {
   const certification = office === undefined ? undefined : certificationOf(database, office.generation);
   const signed = database.get<TransactionRow>(NEWEST_SIGNED);
   const successor = newest(database, "SuccessorNamed");
+  const isWithdrawn = successor === undefined || /^0x0+$/.test(textOf(successor.args, "meshId"));
   const mesh: RunningMesh = {
     chainId: BigInt(status().chainId),
     seats: office?.n ?? nextSeatsOf(database),
@@ -147,7 +151,8 @@ export function factsOf(context: ViewContext): Facts {
     headLifetimeSeconds: parameter("headLifetimeSeconds"),
     certified: certification !== undefined,
     certifiedUntil: certification === undefined ? undefined : certificateEnd(argsOf(certification)),
-    successor: successor === undefined ? undefined : textOf(successor.args, "anchor"),
+    successor: isWithdrawn ? undefined : textOf(successor.args, "anchor"),
+    successorObstacle: (JSON.parse(readMeta(database, NAMED_SUCCESSOR) ?? "{}") as Partial<NamedSuccessor>).obstacle,
     shards: views.has("shards") ? schedulesOfFleets(database, now) : [],
     issuer: context.health?.issuer(),
     lowFunds: balances && lowFundsOf(balances, mesh, committee, heads.length === 0 ? 0 : postedEvery),

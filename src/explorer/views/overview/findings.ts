@@ -320,11 +320,11 @@ function shards({ shards: all, now, labels }: Facts): Finding | undefined {
   };
 }
 
-function successor({ successor: next }: Facts): Finding | undefined {
+function successor({ successor: next, successorObstacle: obstacle }: Facts): Finding | undefined {
   if (next === undefined) return undefined;
   return {
-    level: "warning",
+    level: obstacle?.kind === "false" ? "bad" : "warning",
     title: "Successor",
-    detail: `The committee named a successor of this mesh: ${next}.`,
+    detail: `The committee named a successor of this mesh: ${next}.${obstacle === undefined ? "" : ` It is not followed: ${obstacle.reason}.`}`,
   };
 }

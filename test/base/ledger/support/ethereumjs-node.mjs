@@ -172,6 +172,10 @@ const METHODS = {
   eth_getBalance: async (of) => hex((await accountOf(of)).balance),
   eth_getTransactionCount: async (of) => hex((await accountOf(of)).nonce),
   eth_getCode: async (of) => text(await state.getCode(address(of))),
+  eth_getStorageAt: async (of, slot) => {
+    const key = util.setLengthLeft(util.bigIntToBytes(BigInt(slot)), 32);
+    return text(util.setLengthLeft(await state.getStorage(address(of), key), 32));
+  },
   eth_getBlockByNumber: (tag) => shown(blocks[numberOf(tag)]),
   eth_getBlockByHash: (hash) => shown(blocks.find(({ block }) => text(block.hash()) === hash)),
   eth_call: async (call) => {

@@ -29,7 +29,11 @@ export async function movingMesh(
 ): Promise<MovingMesh> {
   const connection = await network.create();
   const from = await use(await openMesh(connection, 1n, { deploy: former(connection) }));
-  const successor = await deployMesh(connection, 1n, { from, ...(next && { deploy: next(connection) }) });
+  const successor = await deployMesh(connection, 1n, {
+    from,
+    isGenuine: true,
+    ...(next && { deploy: next(connection) }),
+  });
   await begin(successor, parameters);
   await nameSuccessor(from, successor);
   const snapshot = await connection.networkHelpers.takeSnapshot();

@@ -12,6 +12,7 @@ import { DAY, FAR, ROOT_SECRET, SCOPES, type Mesh, officeOf, passProbation, word
 import {
   FIRST_BATCH,
   deploySuccessor,
+  install,
   nameSuccessor,
   register,
   reportTwoHeads,
@@ -131,7 +132,7 @@ describe("the records of a mesh that moves", () => {
 
     await next.revocations.connect(next.registrar).release(FIRST_BATCH, [1], [1n]);
     expect((await adoption.late.differences()).calls).to.deep.equal([]);
-    await next.ceremony.install(officeOf(next, 3n, 2n, ROOT_SECRET));
+    await install(next, officeOf(next, 3n, 2n, ROOT_SECRET));
     await revoke(from, [0], [1n << 10n]);
     expect((await adoption.late.differences()).calls).to.deep.equal([]);
   });
@@ -168,7 +169,7 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
     await adoptAll(adoption);
     await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
     await takeOver();
-    await next.ceremony.install(officeOf(next, 3n, 2n, ROOT_SECRET));
+    await install(next, officeOf(next, 3n, 2n, ROOT_SECRET));
     // Whoever has the former keys can sign this: it is not copied, and hides no hold.
     await revoke(from, [0], [0b11n << 5n]);
     const { words, lost } = await adoptLate(adoption);
@@ -197,7 +198,7 @@ describe("mesh migrate", () => {
     for (const i of [0, 1, 2, 3]) await register(next, i);
     await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
     const moved = await migrate();
-    expect([moved.from.release, moved.to.release, moved.late, moved.unregistered]).to.deep.equal([2, 3, 0, []]);
+    expect([moved.from.release, moved.to.release, moved.late, moved.unregistered]).to.deep.equal([2, 4, 0, []]);
     const blockTag = (await next.groupKeys.move()).blockNumber;
     expect(await next.revocations.isRevoked(5, { blockTag })).to.equal(true);
 

@@ -3,7 +3,8 @@ import { randomBytes } from "node:crypto";
 import { expect } from "chai";
 import { HDNodeWallet, hexlify } from "ethers";
 
-import { isCompiledHere } from "../../../../src/explorer/views/contracts/sources.js";
+import { knownCode } from "../../../../src/base/ledger/moves/known-code.js";
+import { NEWEST_RELEASE } from "../../../../src/base/ledger/release.js";
 import { CONTRACT_NAMES, contractsAt } from "../../../../src/base/ledger/contracts.js";
 import { Endpoint } from "../../../../src/base/ledger/endpoint.js";
 import {
@@ -52,8 +53,9 @@ describe("deployment of the compiled contracts", () => {
     ]);
     const codeAt = async (place: string): Promise<string> =>
       String(await endpoint.send("eth_getCode", [place, "latest"]));
-    for (const name of CONTRACT_NAMES) expect(await isCompiledHere(name, addresses[name], codeAt), name).to.equal(true);
-    expect(await isCompiledHere("registry", addresses.anchor, codeAt)).to.equal(false);
+    for (const name of CONTRACT_NAMES)
+      expect(await knownCode(name, addresses[name], codeAt), name).to.include({ release: NEWEST_RELEASE });
+    expect(await knownCode("registry", addresses.anchor, codeAt)).to.equal(undefined);
     expect(await deployContracts(request(folder))).to.deep.equal(addresses);
     expect(
       await endpoint.send("eth_getTransactionCount", [HDNodeWallet.fromPhrase(LOCAL_MNEMONIC).address, "latest"]),

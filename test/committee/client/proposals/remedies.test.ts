@@ -103,7 +103,7 @@ class World {
   }
 }
 
-for (const [release, deployer] of ALL_RELEASES.slice(0, -1)) {
+for (const [release, deployer] of ALL_RELEASES.slice(0, 2)) {
   describe(`remedies at contracts of release ${release}`, () => {
     const world = new World();
     before(() => world.open(deployer));

@@ -26,7 +26,8 @@ import { RotationRunner } from "../../../../src/committee/node/office/rotation.j
 import { stakeLimit } from "../../../../src/committee/node/office/stake-limit.js";
 import { type MeshContext, meshContext } from "../../../../src/committee/node/mesh-context.js";
 import { type FinalisedBlock, SigningStatus } from "../../../../src/committee/node/signing-status.js";
-import { DAY, type Mesh, secretOf, word } from "../../../contracts/mesh.js";
+import { impostorOf } from "../../../contracts/false-successors.js";
+import { DAY, type Mesh, officeOf, secretOf, word } from "../../../contracts/mesh.js";
 import {
   FIRST_BATCH,
   adoptAll,
@@ -36,7 +37,7 @@ import {
   reportTwoHeads,
   revoke,
 } from "../../../contracts/move-fixture.js";
-import { type Deployer, release1, release2 } from "../../../contracts/releases.js";
+import { type Deployer, release1, release2, release3 } from "../../../contracts/releases.js";
 import { HOLDERS, mapOf } from "../../../contracts/shard-map-fixture.js";
 import { endpointOf } from "../../../base/ledger/support/chain.js";
 import { type MovingMesh, movingMesh, walletOf } from "../../../base/ledger/support/moving-mesh.js";
@@ -302,6 +303,36 @@ describe("a validator of a mesh that moves", () => {
       expect(await after(Number(DAY))).to.deep.equal({ rotates: true, handover: true, newKeys: true });
     });
   });
+});
+
+describe("a validator of a mesh whose contracts do not check their successor", () => {
+  withMove(release3, release3);
+
+  it("sends nothing to a successor without the root CA's signature, whatever stake it asks for", async () => {
+    const impostor = await impostorOf(from);
+    await impostor.fill();
+    const admitted = await from.stranger.call(await from.registry.validator.populateTransaction(walletOf(7)));
+    await impostor.answer("validator(address)", admitted);
+    await nameSuccessor(from, impostor);
+    const sent = await endpoint.provider.getTransactionCount(walletOf(FIRST));
+    for (const stake of ["1", "9000"]) {
+      await impostor.answer("minimumStake()", word(parseEther(stake)));
+      await (await watchOf(FIRST)).step(await follow());
+    }
+    expect(await endpoint.provider.getTransactionCount(walletOf(FIRST))).to.equal(sent);
+  });
+
+  for (const [when, end] of [
+    ["the keys that named it were replaced", () => from.ceremony.install(officeOf(from, 2n, 2n, secretOf(8n)))],
+    ["its time is over", () => from.on.networkHelpers.time.increase(31n * DAY)],
+  ] as const) {
+    it(`stakes nothing at a genuine successor once ${when}`, async () => {
+      await (await watchOf(FIRST)).step(await follow());
+      await end();
+      await (await watchOf(SECOND)).step(await follow());
+      expect([await stateOf(FIRST), await stateOf(SECOND)]).to.deep.equal([2n, 1n]);
+    });
+  }
 });
 
 describe("a validator of a mesh that moves to contracts of release 2", () => {

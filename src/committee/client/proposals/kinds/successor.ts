@@ -1,14 +1,14 @@
 /** Successors: the mesh continues with other contracts, or on another chain. */
-import { getAddress } from "ethers";
+import { ZeroHash, getAddress } from "ethers";
 
-import { TrustAnchor__factory } from "../../../../../typechain-types/factories/TrustAnchor__factory.js";
 import { fromHex0x, toHex0x } from "../../../../base/encoding/hex.js";
-import { releaseOf } from "../../../../base/ledger/release.js";
+import { RELEASES } from "../../../../base/ledger/release.js";
 import { SwarmkeepError } from "../../../../base/runtime/errors.js";
 import { readMeshFile } from "../../../../base/runtime/mesh-file.js";
 import { when } from "../../../../base/statements/time.js";
 import { type MeshLedger, withLedger } from "../../ledger.js";
-import { type MeshParameters, formatParameters, parametersAt, parseParameters } from "../../mesh/parameters.js";
+import { type MeshParameters, formatParameters, parseParameters } from "../../mesh/parameters.js";
+import { parametersInForce, reviewSuccessor, wrongSuccessor } from "../../mesh/successor-review.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
 interface SuccessorFields {
@@ -23,6 +23,20 @@ interface SuccessorFields {
 }
 
 export type SuccessorProposal = Proposal<"Successor", SuccessorFields>;
+
+/** A naming is withdrawn by naming an address that nobody controls, as the anchor of no mesh. */
+export const NO_SUCCESSOR = { nextAnchor: "0x000000000000000000000000000000000000dEaD", nextMeshId: ZeroHash } as const;
+
+const NOT_A_MOVE =
+  "This is another mesh or chain: nothing moves there, and before release 4 it can prevent every later move.";
+
+function isMove({ chainId, meshId, nextChainId, nextMeshId }: SuccessorProposal): boolean {
+  return nextChainId === chainId && BigInt(nextMeshId) === BigInt(meshId);
+}
+
+function isWithdrawal({ chainId, nextChainId, nextAnchor, nextMeshId }: SuccessorProposal): boolean {
+  return nextChainId === chainId && nextAnchor === NO_SUCCESSOR.nextAnchor && nextMeshId === NO_SUCCESSOR.nextMeshId;
+}
 
 interface SucceedOptions {
   readonly successor?: string;
@@ -75,14 +89,21 @@ export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedO
     anchor: fromHex0x(nextAnchor),
     meshId: fromHex0x(nextMeshId),
   }),
-  describe: ({ meshId, chainId, anchor, nextChainId, nextAnchor, nextMeshId, expiry, parameters }) => [
-    `The mesh ${meshId}`,
-    `  of        chain ${chainId}, trust anchor ${anchor}`,
-    `  continues as mesh ${nextMeshId}, chain ${nextChainId}, trust anchor ${nextAnchor}`,
-    `  submitted until ${when(Number(expiry))}`,
-    ...Object.entries(parameters ?? {}).map(([name, value]) => `  with      ${name} ${value}`),
-    "The successor can be replaced only until the mesh has moved, and never at contracts of release 1.",
-  ],
+  describe(proposal) {
+    const { meshId, chainId, anchor, nextChainId, nextAnchor, nextMeshId, expiry, parameters } = proposal;
+    return [
+      `The mesh ${meshId}`,
+      `  of        chain ${chainId}, trust anchor ${anchor}`,
+      isWithdrawal(proposal)
+        ? "  withdraws the naming of its successor, and keeps its contracts"
+        : `  continues as mesh ${nextMeshId}, chain ${nextChainId}, trust anchor ${nextAnchor}`,
+      `  submitted until ${when(Number(expiry))}`,
+      ...Object.entries(parameters ?? {}).map(([name, value]) => `  with      ${name} ${value}`),
+      ...(isMove(proposal) || isWithdrawal(proposal) ? [] : [NOT_A_MOVE]),
+      "The successor can be replaced only until the mesh has moved, and never at contracts of release 1.",
+    ];
+  },
+  needsLedger: isMove,
   call: ({ nextChainId, nextAnchor, nextMeshId, expiry }) => ({
     method: "nameSuccessor",
     values: [{ chainId: nextChainId, anchor: nextAnchor, meshId: nextMeshId, expiry }],
@@ -94,34 +115,31 @@ export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedO
 
 /**
  * Returns the changes by a successor on the mesh's own chain, read from the chain. @throws SwarmkeepError
- * `wrong-successor` if its contracts are not made for this mesh, or have other parameters than the proposal
+ * `wrong-successor` if its contracts are not genuine, or have other parameters than the proposal
  */
 async function changesBy(ledger: MeshLedger, successor: SuccessorProposal): Promise<readonly string[]> {
-  const { addresses, endpoint, contracts } = ledger;
-  const next = TrustAnchor__factory.connect(successor.nextAnchor, endpoint.provider);
-  const release = await releaseOf(successor.nextAnchor, endpoint.provider);
-  const predecessor = release === 1 ? undefined : await next.predecessor();
-  if (successor.anchor !== addresses.anchor || predecessor !== addresses.anchor || (await next.start()) === 0n) {
-    throw wrongSuccessor(successor, "it was not deployed for this mesh, or has no genesis yet");
+  const { nextAnchor } = successor;
+  if (successor.anchor !== ledger.addresses.anchor) {
+    throw wrongSuccessor(nextAnchor, `the proposal is not for the mesh's trust anchor ${ledger.addresses.anchor}`);
   }
-  const [before, after] = [await parametersAt(contracts.anchor), await parametersAt(next)];
+  const { namesAgain, guardsMoves } = RELEASES[await ledger.release()];
+  if (isWithdrawal(successor) && namesAgain) return [`successor    ${ledger.places.next?.anchor ?? "none"} -> none`];
+  if (successor.nextMeshId.toLowerCase() !== toHex0x(ledger.mesh.meshId)) {
+    if (guardsMoves)
+      return ["successor    another mesh, which is only announced: nothing moves there, and it is not checked"];
+    throw wrongSuccessor(nextAnchor, "it was not deployed for this mesh, and naming it could prevent every later move");
+  }
+  const { release, parameters: after } = await reviewSuccessor(ledger, nextAnchor);
+  const before = await parametersInForce(ledger);
   if (successor.parameters !== undefined && formatParameters(successor.parameters) !== formatParameters(after)) {
-    throw wrongSuccessor(successor, "its parameters differ from those in the proposal");
+    throw wrongSuccessor(nextAnchor, "its parameters differ from those in the proposal");
   }
   const names = Object.keys(after) as (keyof MeshParameters)[];
   const changed = names.filter((name) => before[name] !== after[name]);
   return [
     `contracts    of release ${await ledger.release()} -> ${release}`,
+    "verified     the root CA's signature, the code of all contracts, and the transactions that created them",
     ...(changed.length === 0 ? ["parameters   unchanged"] : []),
     ...changed.map((name) => `parameter    ${name} ${before[name]} -> ${after[name]}`),
   ];
-}
-
-function wrongSuccessor({ nextAnchor }: SuccessorProposal, why: string): SwarmkeepError {
-  return new SwarmkeepError(`the trust anchor ${nextAnchor} must not be approved: ${why}`, {
-    kind: "refused",
-    code: "wrong-successor",
-    advice: "Do not approve it, and contact the author of the proposal.",
-    details: { nextAnchor },
-  });
 }

@@ -1,0 +1,70 @@
+/**
+ * Checks how the contracts of a successor were created. Known code can come from another constructor, with extra grants
+ * in its storage or other immutable values, and the root CA signs only addresses. Operators check this before they
+ * approve, while nodes still have the blocks.
+ */
+import { type Provider, concat, getCreateAddress, zeroPadValue } from "ethers";
+
+import type { MeshAddresses, NamedAddresses } from "../contracts.js";
+import { compareCode } from "./code-print.js";
+import { CODE_PRINTS } from "./code-prints.js";
+import { askAnchor } from "./root-signature.js";
+import type { GenuineSuccessor } from "./successor-check.js";
+
+/** Blocks before and after the deployment of the group keys in which the other creations are sought. */
+const SEARCHED_BLOCKS = 4_096;
+const BLOCKS_AT_ONCE = 8;
+
+/** Returns what is wrong; undefined if each contract came from its release's constructor with the right arguments. */
+export async function creationProblem(
+  provider: Provider,
+  former: string,
+  next: MeshAddresses,
+  { release, deployedIn }: GenuineSuccessor,
+): Promise<string | undefined> {
+  const { anchor, groupKeys, registry, fleets, rotation } = next;
+  const words = (...addresses: string[]): string => concat(addresses.map((address) => zeroPadValue(address, 32)));
+  const identity = await Promise.all(["rootKey", "nonce"].map((getter) => askAnchor(provider, former, getter)));
+  // As in deploy/modules/Mesh.ts.
+  const expected: Record<keyof NamedAddresses, string> = {
+    anchor: concat([...identity, words(former)]),
+    groupKeys: words(anchor),
+    registry: words(anchor, groupKeys),
+    fleets: words(anchor, groupKeys),
+    revocations: words(anchor, groupKeys, fleets),
+    rotation: words(anchor, groupKeys, registry),
+    ceremony: words(anchor, groupKeys, registry, rotation),
+  };
+  const missing = new Map((Object.keys(expected) as (keyof NamedAddresses)[]).map((name) => [next[name], name]));
+  for await (const { address, input } of creationsAround(provider, deployedIn)) {
+    const name = missing.get(address);
+    if (name === undefined) continue;
+    const given = expected[name].slice(2);
+    if (!input.endsWith(given) || !compareCode(CODE_PRINTS[release].creation[name], input.slice(0, -given.length))) {
+      return `its contract ${name} at ${address} was not created by the constructor of release ${release} for this mesh`;
+    }
+    missing.delete(address);
+    if (missing.size === 0) return undefined;
+  }
+  const names = [...missing.values()].join(", ");
+  return `the node shows no transaction that created its ${names} within ${SEARCHED_BLOCKS} blocks of block ${deployedIn}`;
+}
+
+/** Yields the transactions that create a contract, those near the block `middle` first. */
+async function* creationsAround(
+  provider: Provider,
+  middle: number,
+): AsyncGenerator<{ address: string; input: string }> {
+  const head = await provider.getBlockNumber();
+  const numbers = Array.from({ length: SEARCHED_BLOCKS }, (_, i) => [middle + i, middle - i - 1])
+    .flat()
+    .filter((number) => number >= 0 && number <= head);
+  while (numbers.length > 0) {
+    const blocks = await Promise.all(
+      numbers.splice(0, BLOCKS_AT_ONCE).map((number) => provider.getBlock(number, true)),
+    );
+    for (const sent of blocks.flatMap((block) => block?.prefetchedTransactions ?? [])) {
+      if (sent.to === null) yield { address: getCreateAddress(sent), input: sent.data };
+    }
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * Authenticates the contracts of a successor (docs/protocol/ledger.md, section 3.9): their code is that of a release,
+ * and the root CA has signed their addresses and parameters. No function of unknown code is called.
+ */
+import { AbiCoder, type Provider, dataSlice, getAddress, keccak256 } from "ethers";
+
+import { BoundedMap } from "../../collections/bounded-map.js";
+import { CONTRACT_NAMES, type MeshAddresses } from "../contracts.js";
+import { RELEASES, type Release, releaseOf } from "../release.js";
+import { ANCHOR_SLOTS } from "../storage-layout.js";
+import { type CodeAt, knownCode } from "./known-code.js";
+import {
+  type MeshAtNode,
+  askAnchor,
+  isSignedBy,
+  rootKeyOf,
+  storedGenesis,
+  submittedGenesis,
+} from "./root-signature.js";
+
+export interface GenuineSuccessor {
+  readonly kind: "genuine";
+  readonly release: Release;
+  /** Block of the deployment of the group keys. */
+  readonly deployedIn: number;
+  /** Time of the genesis, if the signature was read from its transaction. */
+  readonly begun?: number;
+}
+
+export interface RefusedSuccessor {
+  /** `newer`: signed by the root CA, with an unknown anchor. `unproven`: known code, but the node lacks the signature. */
+  readonly kind: "false" | "newer" | "unproven";
+  readonly reason: string;
+}
+
+export type Verdict = GenuineSuccessor | RefusedSuccessor;
+
+const UNSIGNED: Verdict = { kind: "false", reason: "the root CA has not signed its genesis" };
+/** Readers ask with each block while a successor is named. Only the verdict `genuine` cannot change. */
+const REFUSAL_MILLISECONDS = 60_000;
+const REMEMBERED_VERDICTS = 32;
+const verdicts = new WeakMap<Provider, BoundedMap<string, { readonly verdict: Verdict; readonly until: number }>>();
+/** Later moves in which a stored signature is sought. */
+const MAXIMUM_LATER_MOVES = 8;
+
+/**
+ * @param former the anchor that names `next`
+ * @param movedIn the block in which `next` claims to have taken over
+ * @throws LedgerError those of the connection
+ */
+export async function checkSuccessor(
+  mesh: MeshAtNode,
+  former: string,
+  next: MeshAddresses,
+  movedIn?: number,
+): Promise<Verdict> {
+  const known = verdicts.get(mesh.provider) ?? new BoundedMap(REMEMBERED_VERDICTS);
+  verdicts.set(mesh.provider, known);
+  const key = [mesh.meshId, former, next.anchor, contractsHashOf(next)].join();
+  const kept = known.get(key);
+  if (kept !== undefined && performance.now() < kept.until) return kept.verdict;
+  const verdict = await examine(mesh, former, next, movedIn);
+  known.set(key, { verdict, until: verdict.kind === "genuine" ? Infinity : performance.now() + REFUSAL_MILLISECONDS });
+  return verdict;
+}
+
+async function examine(mesh: MeshAtNode, former: string, next: MeshAddresses, movedIn?: number): Promise<Verdict> {
+  const { provider } = mesh;
+  const rootKey = await rootKeyOf(mesh, former);
+  const anchor = await knownCode("anchor", next.anchor, codeReader(provider));
+  if (anchor === undefined) {
+    return isSignedBy(rootKey, mesh, next.anchor, await storedGenesis(provider, next.anchor))
+      ? { kind: "newer", reason: "the root CA has signed it, but this version of the program does not know its code" }
+      : { kind: "false", reason: "it has neither the code of a trust anchor nor the root CA's signature" };
+  }
+  const code = await examineCode(mesh, former, next, anchor.release);
+  if (code.kind !== "genuine") return code;
+
+  const parametersHash = keccak256(await askAnchor(provider, next.anchor, "parameters"));
+  const isValid = ({ signature }: { readonly signature: string }): boolean =>
+    isSignedBy(rootKey, mesh, next.anchor, { contractsHash: contractsHashOf(next), parametersHash, signature });
+  if (RELEASES[code.release].guardsMoves) return isValid(await storedGenesis(provider, next.anchor)) ? code : UNSIGNED;
+  if (await hasSignedSuccessor(rootKey, mesh, next.anchor)) return code;
+  const submitted = await submittedGenesis(provider, next.anchor, code.deployedIn, movedIn);
+  if (submitted === "pruned") {
+    return { kind: "unproven", reason: `the node shows no signature of the root CA from block ${code.deployedIn} on` };
+  }
+  return submitted !== "none" && isValid(submitted) ? { ...code, begun: submitted.time } : UNSIGNED;
+}
+
+/** Checks everything except the signature. @param release that of the anchor's code */
+async function examineCode(mesh: MeshAtNode, former: string, next: MeshAddresses, release: Release): Promise<Verdict> {
+  const { provider } = mesh;
+  if (!(await follows(provider, next.anchor, release, former))) {
+    return { kind: "false", reason: `it was not deployed to follow the trust anchor ${former}` };
+  }
+  if (release < (await releaseOf(former, provider))) {
+    return { kind: "false", reason: `its release ${release} is older than that of the mesh` };
+  }
+  const names = CONTRACT_NAMES.filter((name) => name !== "anchor");
+  const codes = await Promise.all(names.map((name) => knownCode(name, next[name], codeReader(provider), [release])));
+  const wrong = names[codes.indexOf(undefined)];
+  if (wrong !== undefined) {
+    return {
+      kind: "false",
+      reason: `its contract ${wrong} at ${next[wrong]} does not have the code of release ${release}`,
+    };
+  }
+  // No getter has this block before the move. All other immutable values are addresses, hashes or the chain id.
+  const isBlock = (value: bigint): boolean => value <= Number.MAX_SAFE_INTEGER && value !== mesh.chainId;
+  const deployedIn = codes[names.indexOf("groupKeys")]?.immutables.find(isBlock) ?? mesh.chainId;
+  return { kind: "genuine", release, deployedIn: Number(deployedIn) };
+}
+
+/**
+ * Returns whether a later anchor has stored the root CA's signature. Its code names its predecessor, and so on back to
+ * `anchor`: that signature stands for the earlier ones, which the node may have dropped.
+ */
+async function hasSignedSuccessor(rootKey: Uint8Array, mesh: MeshAtNode, anchor: string): Promise<boolean> {
+  const { provider } = mesh;
+  let former = anchor;
+  for (let moves = 0; moves < MAXIMUM_LATER_MOVES; moves++) {
+    const next = getAddress(dataSlice(await provider.getStorage(former, ANCHOR_SLOTS.successor[1]), 12));
+    const code = await knownCode("anchor", next, codeReader(provider));
+    if (code === undefined || !(await follows(provider, next, code.release, former))) return false;
+    if (RELEASES[code.release].guardsMoves) return isSignedBy(rootKey, mesh, next, await storedGenesis(provider, next));
+    former = next;
+  }
+  return false;
+}
+
+async function follows(provider: Provider, anchor: string, release: Release, former: string): Promise<boolean> {
+  return release > 1 && BigInt(await askAnchor(provider, anchor, "predecessor")) === BigInt(former);
+}
+
+function contractsHashOf({ registry, ceremony, groupKeys, fleets, revocations, rotation }: MeshAddresses): string {
+  const named = [registry, ceremony, groupKeys, fleets, revocations, rotation];
+  return keccak256(AbiCoder.defaultAbiCoder().encode(["address[6]"], [named]));
+}
+
+function codeReader(provider: Provider): CodeAt {
+  return (address) => provider.getCode(address);
+}

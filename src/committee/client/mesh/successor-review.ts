@@ -1,0 +1,105 @@
+/** The check of a proposed move, by its author and by each operator who approves it. */
+import { type MeshAddresses, contractsAt } from "../../../base/ledger/contracts.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
+import { Endpoint } from "../../../base/ledger/endpoint.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
+import { creationProblem } from "../../../base/ledger/moves/creation-check.js";
+import { moveWindow, newestState, storedAddresses } from "../../../base/ledger/moves/stored-state.js";
+import { checkSuccessor } from "../../../base/ledger/moves/successor-check.js";
+import { RELEASES, type Release } from "../../../base/ledger/release.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { MeshLedger } from "../ledger.js";
+import { type MeshParameters, formatParameters, parametersAt } from "./parameters.js";
+
+export interface ReviewedSuccessor {
+  readonly release: Release;
+  readonly parameters: MeshParameters;
+}
+
+/**
+ * Checks the root CA's signature, the code and the creation of the contracts of `anchor`, and that they can still take
+ * over. Unless the mesh file trusts one node, every endpoint has to confirm that.
+ * @throws SwarmkeepError `wrong-successor`; LedgerError `unknown-release`, `endpoints-disagree`
+ */
+export async function reviewSuccessor(ledger: MeshLedger, anchor: string): Promise<ReviewedSuccessor> {
+  const { rpc, ownNode, chainId } = ledger.mesh;
+  const reviewed = await reviewAt(ledger, anchor);
+  for (const url of ownNode ? [] : rpc.slice(1)) {
+    const endpoint = new Endpoint({ url, chainId });
+    try {
+      const { release, parameters } = await reviewAt({ ...ledger, endpoint }, anchor);
+      if (release === reviewed.release && formatParameters(parameters) === formatParameters(reviewed.parameters))
+        continue;
+      throw new LedgerError("endpoints-disagree", `the ledger endpoints disagree on the successor ${anchor}`, {
+        anchor,
+      });
+    } finally {
+      endpoint.close();
+    }
+  }
+  return reviewed;
+}
+
+async function reviewAt(ledger: MeshLedger, anchor: string): Promise<ReviewedSuccessor> {
+  const { mesh, addresses: former } = ledger;
+  const { provider } = ledger.endpoint;
+  const next = await storedAddresses(newestState(provider), anchor).catch((error: unknown) => {
+    const hasNone = error instanceof LedgerError && error.code === "no-mesh";
+    throw hasNone ? wrongSuccessor(anchor, "it was not deployed for this mesh, or has no genesis yet") : error;
+  });
+  const verdict = await checkSuccessor(
+    { provider, chainId: mesh.chainId, meshId: toHex0x(mesh.meshId) },
+    former.anchor,
+    next,
+  );
+  if (verdict.kind === "newer") {
+    throw new LedgerError("unknown-release", `the trust anchor ${anchor} cannot be checked: ${verdict.reason}`, {
+      anchor,
+    });
+  }
+  if (verdict.kind !== "genuine") throw wrongSuccessor(anchor, verdict.reason);
+  const { release } = verdict;
+  const problem =
+    (await creationProblem(provider, former.anchor, next, verdict)) ?? (await whyOutdated(ledger, next, release));
+  if (problem !== undefined) throw wrongSuccessor(anchor, problem);
+  return { release, parameters: await parametersAt(contractsAt(next, provider).anchor) };
+}
+
+/** Returns why genuine contracts must not be named any more; undefined if they can be. */
+export async function whyOutdated(
+  ledger: MeshLedger,
+  next: MeshAddresses,
+  release: Release,
+): Promise<string | undefined> {
+  const { provider } = ledger.endpoint;
+  const named = ledger.places.next;
+  if (named?.anchor === next.anchor) {
+    return RELEASES[await ledger.release()].namesAgain ? named.obstacle?.reason : undefined;
+  }
+  const { registry, fleets } = contractsAt(next, provider);
+  // The first copy fixes the set of records: everything that was registered since would be lost.
+  const copies = await Promise.all([registry.adoption(), fleets.adoption()]);
+  if (copies.some(({ end }) => end !== 0n) || (await fleets.grantCount()) !== 0n) {
+    return "it has the copies of a move that was given up";
+  }
+  if (!RELEASES[release].guardsMoves) return undefined;
+  const state = newestState(provider);
+  const { isOfKeysInOffice, until } = await moveWindow(state, ledger.addresses, next.anchor);
+  if (!isOfKeysInOffice) return "it is bound to group keys that are not in office";
+  return (await state.time()) > until ? "it was deployed more than 30 days ago" : undefined;
+}
+
+/** Returns the mesh's parameters with the last committee size that the swarm has decided. */
+export async function parametersInForce({ contracts }: MeshLedger): Promise<MeshParameters> {
+  return { ...(await parametersAt(contracts.anchor)), committeeSize: Number(await contracts.rotation.seats()) };
+}
+
+export function wrongSuccessor(nextAnchor: string, why: string): SwarmkeepError {
+  return new SwarmkeepError(`the trust anchor ${nextAnchor} must not be approved: ${why}`, {
+    kind: "refused",
+    code: "wrong-successor",
+    advice:
+      "Do not approve it, and contact the founder. Without move.json in the founder's folder, `swarmkeep mesh migrate` deploys other contracts.",
+    details: { nextAnchor },
+  });
+}
