@@ -147,6 +147,23 @@ describe("an additional or old process of a validator", () => {
     await original.restart();
   });
 
+  it("settings with too few daily fees stop its transactions, and its health names the remedy", async () => {
+    const { folder } = original.place;
+    const settings = await readFile(join(folder, SETTINGS_FILE));
+    await rewrite(folder, { scope: "geo:9", dailyFeesWei: "1" });
+    try {
+      await original.restart();
+      const refusal = /change the validator's entry is not sent.*validator init --daily-fees/;
+      await eventually(
+        "it reports the refusal",
+        async () => refusal.exec((await original.health()).spendingWarning ?? "") ?? undefined,
+      );
+    } finally {
+      await writeFile(join(folder, SETTINGS_FILE), settings);
+      await original.restart();
+    }
+  });
+
   /** Replaces the validator's folder, with its own settings. */
   async function replace(folder: string): Promise<void> {
     const { place } = original;

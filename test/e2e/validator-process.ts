@@ -8,6 +8,7 @@ import { HEALTH_MILLISECONDS, eventually } from "./waiting.js";
 
 /** The response of `/health`. */
 export interface Health {
+  readonly spendingWarning: string | null;
   readonly ok: boolean;
   readonly silence: string | null;
   readonly finalisedBlock: number | null;
