@@ -46,7 +46,9 @@ describe("the transactions that daemons send unasked", () => {
     const encoded = new Set<string>();
     for (const contract of Object.values(CALLED_CONTRACTS)) {
       contract.forEachFunction(({ name, constant }) => {
-        if (!constant && encoders.some(({ text }) => text.includes(`"${name}"`))) encoded.add(name);
+        // A function that is only looked up is not sent.
+        const named = new RegExp(`(?<!getFunction\\()"${name}"`);
+        if (!constant && encoders.some(({ text }) => named.test(text))) encoded.add(name);
       });
     }
     expect([...encoded]).to.have.members(PURPOSES.filter(({ daemon }) => daemon === "validator run").flatMap(namesOf));
