@@ -29,7 +29,7 @@ const NEVER = new AbortController().signal;
 const LISTS = ["crl", "deltaCrl"] as const;
 type ListName = (typeof LISTS)[number];
 const made = await madeTwins(NOW);
-const issuer = made.older;
+const issuer = { ...made.older, generation: 1, leavesFrom: NOW };
 
 describe("the lists of a head with a dishonest member", () => {
   type Member = Awaited<ReturnType<typeof start>>;
