@@ -229,7 +229,7 @@ class Validator implements RunningValidator {
       daemon: "validator run",
       folder: folder.file("spending"),
       dailyFees: dailyFeesWei === undefined ? undefined : BigInt(dailyFeesWei),
-      stake: () => stakeLimit({ settings, account: this.account, places, projection, provider: endpoint.provider }),
+      stake: () => stakeLimit({ settings, places, projection, provider: endpoint.provider }),
       monthlyStakes,
       clock: this.#clock,
       log,

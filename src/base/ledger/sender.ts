@@ -8,11 +8,12 @@ import type { Account } from "./account.js";
 import { during } from "../runtime/activity.js";
 import { WorkQueue } from "../runtime/work-queue.js";
 import type { Endpoint } from "./endpoint.js";
+import { SwarmkeepError } from "../statements/errors.js";
 import { LedgerError, isPassing } from "./errors.js";
 import { HeadSignal } from "./heads.js";
 import { revertError } from "./reverts.js";
 import { hexNumber } from "./source.js";
-import type { Allowance } from "./spending/allowance.js";
+import type { Allowance, Ration } from "./spending/allowance.js";
 
 /** EIP-7825: gas limit of a transaction, unless new state is counted separately. */
 const MAXIMUM_GAS = 1n << 24n;
@@ -42,6 +43,7 @@ export interface Call {
   /** Description in the infinitive, for messages: "register the validator". */
   readonly action: string;
   readonly signal?: AbortSignal;
+  readonly ration?: Ration | undefined;
 }
 
 export interface Receipt {
@@ -61,6 +63,7 @@ interface Sent {
   readonly request: TransactionRequest;
   readonly fees: Fees;
   readonly hashes: string[];
+  readonly ration?: Ration | undefined;
 }
 
 export class TransactionSender {
@@ -140,7 +143,7 @@ export class TransactionSender {
       let nonce = Math.max(pending, this.#settled);
       while (this.#underWay.has(nonce)) nonce++;
       const request = { to, data, value, gasLimit, nonce, chainId: this.#endpoint.chainId, type: 2 };
-      const sent: Sent = { request, fees, hashes: [] };
+      const sent: Sent = { request, fees, hashes: [], ration: call.ration };
       try {
         await this.#broadcast(sent, call.action);
       } catch (error) {
@@ -241,17 +244,16 @@ export class TransactionSender {
     const maxFeePerGas = larger(bumped(sent.fees.maxFeePerGas), current.maxFeePerGas);
     const maxPriorityFeePerGas = larger(bumped(sent.fees.maxPriorityFeePerGas), current.maxPriorityFeePerGas);
     const next: Sent =
-      maxFeePerGas > this.#maximumFee
-        ? sent
-        : { request: sent.request, hashes: sent.hashes, fees: { maxFeePerGas, maxPriorityFeePerGas } };
+      maxFeePerGas > this.#maximumFee ? sent : { ...sent, fees: { maxFeePerGas, maxPriorityFeePerGas } };
     for (const version of new Set([next, sent])) {
       try {
         await this.#broadcast(version, action, true);
       } catch (error) {
         this.#allowance?.report(sent.request.data ?? "0x", error);
         // Mined in the meantime, already known, or the node is unreachable: the next attempt will show.
-        if (!(error instanceof LedgerError)) throw error;
-        if (error.code === "spending-limit") continue;
+        if (!(error instanceof SwarmkeepError)) throw error;
+        // The higher fee was refused, or could not be recorded.
+        if (error.code === "spending-limit" || !(error instanceof LedgerError)) continue;
       }
       return version;
     }
@@ -262,7 +264,7 @@ export class TransactionSender {
   async #broadcast(sent: Sent, action: string, isReplacement = false): Promise<void> {
     const raw = await this.#wallet.signTransaction({ ...sent.request, ...sent.fees });
     const transaction = Transaction.from(raw);
-    await this.#allowance?.charge(transaction, action, isReplacement);
+    await this.#allowance?.charge(transaction, action, isReplacement, sent.ration);
     const hash = transaction.hash ?? "";
     try {
       await this.#endpoint.send("eth_sendRawTransaction", [raw]);

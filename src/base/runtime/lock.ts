@@ -23,6 +23,9 @@ import { retry } from "./retry.js";
 const CLAIM = /^lock\.[1-9][0-9]{0,14}$/;
 const KERNEL_LOCK = /^lock\.[0-9a-f]{12}\.live$/;
 
+/** The kernel locks of claims that this process could not withdraw, as on a full disk. They must not lock it out. */
+const abandoned = new Set<string | undefined>();
+
 /** Its `pid` is 0 after the release. */
 interface Claim extends ProcessIdentity {
   readonly kernelLock: string | undefined;
@@ -107,7 +110,17 @@ async function tryNumber(folder: string, number: number, own: ProcessIdentity): 
     if (!isTaken) await free?.();
   }
   let released: Promise<void> | undefined;
-  return { release: () => (released ??= withdraw(path, claim).finally(free)) };
+  async function release(): Promise<void> {
+    try {
+      await withdraw(path, claim);
+    } catch (error) {
+      abandoned.add(name);
+      throw error;
+    } finally {
+      await free?.();
+    }
+  }
+  return { release: () => (released ??= release()) };
 }
 
 /** Creates a claim and its content atomically. Returns false if the number is taken. */
@@ -144,7 +157,7 @@ async function removeEarlier(folder: string, number: number, kernelLock: string)
 
 async function holderOf(folder: string, number: number, own: ProcessIdentity): Promise<LockHolder | undefined> {
   const claim = await readClaim(claimPath(folder, number));
-  if (claim === undefined) return undefined;
+  if (claim === undefined || abandoned.has(claim.kernelLock)) return undefined;
   const { pid, kernelLock } = claim;
   const isElsewhere = isInOtherContainer(claim, own);
   const holder = { pid, number, description: `process ${pid}${isElsewhere ? " of another container" : ""}` };

@@ -11,7 +11,7 @@ import { hasDataFolder, markAsRestored, roleOfFolder, setAside } from "../../bas
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import { syncAll } from "../../base/runtime/file-group.js";
-import { takeLock } from "../../base/runtime/lock.js";
+import { isLockEntry, takeLock } from "../../base/runtime/lock.js";
 import { isWindows } from "../../base/runtime/windows-files.js";
 import { type Manifest, badBackup, unpack } from "./archive.js";
 import { hashed, rolesWithin } from "./backup.js";
@@ -60,6 +60,7 @@ export async function restore(
     failpoint("restore.before-rename");
     if (isTaken) {
       await expectRole(folder, manifest.role);
+      await expectUnused(folder);
       await carryRevocations(folder, draft);
       // Windows renames no folder with an open file, so the rename fails there if another process takes the lock.
       if (isWindows()) await lock?.release();
@@ -126,6 +127,18 @@ async function prepareAcme(folder: string, draft: string): Promise<void> {
     if (!existsSync(restored) && !existsSync(replaced)) continue;
     const { restoreAcmeFolder } = await import("../../ca/node/acme/records/folder.js");
     await restoreAcmeFolder(restored, replaced);
+  }
+}
+
+/** Validators of `up` and parts of a registrar's folder have locks of their own. @throws SwarmkeepError `folder-locked` */
+async function expectUnused(folder: string): Promise<void> {
+  try {
+    const entries = [...walk(folder, () => true)].filter(({ name, path }) => isLockEntry(name) && path !== name);
+    for (const inner of new Set(entries.map(({ path }) => dirname(path))))
+      await (await takeLock(join(folder, inner))).release();
+  } catch (error) {
+    // A damaged folder is the usual reason for a restore.
+    if (error instanceof SwarmkeepError && error.code === "folder-locked") throw error;
   }
 }
 

@@ -8,10 +8,7 @@ export interface DailyFeesOptions {
 }
 
 export function dailyFeesOption(): Option {
-  return new Option(
-    "--daily-fees <amount>",
-    "limit for the fees of its transactions in any 24 hours (default: 2ETH; none on a development chain)",
-  );
+  return new Option("--daily-fees <amount>", "limit for the fees of its transactions in any 24 hours (default: none)");
 }
 
 /** Returns wei. @throws SwarmkeepError `bad-amount` */

@@ -335,7 +335,11 @@ export class KeyFolder {
    */
   alone<T>(work: () => Promise<T>, milliseconds = WAITING_MILLISECONDS): Promise<T> {
     return this.#changes.run(async () => {
-      const lock = await whileLocked(() => openDataFolder(this.path, KEYS_ROLE), milliseconds);
+      // The record of spending has a lock of its own.
+      const lock = await whileLocked(
+        () => openDataFolder(this.path, KEYS_ROLE, ([first]) => first !== "spending"),
+        milliseconds,
+      );
       return work().finally(() => lock.close());
     });
   }

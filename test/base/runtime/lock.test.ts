@@ -49,6 +49,18 @@ describe("the lock of a folder", () => {
   const claimOf = async (number: number) => JSON.parse(await readFile(join(folder, `lock.${number}`), "utf8"));
   const plant = (claim: object) => writeFile(join(folder, "lock.7"), JSON.stringify(claim));
 
+  it("is taken again by a process that could not release it", async () => {
+    const lock = await takeLock(folder);
+    const full = mock.method(fs.promises, "rename", () =>
+      Promise.reject(Object.assign(new Error(), { code: "ENOSPC" })),
+    );
+    syncBuiltinESMExports();
+    expect(await codeOf(lock.release())).to.equal("disk-full");
+    full.mock.restore();
+    syncBuiltinESMExports();
+    await (await takeLock(folder)).release();
+  });
+
   it("has one holder at a time among many rivals, and leaves one file", async () => {
     let holders = 0;
     const rivals = Array.from({ length: 12 }, async () => {

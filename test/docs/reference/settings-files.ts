@@ -53,7 +53,7 @@ export const VALIDATOR = {
     "stake of each registration; it [pays no more](../spending.md#stake)",
   ],
   monthlyStakes: ["number", 3, "stakes that it pays in any 30 days, 0 to 100"],
-  dailyFeesWei: ["digits as text", "2 ether", "[limit of its fees](../spending.md#fees) in any 24 hours"],
+  dailyFeesWei: ["digits as text", "no limit", "[limit of its fees](../spending.md#fees) in any 24 hours"],
   maximumFeeGwei: ["number", 500, "highest price for a unit of gas, 1 to 1,000,000"],
   postEvery: [
     "number or `auto`",

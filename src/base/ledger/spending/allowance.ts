@@ -7,13 +7,11 @@ import { type Transaction, formatEther } from "ethers";
 import { type Clock, systemClock } from "../../runtime/clock.js";
 import type { Logger } from "../../runtime/log.js";
 import { SwarmkeepError } from "../../statements/errors.js";
-import { DEVELOPMENT_CHAINS } from "../development-chain.js";
 import type { Endpoint } from "../endpoint.js";
 import { LedgerError } from "../errors.js";
 import { type Spent, changeSpent, readSpent } from "./spent.js";
 import { type Daemon, type Purpose, purposesOf } from "./unasked.js";
 
-const DEFAULT_DAILY_FEES = 2n * 10n ** 18n;
 /** The first registration, a move, and one repetition of either. */
 const DEFAULT_MONTHLY_STAKES = 3;
 const HOUR = 3_600_000;
@@ -25,7 +23,7 @@ export interface AllowanceOptions {
   readonly daemon: Daemon;
   /** For the record of what was spent. */
   readonly folder: string;
-  /** Wei in any 24 hours. By default `DEFAULT_DAILY_FEES`, and no limit on a development chain. */
+  /** Wei in any 24 hours. There is no default: no amount suits every currency, and one too low costs stake. */
   readonly dailyFees?: bigint | undefined;
   /** Returns the highest stake in wei; by default no stake is paid. */
   readonly stake?: () => Promise<bigint>;
@@ -42,11 +40,15 @@ interface Intent {
   readonly action: string;
 }
 
+/** The registrar whose own ration pays for a transaction, or `none` for one that no requester can cause. */
+export type Ration = { readonly registrar: string } | "none";
+
 interface FeeTerms {
   readonly action: string;
   readonly hour: number;
   readonly dailyFees: bigint;
   readonly isReplacement: boolean;
+  readonly ration: Ration | undefined;
 }
 
 export class Allowance {
@@ -105,10 +107,9 @@ export class Allowance {
    * @param isReplacement whether it replaces a stuck one; that is not rationed, since all later ones wait for it
    * @throws LedgerError `spending-limit`, and errors of files
    */
-  async charge(transaction: Transaction, action: string, isReplacement: boolean): Promise<void> {
-    const { chainId, value, nonce, to, hash } = transaction;
-    const usual = DEVELOPMENT_CHAINS.includes(chainId) ? undefined : DEFAULT_DAILY_FEES;
-    const { folder, dailyFees = usual } = this.#options;
+  async charge(transaction: Transaction, action: string, isReplacement: boolean, ration?: Ration): Promise<void> {
+    const { value, nonce, to, hash } = transaction;
+    const { folder, dailyFees } = this.#options;
     if (dailyFees === undefined && value === 0n) return;
     const refused = await changeSpent(folder, (spent) => {
       const hour = Math.floor(this.#clock.now() / HOUR);
@@ -120,7 +121,7 @@ export class Allowance {
         this.#stakeRefusal(recent, transaction, action) ??
         (dailyFees === undefined
           ? undefined
-          : this.#countFee(spent, transaction, { action, hour, dailyFees, isReplacement }));
+          : this.#countFee(spent, transaction, { action, hour, dailyFees, isReplacement, ration }));
       if (problem === undefined && value > 0n && !recent.some((one) => one.hash === hash)) {
         spent.stakes.push({ hour, nonce, to: String(to).toLowerCase(), hash: String(hash) });
       }
@@ -152,16 +153,22 @@ export class Allowance {
   #countFee(
     spent: Spent,
     { data, nonce, gasLimit, maxFeePerGas }: Transaction,
-    { action, hour, dailyFees, isReplacement }: FeeTerms,
+    { action, hour, dailyFees, isReplacement, ration }: FeeTerms,
   ): LedgerError | undefined {
     const fee = gasLimit * (maxFeePerGas ?? 0n);
     const added = fee - (spent.nonces.find((one) => one.nonce === nonce)?.wei ?? 0n);
     if (added <= 0n) return undefined;
-    const { name = "stuck transactions", isRationed = false } = this.#purposeOf(data) ?? {};
-    const own = spent.fees.filter(({ purpose }) => purpose === name);
-    const unused = dailyFees - (sum(spent.fees) - sum(own));
-    // Half of what the other purposes leave: no flood takes the fees of a ceremony, whose absence costs stake.
-    const left = (isRationed && !isReplacement ? unused / 2n : unused) - sum(own);
+    const purpose = this.#purposeOf(data);
+    const whose = ration === undefined ? "" : ` of ${ration === "none" ? "the mesh" : ration.registrar}`;
+    const name = (purpose?.name ?? "stuck transactions") + whose;
+    const own = spent.fees.filter((one) => one.purpose === name);
+    let left = dailyFees - sum(spent.fees);
+    if (purpose?.isRationed && ration !== "none") {
+      // The last quarter is reserved for duties such as ceremonies, whose absence costs stake.
+      left -= dailyFees / 4n;
+      // A ration is half of what the others leave.
+      if (!isReplacement) left = (left + sum(own)) / 2n - sum(own);
+    }
     if (added > left) {
       const rest = `${formatEther(left > 0n ? left : 0n)} ETH for ${name}`;
       const problem = `it can cost ${formatEther(added)} ETH, and the daily limit of ${formatEther(dailyFees)} ETH leaves ${rest}`;

@@ -66,7 +66,8 @@ export async function changeSpent<T>(folder: string, change: (spent: Spent) => T
     if (after !== before) await writeAtomically(join(folder, FILE), after);
     return result;
   } finally {
-    await lock.release();
+    // The change is stored, and the next one takes over a lock that could not be released.
+    await lock.release().catch(() => undefined);
   }
 }
 

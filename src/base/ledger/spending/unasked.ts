@@ -49,15 +49,22 @@ export const PURPOSES: readonly Purpose[] = [
   {
     name: "attestation",
     daemon: "validator run",
-    functions: { attestations: ["append", "enforce", "confirmCandidates"] },
+    functions: { attestations: ["append", "confirmCandidates"] },
     isRationed: true,
   },
   {
     name: "late records",
     daemon: "validator run",
-    functions: { registry: ["adoptAgain"], revocations: ["adopt", "revokeUncopied"], shards: ["adopt"] },
+    functions: { registry: ["adoptAgain"], shards: ["adopt"] },
     isRationed: true,
   },
+  {
+    name: "late revocations",
+    daemon: "validator run",
+    functions: { revocations: ["adopt", "revokeUncopied"] },
+    isRationed: true,
+  },
+  { name: "holds", daemon: "validator run", functions: { attestations: ["enforce"] }, isRationed: true },
   { name: "shard maps", daemon: "shards run", functions: { shards: ["rotate", "replaceHolders"] } },
   { name: "key directory", daemon: "keys run", functions: { directory: ["changeRecords"] } },
 ];

@@ -174,7 +174,7 @@ class Repeater {
       signatureStruct(signature),
     ]);
     const action = "repeat lost revocations";
-    return (await sender.send({ to: context.addresses.revocations, data, action })).blockNumber;
+    return (await sender.send({ to: context.addresses.revocations, data, action, ration: "none" })).blockNumber;
   }
 
   #digest({ separators }: MemberHost["context"], entries: readonly Entry[], expiry: number): Uint8Array {

@@ -218,8 +218,11 @@ export async function submitRevocation(options: RevokingOptions, body: Uint8Arra
   }
   const values = [words, masks.map((mask) => toHex0x(mask)), reason, expiry, signatureStruct(signature)];
   const data = INTERFACES.revocations.encodeFunctionData("revoke", values);
+  // Batches begin at multiples of 256, so a word belongs to one fleet.
+  const fleetId = projection.batchOf(256n * BigInt(wanted.find(([, mask]) => mask !== 0n)?.[0] ?? 0))?.fleetId;
+  const ration = { registrar: projection.fleets.get(fleetId ?? 0n)?.registrar ?? "no registrar" };
   try {
-    const receipt = await sender.send({ to: context.addresses.revocations, data, action: "revoke devices" });
+    const receipt = await sender.send({ to: context.addresses.revocations, data, action: "revoke devices", ration });
     return receipt.transactionHash;
   } catch (error) {
     for (const [word, submission] of before) {

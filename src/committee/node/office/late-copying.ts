@@ -6,6 +6,7 @@ import type { Provider } from "ethers";
 
 import { type LateCall, LateRecords } from "../../../base/ledger/late-records.js";
 import type { MeshAddresses } from "../../../base/ledger/contracts.js";
+import { LedgerError } from "../../../base/ledger/errors.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
 import type { Logger } from "../../../base/runtime/log.js";
@@ -71,7 +72,12 @@ export class LateCopying {
     for (const call of calls) {
       if (!isAffordable(call)) continue;
       const { to, data, action } = call;
-      const { transactionHash, gasUsed } = await sender.send({ to, data, action });
+      const receipt = await sender.send({ to, data, action }).catch((error: unknown) => {
+        // The sender reports this. The ration of another kind may have room.
+        if (!(error instanceof LedgerError) || error.code !== "spending-limit") throw error;
+      });
+      if (receipt === undefined) continue;
+      const { transactionHash, gasUsed } = receipt;
       this.#spent.set(budgetOf(call), (this.#spent.get(budgetOf(call)) ?? 0n) + gasUsed);
       log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
     }

@@ -6,35 +6,18 @@ import type { Places } from "../../../base/ledger/places.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import type { EntrySettings } from "./membership.js";
 
-/** The registry's number for a member that has not staked; the later states have higher ones. */
-const ADMITTED = 1n;
-
 export interface StakeLimitOptions {
   readonly settings: Pick<EntrySettings, "stakeWei">;
-  readonly account: string;
-  readonly places: Pick<Places, "all" | "first">;
+  readonly places: Pick<Places, "first">;
   readonly projection: Pick<Projection, "genesis">;
   readonly provider: Provider;
 }
 
-/**
- * Without a setting, it is the minimum stake that the operator has accepted: that of the newest contracts at which the
- * validator has registered, or else of those in its mesh file. A successor cannot raise it, even once it is in office.
- */
-export async function stakeLimit({
-  settings,
-  account,
-  places,
-  projection,
-  provider,
-}: StakeLimitOptions): Promise<bigint> {
+/** Without a setting, it is the minimum stake of the contracts in the mesh file. A successor can only lower it. */
+export async function stakeLimit({ settings, places, projection, provider }: StakeLimitOptions): Promise<bigint> {
   if (settings.stakeWei !== undefined) return BigInt(settings.stakeWei);
-  let accepted = places.first;
-  for (const place of places.all.slice(1)) {
-    if ((await contractsAt(place.addresses, provider).registry.validator(account)).state > ADMITTED) accepted = place;
-  }
-  const minimum = await contractsAt(accepted.addresses, provider).anchor.minimumStake();
-  // Those are the answers of one node, while all endpoints have agreed on the projection.
+  const minimum = await contractsAt(places.first.addresses, provider).anchor.minimumStake();
+  // That is the answer of one node, while all endpoints have agreed on the projection.
   const inOffice = projection.genesis?.parameters.minimumStake ?? 0n;
   return minimum < inOffice ? minimum : inOffice;
 }

@@ -7,7 +7,7 @@ import { Transaction, Wallet, parseEther, toQuantity } from "ethers";
 import { type AnyContractName, INTERFACES } from "../../../../src/base/ledger/contracts.js";
 import type { Endpoint } from "../../../../src/base/ledger/endpoint.js";
 import { type Call, TransactionSender } from "../../../../src/base/ledger/sender.js";
-import { Allowance, type AllowanceOptions } from "../../../../src/base/ledger/spending/allowance.js";
+import { Allowance, type AllowanceOptions, type Ration } from "../../../../src/base/ledger/spending/allowance.js";
 import { codeOf } from "../../../errors.js";
 import { removeScratchFolders, scratchFolder } from "../../runtime/scratch.js";
 import { type TestChain, endpointOf, startChain } from "../support/chain.js";
@@ -39,24 +39,28 @@ describe("the allowance of a daemon", () => {
   const started = (options: Partial<AllowanceOptions> = {}): Allowance =>
     new Allowance({ daemon: "validator run", folder, stake: async () => ETHER, clock: { now: () => now }, ...options });
 
-  describe("with the default for fees", () => {
+  describe("with a limit for fees", () => {
     let next = 0;
-    function accepts({ data }: Call, ether: string, { nonce = next++, chainId = 1, isReplacement = false } = {}) {
-      const transaction = Transaction.from({ data, nonce, chainId, gasLimit: 1, maxFeePerGas: parseEther(ether) });
-      return started()
-        .charge(transaction, "test", isReplacement)
+    function accepts(
+      { data }: Call,
+      ether: string,
+      { nonce = next++, isReplacement = false, ration = undefined as Ration | undefined } = {},
+    ) {
+      const transaction = Transaction.from({ data, nonce, gasLimit: 1, maxFeePerGas: parseEther(ether) });
+      return started({ dailyFees: 2n * ETHER })
+        .charge(transaction, "test", isReplacement, ration)
         .then(
           () => true,
           (error) => (error.code === "spending-limit" ? false : Promise.reject(error)),
         );
     }
 
-    it("allows 2 ether in any 24 hours, and any amount on a development chain", async () => {
+    it("allows 2 ether in any 24 hours, and any amount without the limit", async () => {
       now += HOUR - 1;
       expect(await accepts(DEAL, "2")).to.equal(true);
       now += 24 * HOUR;
       expect(await accepts(DEAL, "0.001")).to.equal(false);
-      expect(await accepts(DEAL, "9", { chainId: 31_337 })).to.equal(true);
+      await started().charge(Transaction.from({ data: DEAL.data, gasLimit: 9, maxFeePerGas: ETHER }), "test", false);
       now += 1;
       expect(await accepts(DEAL, "2")).to.equal(true);
     });
@@ -67,10 +71,20 @@ describe("the allowance of a daemon", () => {
     });
 
     it("keeps fees for other purposes during a flood, and for a stuck transaction that holds them up", async () => {
-      expect([await accepts(REVOKE, "1", { nonce: 999 }), await accepts(REVOKE, "0.001")]).to.deep.equal([true, false]);
-      expect(await accepts(callOf("revocations", "postHead"), "0.5")).to.equal(true);
+      expect([await accepts(REVOKE, "0.75", { nonce: 999 }), await accepts(REVOKE, "0.001")]).to.deep.equal([
+        true,
+        false,
+      ]);
+      expect(await accepts(callOf("revocations", "postHead"), "0.375")).to.equal(true);
       expect(await accepts(REVOKE, "1.1", { nonce: 999, isReplacement: true })).to.equal(true);
-      expect(await accepts(DEAL, "0.4")).to.equal(true);
+      expect(await accepts(REVOKE, "1.2", { nonce: 999, isReplacement: true })).to.equal(false);
+      expect(await accepts(DEAL, "0.5")).to.equal(true);
+    });
+
+    it("lets no registrar use up the revocations of another, or the repetition of lost ones", async () => {
+      const of = (registrar: string, ether: string) => accepts(REVOKE, ether, { ration: { registrar } });
+      expect([await of("a", "0.75"), await of("a", "0.01"), await of("b", "0.25")]).to.deep.equal([true, false, true]);
+      expect(await accepts(REVOKE, "1", { ration: "none" })).to.equal(true);
     });
 
     it("is shared by daemons of one folder", async () => {
@@ -183,7 +197,7 @@ describe("the allowance of a daemon", () => {
         if (last !== undefined && last.hash === previous?.hash) mining ??= chain.rpc("evm_mine");
         return result;
       };
-      await send(REVOKE, started({ dailyFees: 2n * dailyFees }), 5);
+      await send(REVOKE, started({ dailyFees: (8n * dailyFees) / 3n }), 5);
       const last = broadcast().at(-1) as Transaction;
       expect(Number(last.gasLimit * (last.maxFeePerGas ?? 0n)) / Number(dailyFees)).to.be.within(1.7, 2);
     });

@@ -3,6 +3,7 @@
  * the members that acknowledge, lie, lag and are restored, and the lost messages. `SWARMKEEP_RECORD_SEEDS=200` runs more.
  */
 import { createHash } from "node:crypto";
+import { join } from "node:path";
 
 import { expect } from "chai";
 
@@ -10,8 +11,9 @@ import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import * as messages from "../../../../src/ca/core/replication.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
+import { type StoringMember, keyWorld } from "../../client/registrar/channel-keys/key-world.js";
 import { KIND_NAMES, type TestRecord, acknowledged, missing } from "./record-kinds.js";
-import { type Call, RecordMesh, away } from "./record-mesh.js";
+import { type Call, RecordMesh, accountOf, away } from "./record-mesh.js";
 
 const SEEDS = Number(process.env["SWARMKEEP_RECORD_SEEDS"] ?? 4);
 const ROTATIONS = 3;
@@ -69,6 +71,23 @@ async function campaign(mesh: RecordMesh, seed: number): Promise<void> {
   mesh.network = (call) =>
     draw(`${call.from} ${call.to}`) < LOST ? Promise.reject(away()) : (liars.get(call.to)?.(call) ?? call.answer());
 
+  // Members cannot copy channel keys, so the registrar's daemon delivers them over the same network.
+  const keys = await keyWorld();
+  const keyMember = (number: number) => keys.member(accountOf(number), { folder: join(mesh.pathOf(number), "psk") });
+  async function deliverKeys(): Promise<void> {
+    const lossy = async (number: number): Promise<StoringMember> => {
+      const member = await keyMember(number);
+      const isLost = () => liars.has(number) || draw(`registrar ${number}`) < LOST;
+      return { ...member, request: (request) => (isLost() ? Promise.reject(away()) : member.request(request)) };
+    };
+    const members = await Promise.all(mesh.committee.map(lossy));
+    const honest = members.filter(({ account }) => !liars.has(Number(account)));
+    for (let rounds = 0; (await Promise.all(honest.map(keys.refusedBy))).some(Boolean); rounds++) {
+      expect(rounds, "rounds of the registrar's daemon").to.be.below(20);
+      await keys.round(members);
+    }
+  }
+
   const records: TestRecord[] = [];
   const restoredIn = 1 + Math.floor(draw() * ROTATIONS);
   let highest = n;
@@ -76,6 +95,8 @@ async function campaign(mesh: RecordMesh, seed: number): Promise<void> {
     const old = mesh.committee;
     const [restored] = round === restoredIn ? pick(honestOf(old), 1) : [];
     if (restored !== undefined) await mesh.backUp(restored);
+    await keys.addBatch({ count: 1 });
+    await deliverKeys();
     // The smallest quorum, with all dishonest members in it.
     const quorum = () => [...old.filter((number) => liars.has(number)), ...pick(honestOf(old), t - f)];
     const late = pick(KIND_NAMES, 3);
@@ -108,6 +129,8 @@ async function campaign(mesh: RecordMesh, seed: number): Promise<void> {
     await mesh.stop(...old.filter((number) => !staying.includes(number)));
   }
 
+  await deliverKeys();
+  for (const number of honestOf(mesh.committee)) expect(await keys.refusedBy(await keyMember(number))).to.equal(0);
   expect(Math.min(...mesh.committee), "no first member is left").to.be.above(n);
   mesh.network = () => Promise.reject(away());
   await mesh.stop(...mesh.committee);

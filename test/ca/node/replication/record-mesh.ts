@@ -38,7 +38,7 @@ export const holder = p256Holder();
 export const { trust, first: root } = await madeChain({ meshId, now: NOW });
 const DEVICES = 300;
 
-const accountOf = (number: number): string => getAddress(toBeHex(number, 20));
+export const accountOf = (number: number): string => getAddress(toBeHex(number, 20));
 export const away = () => new SwarmkeepError("away", { kind: "network", code: "connection-refused", advice: "Wait." });
 
 export interface Call {

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { Wallet } from "ethers";
 
+import { takeLock } from "../../../../src/base/runtime/lock.js";
 import { encodeCodeUse } from "../../../../src/ca/core/est/code-use.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { HANDOVER_RETRY_SECONDS } from "../../../../src/ca/node/est/code-uses.js";
@@ -241,6 +242,8 @@ describe("replication of records", () => {
       await writeFile(join(mesh.pathOf(1), "host-names", "forged.host-names.cbor"), forged);
       await writeFile(join(mesh.pathOf(1), "codes", "damaged.code-list.cbor"), "damaged");
       await symlink("unreadable.code-list.cbor", join(mesh.pathOf(1), "codes", "unreadable.code-list.cbor"));
+      const inner = await takeLock(join(mesh.pathOf(1), "issued"));
+      expect(await codeOf(mesh.restore(1, true).finally(() => inner.release()))).to.equal("folder-locked");
       for (const number of [...FIRST, 1]) await mesh.restore(number, true);
       cutOff(...FIRST);
       await mesh.follow(...FIRST);

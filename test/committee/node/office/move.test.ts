@@ -102,8 +102,7 @@ async function optionsOf(i: number, ether?: string): Promise<MoveWatchOptions> {
     scope: "geo:u33dc",
     ...(ether && { stakeWei: String(parseEther(ether)) }),
   };
-  const stake = () =>
-    stakeLimit({ settings, account: walletOf(i).address, places: context.places, projection, provider });
+  const stake = () => stakeLimit({ settings, places: context.places, projection, provider });
   const allowance = new Allowance({ daemon: "validator run", folder: await scratchFolder(), stake });
   const sender = new TransactionSender({ endpoint, wallet: walletOf(i), pollMs: 20, allowance });
   senders.push(sender);
@@ -135,14 +134,14 @@ describe("a validator whose next contracts require a stake of 9,000 ether instea
     expect(await paid()).to.equal(parseEther("9001"));
   });
 
-  it("pays nothing after the move either, while the new minimum is the limit of those that have paid it", async () => {
+  it("pays nothing after the move either", async () => {
     for (const i of [0, 1, 2]) await step(i, "9000");
     await takeOver();
     await follow();
     const late = { ...(await optionsOf(5)), registry: next.registry };
     expect(await codeOf(ensureRegistered(late))).to.equal("spending-limit");
     expect(await paid()).to.equal(3n * minimumStake);
-    expect(await stakeLimit({ ...late, places: context.places, account: walletOf(0).address })).to.equal(minimumStake);
+    expect(await stakeLimit({ ...late, places: context.places })).to.equal(parseEther("1"));
   });
 });
 
