@@ -1,7 +1,7 @@
 /** Restores a data folder from its backup. The folder appears only when the whole archive was read and is on disk. */
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, realpathSync } from "node:fs";
-import { chmod, mkdtemp, rename, rm } from "node:fs/promises";
+import { chmod, mkdtemp, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -11,7 +11,7 @@ import { hasDataFolder, markAsRestored, roleOfFolder, setAside } from "../../bas
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import { syncAll } from "../../base/runtime/file-group.js";
-import { isLockEntry, takeLock } from "../../base/runtime/lock.js";
+import { lockHolder, takeLock } from "../../base/runtime/lock.js";
 import { isWindows } from "../../base/runtime/windows-files.js";
 import { type Manifest, badBackup, unpack } from "./archive.js";
 import { hashed, rolesWithin } from "./backup.js";
@@ -132,13 +132,11 @@ async function prepareAcme(folder: string, draft: string): Promise<void> {
 
 /** Validators of `up` and parts of a registrar's folder have locks of their own. @throws SwarmkeepError `folder-locked` */
 async function expectUnused(folder: string): Promise<void> {
-  try {
-    const entries = [...walk(folder, () => true)].filter(({ name, path }) => isLockEntry(name) && path !== name);
-    for (const inner of new Set(entries.map(({ path }) => dirname(path))))
-      await (await takeLock(join(folder, inner))).release();
-  } catch (error) {
-    // A damaged folder is the usual reason for a restore.
-    if (error instanceof SwarmkeepError && error.code === "folder-locked") throw error;
+  // A damaged folder is the usual reason for a restore, so other errors are ignored.
+  const entries = await readdir(folder, { withFileTypes: true }).catch(() => []);
+  for (const inner of entries.filter((entry) => entry.isDirectory()).map(({ name }) => join(folder, name))) {
+    if (await lockHolder(inner).catch(() => undefined)) await (await takeLock(inner)).release();
+    await expectUnused(inner);
   }
 }
 

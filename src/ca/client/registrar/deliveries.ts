@@ -75,7 +75,7 @@ function expectQuorum(given: readonly Delivery[], t: number, what: string): read
 }
 
 /**
- * Posts `body` to the other registered validators. Only those that run Swarmkeep 0.3.0 or earlier need this, because
+ * Posts `body` to the other validators that can be drawn. Only those that run Swarmkeep 0.3.0 or earlier need this, because
  * they do not read the previous committee when they take office.
  * @param given the result of `deliver`
  */
@@ -90,7 +90,11 @@ export async function deliverToCandidates(
     (account) => !members.has(account.toLowerCase()),
   );
   const message: Message = { method: "POST", path, body };
-  await Promise.allSettled(others.map((account) => postTo(ledger, account, message, TIMEOUT_MILLISECONDS.candidate)));
+  async function postIfEligible(account: string): Promise<void> {
+    if ((await ledger.contracts.registry.eligibleAmong([account])) === 0n) return;
+    await postTo(ledger, account, message, TIMEOUT_MILLISECONDS.candidate);
+  }
+  await Promise.allSettled(others.map(postIfEligible));
 }
 
 async function postTo(

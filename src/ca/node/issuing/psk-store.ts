@@ -25,7 +25,13 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
 import { FileUses } from "./file-uses.js";
 import type { Projection } from "../../../base/ledger/projection.js";
-import { type MeshContext, type SigningStatus, expectOfRegistrar, recover } from "../../../committee/node/published.js";
+import {
+  type MeshContext,
+  type SigningStatus,
+  canonicalSignature,
+  expectOfRegistrar,
+  recover,
+} from "../../../committee/node/published.js";
 
 const PURPOSE = "pre-shared keys";
 /** Subfolder for messages that name their recipient. Versions before 0.4.0 could not decode them, and ignore it. */
@@ -148,7 +154,7 @@ export class PskStore {
     const { expiry, keys, signature } = message;
     const { keysHash, digest } = this.#digestOf(message);
     const from: KeyFile = { path, isAddressed: message.recipient !== undefined, expiry, hash: bytesToHex(keysHash) };
-    const signer = recover(digest, signature);
+    const signer = recover(digest, canonicalSignature(signature));
     const kept = this.#keys.get(signer) ?? new Map<number, KeptKey>();
     this.#keys.set(signer, kept);
     this.#files.count(path, 0);

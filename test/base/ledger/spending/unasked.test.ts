@@ -51,7 +51,9 @@ describe("the transactions that daemons send unasked", () => {
         if (!constant && encoders.some(({ text }) => named.test(text))) encoded.add(name);
       });
     }
-    expect([...encoded]).to.have.members(PURPOSES.filter(({ daemon }) => daemon === "validator run").flatMap(namesOf));
+    expect([...encoded]).to.have.members([
+      ...new Set(PURPOSES.filter(({ daemon }) => daemon === "validator run").flatMap(namesOf)),
+    ]);
   });
 
   it("have no sender without an allowance, outside the code of commands and of development chains", () => {
