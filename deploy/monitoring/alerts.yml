@@ -123,6 +123,13 @@ groups:
         annotations:
           summary: "No quorum has the channel keys of {{ $value }} batches of fleet {{ $labels.fleet }}"
           description: "Devices with these pre-shared keys cannot enrol. `swarmkeep fleet list` gives the remedy."
+      - alert: SwarmkeepChannelKeysUnchecked
+        expr: swarmkeep_fleet_key_check_errors_count > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Registrar {{ $labels.instance }} cannot check the channel keys of some batches"
+          description: "`swarmkeep fleet list` prints the errors."
       - alert: SwarmkeepFleetsUnread
         expr: time() - swarmkeep_fleet_read_timestamp_seconds > 1800
         for: 15m

@@ -15,6 +15,7 @@ tests:
       - { series: 'swarmkeep_fleet_read_timestamp_seconds{instance="b"}', values: "0+900x100" }
       - { series: 'swarmkeep_fleet_missing_channel_keys_count{fleet="1"}', values: "0x94 20x5" }
       - { series: 'swarmkeep_fleet_blocked_batches_count{fleet="1"}', values: "0x94 1x5" }
+      - { series: 'swarmkeep_fleet_key_check_errors_count{instance="a"}', values: "0x94 1x5" }
       # Just after a rotation.
       - { series: 'swarmkeep_fleet_missing_channel_keys_count{fleet="2"}', values: "0x99 20" }
     promql_expr_test:
@@ -27,5 +28,6 @@ tests:
           - { labels: '{alertname="SwarmkeepDevicesOverdue", fleet="1"}', value: 1 }
           - { labels: '{alertname="SwarmkeepDevicesNeverEnrolled", fleet="2"}', value: 1 }
           - { labels: '{alertname="SwarmkeepChannelKeysMissing", fleet="1"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepChannelKeysUnchecked", instance="a"}', value: 1 }
           - { labels: '{alertname="SwarmkeepEnrolmentBlocked", fleet="1"}', value: 1 }
           - { labels: '{alertname="SwarmkeepFleetsUnread", instance="a"}', value: 1 }

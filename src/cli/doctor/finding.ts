@@ -20,6 +20,7 @@ export type Check =
   | "registration"
   | "reachability"
   | "signing"
+  | "batches"
   | "channel-keys"
   | "certificate";
 

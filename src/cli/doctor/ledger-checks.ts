@@ -9,9 +9,11 @@ import { LedgerSource } from "../../base/ledger/source.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { issuerStatus } from "../../ca/cli/mesh-issuer.js";
+import { absentBatches } from "../../ca/client/registrar/batch-places.js";
 import { checkKeys } from "../../ca/client/registrar/channel-keys/service.js";
 import { accountOf } from "../../committee/cli/mesh/next.js";
 import { type MeshLedger, blockTime, withLedger } from "../../committee/client/ledger.js";
+import { readMeshState } from "../../committee/client/mesh/mesh-state.js";
 import { type MeshStatus, meshStatus } from "../../committee/client/mesh/mesh-status.js";
 import { balanceOf, fundsOf, gasPriceOf, memberGas, roughEther } from "../../committee/client/mesh/running-costs.js";
 import { HistoryMark } from "../../committee/node/chain/history-mark.js";
@@ -153,7 +155,20 @@ async function checkMember({ path, role }: Examined, ledger: MeshLedger, status:
     return (funds.daysLeft === 0 ? problem : warning)("balance", `the account ${account} ${funds.warning}`, remedy);
   });
   const keys = role === "registrar" ? await attempt("channel-keys", () => checkChannelKeys(mesh, account, path)) : [];
-  return [...history, ...balance, ...keys, ...(role === "validator" ? standingOf(member) : [])];
+  const batches = role === "registrar" ? await attempt("batches", () => checkBatches(ledger, account, path)) : [];
+  return [...history, ...balance, ...batches, ...keys, ...(role === "validator" ? standingOf(member) : [])];
+}
+
+async function checkBatches(ledger: MeshLedger, account: string, path: string): Promise<Finding[]> {
+  const absent = await absentBatches((await readMeshState(ledger)).projection, account, join(path, "batches"));
+  return [...new Set(absent.map(({ fleetId }) => fleetId))].map((fleet) => {
+    const numbers = absent.filter(({ fleetId }) => fleetId === fleet).map(({ batch }) => batch);
+    return warning(
+      "batches",
+      `this folder lacks batches of fleet ${fleet}, so their channel keys are neither checked nor sent: ${numbers.join(", ")}`,
+      "If they have pre-shared keys, copy their folders into `batches` from a backup or from their previous registrar.",
+    );
+  });
 }
 
 async function checkChannelKeys(mesh: MeshFile, address: string, path: string): Promise<Finding[]> {

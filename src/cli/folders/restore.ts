@@ -62,6 +62,7 @@ export async function restore(
       await expectRole(folder, manifest.role);
       await expectUnused(folder);
       await carryRevocations(folder, draft);
+      await keepWithheld(folder, draft);
       // Windows renames no folder with an open file, so the rename fails there if another process takes the lock.
       if (isWindows()) await lock?.release();
       aside = await setAside(folder);
@@ -115,6 +116,15 @@ async function carryRevocations(folder: string, draft: string): Promise<void> {
     await SeenRevocations.carry(join(folder, inner, name), join(draft, inner, name));
     const { carryRecords } = await import("../../ca/node/replication/carrying.js");
     await carryRecords(join(folder, inner), join(draft, inner));
+  }
+}
+
+/** Keeps registrars from sending channel keys that were withheld after the backup. */
+async function keepWithheld(folder: string, draft: string): Promise<void> {
+  for (const [inner, role] of await rolesWithin(draft)) {
+    if (role !== "registrar") continue;
+    const { carryWithholding } = await import("../../ca/client/registrar/channel-keys/keyed-batch.js");
+    await carryWithholding(join(folder, inner, "batches"), join(draft, inner, "batches"));
   }
 }
 

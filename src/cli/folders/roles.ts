@@ -74,6 +74,7 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
   registrar: [
     "Batches that were provisioned after the backup are missing; their devices can still be revoked by index.",
     "If `swarmkeep shards delegate --replace` was used since, run it again.",
+    "If `swarmkeep fleet keys NAME --withhold` was used since, run it again before you start a daemon.",
   ],
   keys: [
     "Settings, mounts and tokens of the transit API are those of the backup: repeat later changes.",

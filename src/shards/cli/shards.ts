@@ -281,7 +281,7 @@ async function serve(
         { event: "started", fleetId, intervalSeconds },
         `started      checks the shards of fleet ${fleetId} and their holders every ${intervalSeconds} s, and reports changes; Ctrl-C stops it`,
       );
-      await Promise.all([
+      const loops = [
         keepShards(
           { turn, changes, clock: systemClock, intervalSeconds, onEvent: (event) => tell(context, event) },
           controller.signal,
@@ -291,7 +291,10 @@ async function serve(
           { fleetId, passphrases, onEvent: (event) => printKeyEvent(context, event) },
           controller.signal,
         ),
-      ]);
+      ];
+      // If one fails, the other one ends before the folder is closed.
+      await Promise.allSettled(loops.map((loop) => loop.finally(stop)));
+      await Promise.all(loops);
     };
     await withTurns(context, fleetId, keep, { dailyFees: dailyFeesOf(options) });
   } finally {

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 
 import { JOIN_METHOD_BITS } from "../../client/device/provisioning.js";
 import { type BatchFolder, openBatchFolder } from "../../client/registrar/batch-folder.js";
-import { keyedPositions, withhold } from "../../client/registrar/channel-keys/keyed-batch.js";
+import { endWithholding, keyedPositions, release, withhold } from "../../client/registrar/channel-keys/keyed-batch.js";
 import { range, rebaseBatch, writeProvisioning } from "../../client/registrar/factory.js";
 import { expectX509, policyOf } from "../../client/registrar/fleet-policy.js";
 import {
@@ -11,6 +11,7 @@ import {
   type Registered,
   appendBatch,
   nextBase,
+  placeOf,
   registerFleet,
   uploadChannelKeys,
 } from "../../client/registrar/registrar.js";
@@ -134,7 +135,9 @@ async function onLedger(
       const found = await openBatchFolder(batchPath(registrar, name));
       const base = await nextBase(ledger);
       const moves = rebase && found.facts.registered === undefined && found.facts.base !== base;
-      const batch = moves ? await rebaseBatch(found, base, provisioning) : found;
+      // A killed command or a restore can leave a registered batch without the record of its place.
+      const batch =
+        moves && (await placeOf(ledger, found)) === undefined ? await rebaseBatch(found, base, provisioning) : found;
       const registered = await work(ledger, registrar, batch);
       const { facts, file } = registered.batch;
       await writeProvisioning(file, await batch.records(), facts, provisioning, range(facts.deliveries));
@@ -223,7 +226,7 @@ async function sendKeys(
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {
       const batch = await openBatchFolder(batchPath(registrar, name));
-      const fleetId = batch.facts.registered?.fleetId;
+      const fleetId = (batch.facts.registered ?? (await placeOf(ledger, batch)))?.fleetId;
       if (fleetId === undefined) {
         throw new SwarmkeepError(`the batch ${name} is not registered yet`, {
           kind: "usage",
@@ -231,6 +234,8 @@ async function sendKeys(
           advice: `Run \`swarmkeep fleet register ${name}\` first.`,
         });
       }
+      await release(batch, registrar.address);
+      await endWithholding(batch);
       const uploads = await handOver(
         ledger,
         registrar,

@@ -35,7 +35,7 @@ export function registerRun(group: Command): void {
     .option("--listen <host:port>", "also serve /metrics and /health")
     .option(
       "--interval <time>",
-      `time between two readings of the metrics; keys are checked at least every ${ROUND_SECONDS} s`,
+      `time between two readings of the metrics; the pause between two checks of keys is at most ${ROUND_SECONDS} s`,
       "5m",
     )
     .addOption(devicePassphraseOption())
@@ -56,7 +56,13 @@ const intervalOf = ({ interval }: RunOptions): number =>
 
 async function read(registrar: RegistrarFolder, gauges: FleetMetrics): Promise<void> {
   await withFleetAnswers(registrar, async (answers) => {
-    gauges.readKeys(await checkKeys(keyFolderOf(registrar)));
+    gauges.readKeys(
+      await checkKeys(keyFolderOf(registrar)).catch((error: unknown) => ({
+        holdings: [],
+        shortages: [],
+        unread: [error],
+      })),
+    );
     await gauges.read(answers);
   });
 }
@@ -94,6 +100,8 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
     const url = `http://${options.listen}/metrics`;
     context.print({ url }, `metrics      ${url}`);
     const delivering = deliver();
+    // The error is thrown below, once the server is closed.
+    delivering.catch(() => stopping.abort());
     while (!stopping.signal.aborted) {
       problem = await read(registrar, gauges).then(
         () => undefined,
@@ -102,6 +110,7 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
       if (problem !== undefined) warn(context, problem);
       await pause(1_000 * interval, stopping.signal);
     }
-    await Promise.all([delivering, server.close()]);
+    await server.close();
+    await delivering;
   });
 }

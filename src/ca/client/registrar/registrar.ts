@@ -14,7 +14,8 @@ import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { type StatementName, type StatementValues, statementDigest } from "../../../base/statements/eip712.js";
 import type { ContractName } from "../../../base/ledger/contracts.js";
 import type { BatchFolder } from "./batch-folder.js";
-import { endWithholding, keyedPositions, release } from "./channel-keys/keyed-batch.js";
+import { placeIn } from "./batch-places.js";
+import { keyedPositions, release } from "./channel-keys/keyed-batch.js";
 import { keyMembers } from "./channel-keys/members.js";
 import { deliverKeys } from "./channel-keys/round.js";
 import { expectRoom, grantOf } from "./grants.js";
@@ -146,13 +147,11 @@ async function afterwards(ledger: MeshLedger, batch: BatchFolder, receipt: Recei
   throw baseMoved(batch, await nextBase(ledger));
 }
 
-async function placeOf(ledger: MeshLedger, batch: BatchFolder): Promise<Registered | undefined> {
-  const { facts } = batch;
-  const found = (await readMeshState(ledger)).projection.batchOf(BigInt(facts.base));
-  if (found?.manifestRoot !== toHex0x(facts.manifestRoot) || Number(found.base) !== facts.base) return undefined;
-  const [fleetId, number] = [Number(found.fleetId), Number(found.batch)];
-  const saved = await batch.save({ ...facts, registered: { fleetId, batch: number } });
-  return { batch: saved, fleetId, receipt: undefined };
+/** Looks a batch up on the ledger, and records its place in its folder. */
+export async function placeOf(ledger: MeshLedger, batch: BatchFolder): Promise<Registered | undefined> {
+  const registered = placeIn((await readMeshState(ledger)).projection, batch.facts);
+  if (registered === undefined) return undefined;
+  return { batch: await batch.save({ ...batch.facts, registered }), fleetId: registered.fleetId, receipt: undefined };
 }
 
 /** Signs an EIP-712 statement with the registrar's account: r | s | v, 65 bytes. */
@@ -174,7 +173,7 @@ export interface Upload {
   readonly error: unknown;
 }
 
-/** Releases a registered batch for the registrar's daemon, and sends its channel keys to the members that lack them. */
+/** Sends the channel keys of a released batch to the members that lack them, and to all before Swarmkeep 0.4.0. */
 export async function uploadChannelKeys(
   ledger: MeshLedger,
   validators: Validators,
@@ -185,8 +184,6 @@ export async function uploadChannelKeys(
   }: { readonly wallet: Account; readonly sealer: Sealer; readonly passphrases?: readonly string[] },
   { batch, fleetId }: Registered,
 ): Promise<readonly Upload[]> {
-  await release(batch, wallet.address);
-  await endWithholding(batch);
   const holdings = await deliverKeys({
     wallet,
     sealer,
@@ -197,8 +194,24 @@ export async function uploadChannelKeys(
     batches: [{ batch, fleetId, positions: await keyedPositions(batch) }],
     members: await keyMembers(ledger, validators),
     f: validators.quorum.f,
+    suppliesOutdated: true,
   });
-  return holdings.map(({ member, held = 0, error }) => ({ account: member.account, keys: held, error }));
+  return holdings.map(({ member, held = 0, isReleased, error }) => ({
+    account: member.account,
+    keys: held,
+    error: isReleased ? error : notReleased(),
+  }));
+}
+
+function notReleased(): SwarmkeepError {
+  return new SwarmkeepError(
+    "no keys were sent: the batch is withheld, or `fleet keys` has not released it for this account",
+    {
+      kind: "refused",
+      code: "keys-withheld",
+      advice: "Run `swarmkeep fleet keys NAME`, unless a thief may have the keys.",
+    },
+  );
 }
 
 type Batch = Omit<AppendedBatch, "blockNumber">;

@@ -24,18 +24,23 @@ export class FleetMetrics {
   );
   readonly #blocked = this.metrics.gauge(
     "swarmkeep_fleet_blocked_batches_count",
-    "Batches whose channel keys no quorum of members has",
+    "Batches of which no quorum of members has any channel key",
     ["fleet"],
+  );
+  readonly #keyErrors = this.metrics.gauge(
+    "swarmkeep_fleet_key_check_errors_count",
+    "Errors that kept channel keys from being checked in the last reading",
   );
   /** Fleets that ever had channel keys to report, so that their numbers return to 0. */
   readonly #keyed = new Set<number>();
   readonly #read = this.metrics.gauge("swarmkeep_fleet_read_timestamp_seconds", "Time of the last complete reading");
 
-  /** @throws the error of a batch that was not read, and keeps the previous values then */
+  /** After an error, fleets of which no batch was checked keep their previous values: zeros would end an alert. */
   readKeys({ holdings, shortages, unread }: KeyState): void {
-    if (unread.length > 0) throw unread[0];
-    for (const { keyed } of holdings) this.#keyed.add(keyed.fleetId);
-    for (const fleet of this.#keyed) {
+    this.#keyErrors.set(unread.length);
+    const checked = new Set(holdings.map(({ keyed }) => keyed.fleetId));
+    for (const fleet of checked) this.#keyed.add(fleet);
+    for (const fleet of unread.length > 0 ? checked : this.#keyed) {
       const own = shortages.filter((one) => one.fleet === fleet);
       const missing = own.reduce((sum, { keys }) => sum + keys, 0);
       this.#missingKeys.set({ fleet }, missing);

@@ -1,12 +1,16 @@
 /** A registered batch whose devices have pre-shared keys, and whether its channel keys may be sent unasked. */
+import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
+import { join } from "node:path";
 
 import { makeFolder, readIfPresent, writeAtomically } from "../../../../base/runtime/atomic-file.js";
 import { JOIN_METHOD } from "../../../../base/statements/cose.js";
-import { type BatchFolder, CHANNEL_KEYS_FOLDER, RECORD_LENGTH } from "../batch-folder.js";
+import { type BatchFolder, CHANNEL_KEYS_FOLDER, RECORD_LENGTH, batchNames } from "../batch-folder.js";
 
 const RECORDS_AT_ONCE = 65_536;
 const WITHHELD = "withheld";
+
+type BatchFiles = Pick<BatchFolder, "file">;
 
 export interface KeyedBatch {
   readonly batch: BatchFolder;
@@ -32,8 +36,9 @@ export async function keyedPositions(batch: BatchFolder): Promise<number[]> {
  */
 const releaseOf = (registrar: string): string => `released-by-${registrar.toLowerCase()}`;
 
-export const isReleased = (batch: BatchFolder, registrar: string): Promise<boolean> =>
-  hasMark(batch, releaseOf(registrar));
+/** Whether this account may send the keys: it has released the batch, and the batch is not withheld. */
+export const isReleased = async (batch: BatchFolder, registrar: string): Promise<boolean> =>
+  (await hasMark(batch, releaseOf(registrar))) && !(await isWithheld(batch));
 
 export const release = (batch: BatchFolder, registrar: string): Promise<void> =>
   mark(batch, releaseOf(registrar), "The daemon of this account sends the channel keys of this batch.");
@@ -41,17 +46,25 @@ export const release = (batch: BatchFolder, registrar: string): Promise<void> =>
 /** Whether the batch's keys are neither sent nor reported, even if it is released. */
 export const isWithheld = (batch: BatchFolder): Promise<boolean> => hasMark(batch, WITHHELD);
 
-export const withhold = (batch: BatchFolder): Promise<void> =>
+export const withhold = (batch: BatchFiles): Promise<void> =>
   mark(batch, WITHHELD, "The channel keys of this batch are not sent.");
 
 export const endWithholding = (batch: BatchFolder): Promise<void> =>
   rm(batch.file(CHANNEL_KEYS_FOLDER, WITHHELD), { force: true });
 
+/** Withholds the restored batches that are withheld in the folder of batches that they replace, which may be damaged. */
+export async function carryWithholding(replaced: string, restored: string): Promise<void> {
+  for (const name of await batchNames(restored)) {
+    if (existsSync(join(replaced, name, CHANNEL_KEYS_FOLDER, WITHHELD)))
+      await withhold({ file: (...names) => join(restored, name, ...names) });
+  }
+}
+
 async function hasMark(batch: BatchFolder, name: string): Promise<boolean> {
   return (await readIfPresent(batch.file(CHANNEL_KEYS_FOLDER, name))) !== undefined;
 }
 
-async function mark(batch: BatchFolder, name: string, meaning: string): Promise<void> {
+async function mark(batch: BatchFiles, name: string, meaning: string): Promise<void> {
   await makeFolder(batch.file(CHANNEL_KEYS_FOLDER));
   await writeAtomically(batch.file(CHANNEL_KEYS_FOLDER, name), `${meaning}\n`);
 }

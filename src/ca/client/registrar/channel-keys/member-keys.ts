@@ -18,6 +18,9 @@ import {
 import { channelKeys, encodeChannelKeys } from "../factory.js";
 import type { KeyedBatch } from "./keyed-batch.js";
 
+/** Limit of the deliveries that an error names. */
+const NAMED_DELIVERIES = 10;
+
 export interface KeySecrets {
   readonly meshId: Uint8Array;
   /** Of the registrar's folder. */
@@ -40,25 +43,33 @@ export function storedKeys(
   });
 }
 
-/**
- * Returns the keys by position, without those whose delivery was erased. The caller must erase them.
- * @throws SwarmkeepError `deliveries-sealed`, and those of files
- */
+export interface MemberKeys {
+  /** By position. The caller must erase them. */
+  readonly keys: Map<number, Uint8Array>;
+  /** Why some keys are left out. */
+  readonly error?: unknown;
+}
+
+/** Returns all keys that are stored or can be derived. @throws SwarmkeepError for the file of the stored keys */
 export async function memberKeys(
   { batch, positions }: KeyedBatch,
   account: string,
   { meshId, sealer, passphrases }: KeySecrets,
-): Promise<Map<number, Uint8Array>> {
+): Promise<MemberKeys> {
   const stored = await storedKeys(batch, sealer, account);
   const keys = new Map(stored);
-  if (keys.size === positions.length) return keys;
-  const deliveries = await openDeliveries(batch, passphrases).catch((error: unknown) => {
-    if (keys.size === 0) throw error;
-  });
-  if (deliveries === undefined) return keys;
+  if (keys.size === positions.length) return { keys };
+  let deliveries: Sealer;
+  try {
+    deliveries = await openDeliveries(batch, passphrases);
+  } catch (error) {
+    return { keys, error };
+  }
   try {
     for (const position of positions.filter((one) => !keys.has(one))) {
-      const whole = await readPreSharedKey(deliveries, (name) => batch.file(...deliveryPath(position), name));
+      const whole = await readPreSharedKey(deliveries, (name) => batch.file(...deliveryPath(position), name)).catch(
+        () => undefined,
+      );
       if (whole !== undefined) keys.set(position, validatorPreSharedKey(whole, meshId, fromHex0x(account)));
       whole?.fill(0);
     }
@@ -72,7 +83,19 @@ export async function memberKeys(
       .write(batch.file(...channelKeysPath(account)), channelKeysPurpose(account), list)
       .finally(() => list.fill(0));
   }
-  return keys;
+  const lost = positions.filter((one) => !keys.has(one));
+  return { keys, error: lost.length === 0 ? undefined : unreadable(lost) };
+}
+
+function unreadable(positions: readonly number[]): SwarmkeepError {
+  const names = positions.slice(0, NAMED_DELIVERIES).map((one) => deliveryPath(one).join("/"));
+  if (positions.length > names.length) names.push(`and ${positions.length - names.length} more`);
+  return new SwarmkeepError(`the pre-shared keys of these deliveries are erased or unreadable: ${names.join(", ")}`, {
+    kind: "environment",
+    code: "key-missing",
+    advice:
+      "Restore the deliveries; other devices are not affected. If no device of the batch will enrol again, run `swarmkeep fleet keys NAME --withhold`.",
+  });
 }
 
 async function openDeliveries(batch: BatchFolder, passphrases: readonly string[]): Promise<Sealer> {

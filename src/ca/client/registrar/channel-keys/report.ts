@@ -13,7 +13,7 @@ export type Shortage = {
   readonly members: readonly string[];
   /** Sum over these members. */
   readonly keys: number;
-  /** Whether so many members are known to lack keys that the others are no quorum. */
+  /** Whether so many members are known to have no key of the batch that the others are no quorum. */
   readonly blocksEnrolment: boolean;
   readonly message: string;
   readonly remedy: string;
@@ -34,7 +34,8 @@ export function shortagesOf(holdings: readonly Holding[], t: number): Shortage[]
 function shortageOf(keyed: KeyedBatch, all: readonly Holding[], t: number): Shortage {
   const batch = basename(keyed.batch.path);
   const lacking = all.filter((one) => missingOf(one) > 0);
-  const blocksEnrolment = all.length - lacking.filter(({ held }) => held !== undefined).length < t;
+  const blocksEnrolment =
+    all.length - lacking.filter(({ held, unconfirmed = 0 }) => held === 0 && unconfirmed === 0).length < t;
   const count = `${all.length - lacking.length} of ${all.length} members confirm the channel keys of batch ${batch}`;
   return {
     fleet: keyed.fleetId,
@@ -48,8 +49,10 @@ function shortageOf(keyed: KeyedBatch, all: readonly Holding[], t: number): Shor
 }
 
 function describe(holding: Holding): string {
-  const { member, held, error } = holding;
-  const state = held === undefined ? "was not checked" : `lacks ${missingOf(holding)}`;
+  const { member, held, unconfirmed = 0, error } = holding;
+  const lack =
+    unconfirmed >= missingOf(holding) ? `has ${missingOf(holding)} unconfirmed` : `lacks ${missingOf(holding)}`;
+  const state = held === undefined ? "was not checked" : lack;
   return `${member.account} ${state}${error instanceof Error ? ` (${error.message})` : ""}`;
 }
 
@@ -57,6 +60,9 @@ function remedyOf(batch: string, lacking: readonly Holding[]): string {
   const command = `\`swarmkeep fleet keys ${batch}\``;
   if (lacking.some(({ isReleased, held }) => !isReleased && held !== undefined)) {
     return `Release the keys for this account with ${command}. If a thief may have them, add --withhold instead.`;
+  }
+  if (lacking.some(({ isOutdated, held }) => isOutdated && held === 0)) {
+    return `Run ${command}: the daemon sends nothing to members before Swarmkeep 0.4.0.`;
   }
   for (const { error } of lacking) {
     // A member's own advice is not trusted.

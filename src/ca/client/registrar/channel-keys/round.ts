@@ -1,7 +1,6 @@
 /** One round of delivery: asks each member which channel keys it has, and sends those that it lacks. */
 import { fromHex0x } from "../../../../base/encoding/hex.js";
 import { type Account, signAsAccount } from "../../../../base/ledger/account.js";
-import { SwarmkeepError } from "../../../../base/runtime/errors.js";
 import { statementDigest } from "../../../../base/statements/eip712.js";
 import { encodePreSharedKeys, keysHashOf } from "../../../core/messages.js";
 import { CA_PATH } from "../../../core/paths.js";
@@ -16,6 +15,8 @@ const LIFETIME_SECONDS = 600;
  * address, and the registrar's revocations are among them.
  */
 export const BATCHES_IN_A_ROUND = 5;
+/** Time after which a round begins no further batch for a member, since the next round waits for the slowest one. */
+const TURN_SECONDS = 10;
 /** Limit of the rounds that are left out between two attempts with the same batch and member. */
 const LONGEST_REST = 10;
 
@@ -29,6 +30,11 @@ export interface Round extends KeySecrets, Pick<Survey, "batches" | "members" | 
   /** Number of members that may lie. */
   readonly f: number;
   readonly nowSeconds: () => number;
+  /**
+   * Whether members before Swarmkeep 0.4.0 get keys. Their messages name no recipient, so any member that claims to be
+   * outdated can replace their keys with its own. Only a user's command sets this, never a daemon.
+   */
+  readonly suppliesOutdated?: boolean;
   /** Kept by the caller from round to round. */
   readonly attempts?: Attempts;
 }
@@ -51,13 +57,16 @@ export async function deliverKeys(round: Round): Promise<Delivered[]> {
   const names = new Set(lacking.map(nameOf));
   for (const name of attempts.keys()) if (!names.has(name)) attempts.delete(name);
   const countOf = (one: Holding): number => attempts.get(nameOf(one))?.count ?? 0;
-  const due = lacking
-    .filter((one) => one.isReleased && one.held !== undefined && (attempts.get(nameOf(one))?.rest ?? 0) <= 0)
+  const due = holdings
+    // A probe does not try every key, so a command sends outdated members their keys whatever it has found.
+    .filter((one) => (one.isOutdated ? round.suppliesOutdated : one.held !== undefined && missingOf(one) > 0))
+    .filter((one) => one.isReleased && (attempts.get(nameOf(one))?.rest ?? 0) <= 0)
     // Batches that keep failing must not hold up the others.
     .toSorted((a, b) => countOf(a) - countOf(b));
   for (const attempt of attempts.values()) attempt.rest--;
 
   const results = new Map<Holding, Delivered>();
+  const end = round.nowSeconds() + TURN_SECONDS;
   await Promise.all(
     round.members.map(async (member) => {
       for (const one of due.filter((other) => other.member === member).slice(0, BATCHES_IN_A_ROUND)) {
@@ -65,6 +74,7 @@ export async function deliverKeys(round: Round): Promise<Delivered[]> {
         const count = countOf(one);
         attempts.set(nameOf(one), { count: count + 1, rest: Math.min(count, LONGEST_REST), error: result.error });
         results.set(one, result);
+        if (round.nowSeconds() >= end) break;
       }
     }),
   );
@@ -85,32 +95,23 @@ async function releaseEarlier(holdings: readonly Holding[], { batches, f, wallet
 /** One message suffices: a batch has fewer generated keys than a message may have. */
 async function send(holding: Holding, round: Round): Promise<Delivered> {
   const { keyed, member, held = 0, isOutdated } = holding;
-  const { fleetId, batch, positions } = keyed;
+  const { fleetId, batch } = keyed;
   const { signal } = round;
   signal?.throwIfAborted();
-  const keys = [...(await memberKeys(keyed, member.account, round))]
+  const { keys: byPosition, error } = await memberKeys(keyed, member.account, round);
+  const keys = [...byPosition]
     .map(([position, key]) => ({ index: batch.facts.base + position, key }))
     .toSorted((a, b) => a.index - b.index);
   try {
-    const error = keys.length < positions.length ? erased(positions.length - keys.length) : undefined;
-    if (keys.length <= held) return { ...holding, error };
+    if (keys.length <= (isOutdated ? 0 : held)) return { ...holding, error };
     const recipient = isOutdated ? undefined : fromHex0x(member.account);
     const expiry = round.nowSeconds() + LIFETIME_SECONDS;
     const values = { fleetId, keysHash: keysHashOf({ keys, recipient }), expiry };
     const signature = await signAsAccount(round.wallet, statementDigest(round.separator, "PreSharedKeys", values));
     const body = encodePreSharedKeys({ fleetId, expiry, keys, signature, recipient });
     await member.request({ method: "POST", path: CA_PATH.preSharedKeys, body, ...(signal && { signal }) });
-    return { ...holding, held: keys.length, isSent: true, error };
+    return { ...holding, held: keys.length, unconfirmed: 0, isSent: true, error };
   } finally {
     for (const { key } of keys) key.fill(0);
   }
-}
-
-function erased(count: number): SwarmkeepError {
-  return new SwarmkeepError(`the deliveries of ${count} devices were erased, and their pre-shared keys with them`, {
-    kind: "environment",
-    code: "key-missing",
-    advice:
-      "Restore the deliveries. If no device of the batch will enrol again, run `swarmkeep fleet keys NAME --withhold`.",
-  });
 }

@@ -1,18 +1,18 @@
 /** Checks and delivers the channel keys of all batches in a registrar's folder. */
-import { basename, join } from "node:path";
+import { basename } from "node:path";
 
-import { toHex0x } from "../../../../base/encoding/hex.js";
 import { pause, seconds, systemClock } from "../../../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../../../base/runtime/errors.js";
 import type { MeshFile } from "../../../../base/runtime/mesh-file.js";
 import type { Sealer } from "../../../../base/runtime/sealed-file.js";
 import type { Quorum } from "../../../../base/statements/quorum.js";
 import { type MeshLedger, withLedger } from "../../../../committee/client/ledger.js";
+import { readMeshState } from "../../../../committee/client/mesh/mesh-state.js";
 import { openValidators } from "../../../../committee/client/swarm-signature.js";
-import { batchNames, openBatchFolder } from "../batch-folder.js";
 import { type RegistrarFolder, batchesFolder } from "../registrar-folder.js";
-import { type KeyedBatch, isWithheld, keyedPositions } from "./keyed-batch.js";
+import type { KeyedBatch } from "./keyed-batch.js";
 import { type KeyMember, keyMembers } from "./members.js";
+import { OwnBatches } from "./own-batches.js";
 import { type Shortage, shortagesOf } from "./report.js";
 import { type Attempts, type Delivered, deliverKeys } from "./round.js";
 import { surveyKeys } from "./survey.js";
@@ -46,7 +46,7 @@ export const keyFolderOf = (registrar: RegistrarFolder): KeyFolder => ({
 
 /** Reports missing keys without sending any. @throws LedgerError; SwarmkeepError `no-committee` */
 export function checkKeys(folder: KeyFolder): Promise<KeyState> {
-  return visit(folder, new Map(), (found) =>
+  return visit(folder, new OwnBatches(), (found) =>
     surveyKeys({ ...found, registrar: folder.address, sealer: folder.sealer }),
   );
 }
@@ -68,7 +68,10 @@ export interface KeepingOptions extends Pick<KeyFolder, "fleetId"> {
   readonly onEvent: (event: KeyEvent) => void;
 }
 
-/** Delivers keys until `signal` is aborted. It holds no lock, and reads the batches and the committee in each round. */
+/**
+ * Delivers keys until `signal` is aborted. It holds no lock, and reads the batches and the committee in each round.
+ * @throws SwarmkeepError `passphrase-changed`
+ */
 export async function keepKeys(
   registrar: RegistrarFolder,
   options: KeepingOptions,
@@ -78,13 +81,15 @@ export async function keepKeys(
   const { wallet, sealer, mesh } = registrar;
   const nowSeconds = (): number => seconds(systemClock);
   const own = { wallet, sealer, meshId: mesh.meshId, passphrases, nowSeconds, signal, attempts: new Map() as Attempts };
-  const positions: Positions = new Map();
+  const known = new OwnBatches();
   /** Time of the last report, by message. */
   const reported = new Map<string, number>();
   while (!signal.aborted) {
+    // Sealing fails after a change of the passphrase, which would otherwise show only when a member lacks keys.
+    sealer.seal("trial", new Uint8Array());
     const { holdings, shortages, unread } = await visit(
       { ...keyFolderOf(registrar), fleetId },
-      positions,
+      known,
       ({ ledger, quorum, ...found }) =>
         deliverKeys({ ...own, ...found, f: quorum.f, separator: ledger.separator("fleets") }),
     ).catch((error: unknown): KeyState => ({ holdings: [], shortages: [], unread: [error] }));
@@ -125,9 +130,6 @@ export function uncheckedEvent(error: unknown): KeyEvent {
   };
 }
 
-/** By the manifest's root, so that a daemon reads the records of a batch once. */
-type Positions = Map<string, readonly number[]>;
-
 interface Found {
   readonly ledger: MeshLedger;
   readonly quorum: Quorum;
@@ -138,20 +140,17 @@ interface Found {
 /** Makes no request for a registrar without pre-shared keys. */
 async function visit(
   folder: KeyFolder,
-  known: Positions,
+  known: OwnBatches,
   work: (found: Found) => Promise<Delivered[]>,
 ): Promise<KeyState> {
-  const [all, unread]: [KeyedBatch[], unknown[]] = [[], []];
-  for (const name of await batchNames(folder.batches)) {
-    const keyed = await keyedBatch(join(folder.batches, name), known).catch(
-      (error: unknown) => void unread.push(error),
-    );
-    if (keyed !== undefined && keyed.fleetId === (folder.fleetId ?? keyed.fleetId)) all.push(keyed);
-  }
+  const unread: unknown[] = [];
+  const all = await known.stored(folder.batches, unread);
   const nothing = { holdings: [], shortages: [], unread };
   if (all.length === 0) return nothing;
   return withLedger(folder.mesh, async (ledger) => {
-    const batches = await ownBatches(ledger, folder.address, all, unread);
+    const projection = async () => (await readMeshState(ledger)).projection;
+    const own = await known.registered({ fleets: ledger.contracts.fleets, projection }, folder.address, all, unread);
+    const batches = own.filter(({ fleetId }) => fleetId === (folder.fleetId ?? fleetId));
     if (batches.length === 0) return nothing;
     const validators = await openValidators(ledger);
     try {
@@ -162,32 +161,4 @@ async function visit(
       validators.close();
     }
   });
-}
-
-async function keyedBatch(path: string, known: Positions): Promise<KeyedBatch | undefined> {
-  const batch = await openBatchFolder(path);
-  const { registered, manifestRoot } = batch.facts;
-  if (registered === undefined || (await isWithheld(batch))) return undefined;
-  const positions = known.get(toHex0x(manifestRoot)) ?? (await keyedPositions(batch));
-  known.set(toHex0x(manifestRoot), positions);
-  return positions.length === 0 ? undefined : { batch, fleetId: registered.fleetId, positions };
-}
-
-/** Leaves out fleets that have another registrar by now, or none. */
-async function ownBatches(
-  { contracts }: MeshLedger,
-  address: string,
-  all: readonly KeyedBatch[],
-  unread: unknown[],
-): Promise<KeyedBatch[]> {
-  const registrars = new Map<number, string>();
-  for (const { fleetId, batch } of all) {
-    if (registrars.has(fleetId)) continue;
-    const { registered, manifestRoot, base, count } = batch.facts;
-    await contracts.fleets.registrarOf({ fleetId, batch: registered?.batch ?? 0, manifestRoot, base, count }).then(
-      (registrar) => registrars.set(fleetId, registrar),
-      (error: unknown) => unread.push(error),
-    );
-  }
-  return all.filter(({ fleetId }) => registrars.get(fleetId)?.toLowerCase() === address.toLowerCase());
 }

@@ -9,7 +9,7 @@ import { storedKeys } from "./member-keys.js";
 import type { KeyMember } from "./members.js";
 
 /** Limits the time by which one member delays the others. */
-const SURVEY_MILLISECONDS = 60_000;
+const SURVEY_MILLISECONDS = 20_000;
 
 export interface Survey {
   /** The account. */
@@ -29,6 +29,8 @@ export interface Holding {
   readonly isReleased: boolean;
   /** Number of keys; undefined if the member gave no answer. */
   readonly held: number | undefined;
+  /** Number of further keys that came without a recipient. They work, unless they are another member's. */
+  readonly unconfirmed?: number;
   /** Whether the member answers like a version before 0.4.0. */
   readonly isOutdated: boolean;
   /** Why keys are missing, if that is known. */
@@ -65,7 +67,8 @@ async function holdingsOf(member: KeyMember, survey: Survey, released: ReadonlyS
     return unknown.map((one) => {
       const { all = 0, addressed = 0 } = counts.get(one.keyed.batch.facts.base) ?? {};
       // Keys without a recipient may be another member's. They count only in batches that an earlier version has sent.
-      return { ...one, held: one.isReleased ? addressed : all };
+      const held = one.isReleased ? addressed : all;
+      return { ...one, held, unconfirmed: Math.max(0, all - held) };
     });
   } catch (error) {
     if (!(error instanceof RemoteError) || error.status !== 404) return unknown.map((one) => ({ ...one, error }));
@@ -81,7 +84,7 @@ async function holdingsOf(member: KeyMember, survey: Survey, released: ReadonlyS
   return holdings;
 }
 
-/** Tries the first and the last key: members store whole messages, and no version sends a batch in more than two. */
+/** Tries the first and the last key. This finds a lost message, but not keys in between that another member has replaced. */
 async function probe(
   { keyed: { batch }, member }: Holding,
   sealer: Sealer | undefined,

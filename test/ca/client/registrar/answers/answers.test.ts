@@ -227,6 +227,7 @@ describe("a registrar's answers", () => {
       'swarmkeep_fleet_devices_count{fleet="1"} 8',
       'swarmkeep_fleet_overdue_devices_count{fleet="1"} 2',
       'swarmkeep_fleet_never_enrolled_devices_count{fleet="1"} 3',
+      "swarmkeep_fleet_key_check_errors_count 0",
       `swarmkeep_fleet_read_timestamp_seconds ${NOW}`,
     ]);
   });

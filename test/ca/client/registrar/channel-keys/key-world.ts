@@ -10,6 +10,7 @@ import type { Exchange } from "../../../../../src/base/net/server.js";
 import { makeFolder } from "../../../../../src/base/runtime/atomic-file.js";
 import type { MeshFile } from "../../../../../src/base/runtime/mesh-file.js";
 import { LIGHT_KDF, openSealer } from "../../../../../src/base/runtime/sealed-file.js";
+import { JOIN_METHOD } from "../../../../../src/base/statements/cose.js";
 import { readDelivery } from "../../../../../src/ca/client/device/keystore.js";
 import {
   type KeyedBatch,
@@ -52,6 +53,9 @@ export async function keyWorld() {
     projection,
     batches,
     wallet,
+    sealer,
+    /** Has the folders of the batches. */
+    folder: join(root, "batches"),
 
     /** Registers a batch as a fleet of its own. @param accounts the validators that the factory knows */
     async addBatch({
@@ -61,7 +65,7 @@ export async function keyWorld() {
     } = {}): Promise<KeyedBatch> {
       const fleetId = batches.length + 1;
       const base = 16_384 * fleetId;
-      const batch = await provisionBatch(join(root, `batch-${fleetId}`), {
+      const batch = await provisionBatch(join(root, "batches", `batch-${fleetId}`), {
         mesh: { meshId } as MeshFile,
         lots: [{ join: "pre-shared-key", count }],
         base,
@@ -81,7 +85,14 @@ export async function keyWorld() {
         const secret = await readDelivery((name) => batch.file("devices", String(position), name), devicePassphrase);
         if (secret.kind === "pre-shared-key") wholeKeys.set(base + position, secret.preSharedKey);
       }
-      registerFleet(projection, { fleetId, base, count, registrar: wallet.address });
+      registerFleet(projection, {
+        fleetId,
+        base,
+        count,
+        registrar: wallet.address,
+        manifestRoot: batch.facts.manifestRoot,
+        policy: { joinMethods: JOIN_METHOD.preSharedKey },
+      });
       await release(batch, wallet.address);
       batches.push(keyed);
       return keyed;

@@ -6,7 +6,7 @@ import { Wallet, getBytes } from "ethers";
 import type { ClientRequest } from "../../../../../src/base/net/client.js";
 import { FleetMetrics } from "../../../../../src/ca/client/registrar/answers/fleet-metrics.js";
 import { channelKeysPath } from "../../../../../src/ca/client/registrar/batch-folder.js";
-import { release } from "../../../../../src/ca/client/registrar/channel-keys/keyed-batch.js";
+import { release, withhold } from "../../../../../src/ca/client/registrar/channel-keys/keyed-batch.js";
 import type { KeyMember } from "../../../../../src/ca/client/registrar/channel-keys/members.js";
 import { shortagesOf } from "../../../../../src/ca/client/registrar/channel-keys/report.js";
 import { BATCHES_IN_A_ROUND } from "../../../../../src/ca/client/registrar/channel-keys/round.js";
@@ -16,6 +16,7 @@ import { decodePreSharedKeys, encodeKeyCounts, encodePreSharedKeys } from "../..
 import { transferFleet } from "../../../../base/ledger/support/events.js";
 import { removeScratchFolders, scratchFolder } from "../../../../base/runtime/scratch.js";
 import { codeOf } from "../../../../errors.js";
+import { NOW } from "../../../core/fixtures.js";
 import { type KeyWorld, type StoringMember, keyWorld } from "./key-world.js";
 
 const account = (number: number): string => `0x${`a${number}`.repeat(20)}`;
@@ -24,6 +25,7 @@ const answering = (member: KeyMember, method: string, answer: () => Uint8Array):
   ...member,
   request: async (request) => (request.method === method ? { body: answer() } : member.request(request)),
 });
+const COMMAND = { suppliesOutdated: true };
 const lost = (): never => {
   throw new Error("connection lost");
 };
@@ -58,7 +60,7 @@ describe("a round of channel keys", () => {
       const [backup, attempts] = [await scratchFolder(), new Map()];
       const member = await world.member(first.account, { isOutdated });
       await world.addBatch();
-      await world.round([member], { attempts });
+      await world.round([member], COMMAND);
       await cp(member.folder, backup, { recursive: true });
       await world.addBatch();
       for (const [folder, messages] of [
@@ -67,7 +69,10 @@ describe("a round of channel keys", () => {
         [await scratchFolder(), 2],
       ] as const) {
         const again = await world.member(first.account, { folder, isOutdated });
-        for (let i = 0; i < 2; i++) await world.round([again], { attempts });
+        for (let i = 0; i < 2; i++) {
+          const reported = (await world.round([again], { attempts })).filter((one) => missingOf(one) > 0);
+          if (isOutdated) await world.round([again], { ...COMMAND, batches: reported.map(({ keyed }) => keyed) });
+        }
         expect([await world.refusedBy(again), postsTo(again).length]).to.deep.equal([0, messages]);
       }
     });
@@ -123,12 +128,12 @@ describe("a round of channel keys", () => {
       await world.member(account(5), { isOutdated: true }),
       await world.member(account(6), { isOutdated: true }),
     ];
-    await world.round([first, outdated]);
-    await world.round([liar]);
+    await world.round([first, outdated], COMMAND);
+    await world.round([liar], COMMAND);
     const others = [first, members[1]!, outdated];
     for (const other of others) await other.request(postsTo(liar)[0]!);
     expect(await refused(others)).to.deep.equal([0, 2, 2]);
-    await world.round(others);
+    await world.round(others, COMMAND);
     expect(await refused([...others, await world.member(account(2))])).to.deep.equal([0, 0, 0, 0]);
   });
 
@@ -149,7 +154,7 @@ describe("a round of channel keys", () => {
   it("continues with a batch that an earlier version has sent to more than f members", async () => {
     const { batch } = await world.addBatch();
     const outdated = await Promise.all([1, 2].map((number) => world.member(account(number), { isOutdated: true })));
-    await world.round(outdated);
+    await world.round(outdated, COMMAND);
     await rm(batch.file("psk", `released-by-${world.wallet.address.toLowerCase()}`));
     const mixed = [outdated[0]!, await world.member(account(2)), ...members.slice(2)];
     await world.round(mixed);
@@ -176,6 +181,78 @@ describe("a round of channel keys", () => {
     await rename(batch.file("away"), batch.file("devices", "0"));
     await world.round(members);
     expect(await refused()).to.deep.equal([0, 0, 0, 0]);
+  });
+
+  it("signs no message without a recipient unasked, and names the command that does", async () => {
+    await world.addBatch();
+    const outdated = await world.member(account(5), { isOutdated: true });
+    expect(shortagesOf(await world.round([outdated]), 1)[0]?.remedy).to.contain("Run `swarmkeep fleet keys batch-1`");
+    expect(postsTo(outdated)).to.deep.equal([]);
+  });
+
+  it("repairs on command the keys of an outdated member that the probe does not try", async () => {
+    const { batch } = await world.addBatch({ count: 3 });
+    const outdated = await world.member(account(5), { isOutdated: true });
+    const liar = await world.member(account(6), { isOutdated: true });
+    await world.round([outdated], COMMAND);
+    for (const position of ["0", "2"]) await rm(batch.file("devices", position), { recursive: true });
+    await world.round([liar], COMMAND);
+    await outdated.request(postsTo(liar)[0]!);
+    expect(await world.refusedBy(outdated)).to.equal(1);
+    await world.round([outdated], COMMAND);
+    expect(await world.refusedBy(outdated)).to.equal(0);
+  });
+
+  it("names damaged deliveries, sends the other keys, and does not call the batch blocked", async () => {
+    const { batch } = await world.addBatch({ count: 5 });
+    for (const position of ["1", "3"]) await writeFile(batch.file("devices", position, "psk.sealed"), "");
+    const [shortage] = shortagesOf(await world.round(members), 3);
+    expect(await refused()).to.deep.equal([2, 2, 2, 2]);
+    expect(shortage?.message).to.contain("devices/1, devices/3");
+    expect(shortage?.blocksEnrolment).to.equal(false);
+  });
+
+  it("sends a partial list, and asks for the passphrase that the rest needs", async () => {
+    const { batch } = await world.addBatch({ devicePassphrase: "of the devices" });
+    await rename(batch.file("devices", "0"), batch.file("away"));
+    await world.round([first], { passphrases: ["of the devices"] });
+    await rename(batch.file("away"), batch.file("devices", "0"));
+    const emptied = await world.member(first.account, { folder: await scratchFolder() });
+    expect(shortagesOf(await world.round([emptied]), 1)[0]?.remedy).to.contain("--device-passphrase-file");
+    expect(await world.refusedBy(emptied)).to.equal(1);
+  });
+
+  it("reports the earlier keys of an updated member as unconfirmed, not as blocking", async () => {
+    await world.addBatch();
+    await world.round([await world.member(first.account, { isOutdated: true })], COMMAND);
+    const [shortage] = shortagesOf(await world.round([answering(await world.member(first.account), "POST", lost)]), 1);
+    expect(shortage?.blocksEnrolment).to.equal(false);
+    expect(shortage?.message).to.contain("has 2 unconfirmed");
+  });
+
+  it("sends no withheld keys, although most members have them", async () => {
+    const { batch } = await world.addBatch();
+    await world.round(members.slice(1));
+    await withhold(batch);
+    await world.round(members, COMMAND);
+    expect(postsTo(first)).to.deep.equal([]);
+  });
+
+  it("ends the turn of a slow member", async () => {
+    for (let i = 0; i < 2; i++) await world.addBatch();
+    await world.round([first], { nowSeconds: () => NOW + 19 * postsTo(first).length });
+    expect(postsTo(first)).to.have.length(1);
+  });
+
+  it("has metrics for the other batches if one is unread, and keeps those of an unread fleet", async () => {
+    await world.addBatch();
+    const [gauges, unread] = [new FleetMetrics(), [new Error("damaged")]];
+    const holdings = await world.round([answering(first, "POST", lost)]);
+    gauges.readKeys({ holdings, shortages: shortagesOf(holdings, 1), unread });
+    gauges.readKeys({ holdings: [], shortages: [], unread });
+    expect(await gauges.metrics.text())
+      .to.contain('keys_count{fleet="1"} 2')
+      .and.to.contain("errors_count 1");
   });
 
   it("has room for the largest batch in one message", () => {
