@@ -237,14 +237,13 @@ export class Accounts {
     const history = historyOf(before.creation, [...before.changes, change]);
     const replaced = replacedBy(change, before, earlier);
     if (!shows(history, change) || !mayReplace(change, replaced)) {
-      if (replaced !== undefined) nonces.link(sent.client, replaced.request);
-      throw nonces.outdated(Math.max(...before.changes.map(({ time }) => time)));
+      throw nonces.outdated(Math.max(...before.changes.map(({ time }) => time)), sent.client, replaced?.request);
     }
     accounts.add(history);
     const shared = await this.#share(history);
     if (!shared.isHeld((one) => one.id === history.id && shows(one, change))) throw tooFew(undefined);
     // Saves the client a refused nonce at its next change.
-    if (settingOf(change) !== undefined) nonces.link(sent.client, change.request);
+    if (settingOf(change) !== undefined) nonces.link(sent.client, change);
     return history;
   }
 

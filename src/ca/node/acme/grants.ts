@@ -11,6 +11,7 @@ import {
   type MeshContext,
   type SignerCheck,
   expectOfRegistrar,
+  recover,
   signerCheck,
 } from "../../../committee/node/published.js";
 import type { AcmeAccount } from "../../core/acme/acme.js";
@@ -82,10 +83,24 @@ function messageOf(credential: Uint8Array, context: MeshContext) {
 }
 
 /** Verifies that a credential is for a key. @throws the errors of `expectCredential`; HttpError `account-unknown`, `bad-key`, `bad-jws` */
-export function expectGrant({ credential, key, proof }: AcmeAccount, checks: GrantChecks): Grant {
+export function expectGrant(account: AcmeAccount, checks: GrantChecks): Grant {
+  return expectBound(account, expectCredential(account.credential, checks), checks);
+}
+
+/**
+ * Like `expectGrant`, but also accepts a former registrar's credential. The ledger cannot tell that from a forged one, so it must give no right.
+ */
+export function expectGrantOrEnded(account: AcmeAccount, checks: GrantChecks): Grant {
+  const grant = grantOf(account.credential);
+  const { digest, signature } = messageOf(account.credential, checks.context);
+  // Refuses other encodings of the signature, which `isOfFormerRegistrar` accepts.
+  recover(digest, signature);
+  return isOfFormerRegistrar(grant, checks) ? expectBound(account, grant, checks) : expectGrant(account, checks);
+}
+
+function expectBound({ key, proof }: AcmeAccount, grant: Grant, checks: GrantChecks): Grant {
   // The client could have encoded it itself, with a key that no validator would accept for a new account.
   if (canonicalKey(parseJson(key, "key of the account")) !== key) throw unknownAccount();
-  const grant = expectCredential(credential, checks);
   const { bindingKey } = grant;
   // Prevents: an account of somebody who has seen the credential in the URL of another one, or in an order.
   const isPermitted =

@@ -16,6 +16,8 @@ const MAXIMUM_NONCES = 65_536;
 
 /** Addresses of clients whose nonces have a link. */
 const MAXIMUM_LINKS = 4_096;
+/** Refused changes from one address whose clients may still ask for a nonce. */
+const MAXIMUM_WAITING = 32;
 
 /** u64 microseconds since 1970 | mark 2 | link 6 | 8 random bytes. Swarmkeep 0.3.0 has only random bytes after the time. */
 const NONCE = { mark: 8, link: 10, random: 16, bytes: 24 } as const;
@@ -45,7 +47,9 @@ export function linkTo(request: Uint8Array): string {
 export class Nonces {
   readonly #open = new BoundedMap<string, true>(MAXIMUM_NONCES);
   /** By the client's address: a request for a nonce names no account, and some clients discard the nonce of an error. */
-  readonly #links = new BoundedMap<string, string>(MAXIMUM_LINKS);
+  readonly #links = new BoundedMap<string, { readonly last: string; readonly waiting: string[] }>(MAXIMUM_LINKS);
+  /** The link for the nonce that is sent with an error of `outdated`. */
+  readonly #refusals = new WeakMap<Error, string>();
   readonly #nowSeconds: () => number;
   #time = 0;
 
@@ -53,13 +57,23 @@ export class Nonces {
     this.#nowSeconds = nowSeconds;
   }
 
-  /** @param client its address */
-  issue(client: string): string {
+  /** Returns the nonce for an answer. @param client its address */
+  issue(client: string, error?: Error): string {
+    return this.#issue((error && this.#refusals.get(error)) ?? this.#links.get(client)?.last);
+  }
+
+  /** Answers newNonce. Clients that share an address get their links in the order of their refusals. */
+  issueRequested(client: string): string {
+    const links = this.#links.get(client);
+    return this.#issue(links?.waiting.shift() ?? links?.last);
+  }
+
+  #issue(link = ""): string {
     this.#time = Math.max(this.#time + 1, Math.floor(this.#nowSeconds() * 1e6));
     const bytes = randomBytes(NONCE.bytes);
     bytes.writeBigUInt64BE(BigInt(this.#time));
     bytes.writeUInt16BE(MARK, NONCE.mark);
-    bytes.set(hexToBytes(this.#links.get(client) ?? ""), NONCE.link);
+    bytes.set(hexToBytes(link), NONCE.link);
     const nonce = bytes.toString("base64url");
     this.#open.set(nonce, true);
     return nonce;
@@ -71,15 +85,27 @@ export class Nonces {
     throw badNonce("is missing, was used before, or was not issued by this validator");
   }
 
-  /** Lets the next requests from an address replace this one. */
-  link(client: string, request: Uint8Array): void {
-    this.#links.set(client, linkTo(request));
+  /** Lets the next requests from an address replace an accepted one. */
+  link(client: string, { request, link }: Stamp & { readonly request: Uint8Array }): void {
+    this.#links.set(client, { last: linkTo(request), waiting: this.#waitingExcept(client, link) });
   }
 
-  /** Returns the error for a change whose nonce does not follow the account's last change, and issues later ones from now on. */
-  outdated(time: number): HttpError {
+  /**
+   * Returns the error for a change whose nonce does not follow the account's last change, and issues later ones from now on.
+   * @param replaced the request to which the client's next nonce has to link
+   */
+  outdated(time: number, client: string, replaced: Uint8Array | undefined): HttpError {
     this.#time = Math.max(this.#time, time);
-    return badNonce("does not follow the last change of the account");
+    const error = badNonce("does not follow the last change of the account");
+    if (replaced === undefined) return error;
+    const last = linkTo(replaced);
+    this.#refusals.set(error, last);
+    this.#links.set(client, { last, waiting: [...this.#waitingExcept(client, last), last].slice(-MAXIMUM_WAITING) });
+    return error;
+  }
+
+  #waitingExcept(client: string, link: string | undefined): string[] {
+    return this.#links.get(client)?.waiting.filter((one) => one !== link) ?? [];
   }
 }
 

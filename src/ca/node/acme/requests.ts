@@ -83,16 +83,23 @@ export class Requests {
     return {
       method,
       path: `/acme/${path}`,
-      handle: async (exchange) => this.#completed(await handle(exchange), exchange.peer.address),
-      answerError: (error, address) => this.#completed(problemAnswer(error), address),
+      handle: async (exchange) => {
+        const [answer, client] = [await handle(exchange), addressKey(exchange.peer.address)];
+        return this.#completed(
+          answer,
+          path === "nonce" ? this.nonces.issueRequested(client) : this.nonces.issue(client),
+        );
+      },
+      answerError: (error, address) =>
+        this.#completed(problemAnswer(error), this.nonces.issue(addressKey(address), error)),
     };
   }
 
   /** Gives an answer a nonce. */
-  #completed(answer: Answer, address: string): Answer {
+  #completed(answer: Answer, nonce: string): Answer {
     const link = [`<${this.url("directory")}>;rel="index"`, answer.headers?.["link"] ?? []].flat().join(", ");
     const headers = {
-      "replay-nonce": this.nonces.issue(addressKey(address)),
+      "replay-nonce": nonce,
       "cache-control": "no-store",
       ...answer.headers,
       link,

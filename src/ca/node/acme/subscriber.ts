@@ -9,7 +9,7 @@ import { HttpError } from "../../../base/net/error-body.js";
 import { when } from "../../../base/statements/time.js";
 import { decodeAcmeAccount } from "../../core/acme/acme.js";
 import type { ServerCertificate } from "../../core/acme/server-certificate.js";
-import { type Grant, type GrantChecks, expectGrant } from "./grants.js";
+import { type Grant, type GrantChecks, expectGrant, isOfFormerRegistrar } from "./grants.js";
 import { thumbprintOf, unknownAccount } from "./jws.js";
 import type { AccountBook } from "./records/account-book.js";
 import { type History, grantsOf, isOrphaned } from "./records/account-history.js";
@@ -61,7 +61,9 @@ export function expectSubscriber(account: Uint8Array, checks: SubscriberChecks):
     thumbprint: thumbprintOf(key),
     owner: digestOf(account),
     firstKey,
-    owns: (one) => equalBytes(one.account, firstKey) && grants.some(({ index }) => index === one.index),
+    owns: (one) =>
+      equalBytes(one.account, firstKey) &&
+      grants.some((held) => held.index === one.index && !isOfFormerRegistrar(held, checks)),
     index: grant.index,
     scope: grant.scope,
   };

@@ -33,7 +33,7 @@ import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import type { Caller } from "../../../../src/committee/node/published.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { TokenBuckets } from "../../../../src/base/net/token-buckets.js";
-import { applierTo } from "../../../base/ledger/support/events.js";
+import { ledgerEvent } from "../../../base/ledger/support/events.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { type NameServer, startNameServer } from "../../../e2e/name-server.js";
 import { eventually } from "../../../e2e/waiting.js";
@@ -155,7 +155,11 @@ export class AcmeMesh {
     this.#members = members;
     const epoch = BigInt(++this.#epoch);
     const office = { generation: 1n, epoch, ceremony: epoch, committee: members.map(accountOf) };
-    applierTo(this.world.signingStatus.projection)("groupKeys", "OfficeTaken", office);
+    // Of several takeovers in one block, only the last one is a term.
+    this.world.signingStatus.projection.apply({
+      ...ledgerEvent("groupKeys", "OfficeTaken", office),
+      blockNumber: this.#epoch,
+    });
     for (const number of this.#validators.keys()) this.#follow(number);
     await Promise.all([...this.#validators.keys()].map((number) => this.#begin(number)));
     for (const number of awaited) await this.ready(number);
@@ -169,9 +173,9 @@ export class AcmeMesh {
     );
   }
 
-  /** Ends the waits of handovers that last at least this long. */
-  skipWaits(milliseconds: number): void {
-    for (const [end, length] of this.#waits) if (length >= milliseconds) end();
+  /** Ends the waits of handovers that last at least this long, and no longer than `most`. */
+  skipWaits(milliseconds: number, most = Infinity): void {
+    for (const [end, length] of this.#waits) if (length >= milliseconds && length <= most) end();
   }
 
   /** Starts a validator again from its folder, on another port. @param meanwhile runs while it is stopped */

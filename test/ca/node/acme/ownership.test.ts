@@ -18,10 +18,12 @@ import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { makeCertificateRequest } from "../../../../src/ca/core/x509/csr-proofs.js";
 import { accountIn, jwsIn } from "../../../../src/ca/node/acme/jws.js";
 import { readHistory } from "../../../../src/ca/node/acme/records/account-history.js";
+import { digestOf } from "../../../../src/ca/node/acme/records/shelf.js";
 import { expectServerRevocation } from "../../../../src/ca/node/acme/server-revocation.js";
 import { expectSubscriber } from "../../../../src/ca/node/acme/subscriber.js";
 import { registerFleet, transferFleet } from "../../../base/ledger/support/events.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
+import { eventually } from "../../../e2e/waiting.js";
 import { NOW, checks, p256Holder, trust } from "../../core/fixtures.js";
 import { BASE } from "../est/est-world.js";
 import { AcmeClient } from "./acme-client.js";
@@ -82,9 +84,11 @@ describe("the owner of an ACME account", () => {
     await Promise.all(MEMBERS.map((number) => mesh.call(4, number, CA_PATH.acmeRecord, body)));
   }
 
-  /** Has member 4 answer with these records from now on. */
-  function report(...records: Uint8Array[]): void {
-    mesh.lies.set(4, async (path) =>
+  const report = (...records: Uint8Array[]) => reportAs(4, records);
+
+  /** Has a member answer with these records from now on. */
+  function reportAs(number: number, records: Uint8Array[]): void {
+    mesh.lies.set(number, async (path) =>
       path === CA_PATH.acmeRecord
         ? encodeRecordList(records)
         : encodeHandoverPage({ records, next: null, known: 1_000 }),
@@ -116,10 +120,10 @@ describe("the owner of an ACME account", () => {
   }
 
   /** Returns how many members would revoke the device of a certificate for an account. */
-  async function revokers(of: AcmeUser, chain: string): Promise<number> {
+  async function revokers(of: AcmeUser, chain: string, numbers = MEMBERS): Promise<number> {
     const certificate = base64url(new X509Certificate(chain).raw);
     const body = await of.sign(of.server.directory.revokeCert, { certificate, reason: 1 });
-    return MEMBERS.filter((number) => {
+    return numbers.filter((number) => {
       const signerOf = (account: Uint8Array) => expectSubscriber(account, mesh.at(number).records.checks);
       try {
         return expectServerRevocation(body, { ...trust, now: NOW, signerOf }, checks.device).endsDevice;
@@ -196,6 +200,109 @@ describe("the owner of an ACME account", () => {
     await mesh.rotate([1, 5, 6, 7]);
     expect(devices([1, 5])).to.deep.equal([0, 0]);
     expect([await outcomes(owner, [5]), await outcomes(user, [5])]).to.deep.equal([["201"], ["400 malformed"]]);
+  });
+
+  it("keeps a moved account and its certificates when the fleet in its URL changes hands", async () => {
+    user = new AcmeUser(mesh.at(1));
+    await user.register(ofTenant());
+    await user.update();
+    expect((await user.register(given)).outcome).to.equal("200");
+    const owner = await changeKey();
+    const chain = await owner.certificate(NAMES);
+    endTenant();
+    await mesh.rotate([1, 5, 6, 7]);
+    expect(await outcomes(owner, [1, 5])).to.deep.equal(["201", "201"]);
+    const thief = under(given.credential);
+    expect([await revokers(owner, chain, [5, 6]), await revokers(thief, chain, [5, 6])]).to.deep.equal([2, 0]);
+    expect(mesh.recordOf(user, 5)?.fleetId).to.equal(1);
+  });
+
+  it("has no right to the device in a URL whose credential is not the registrar's", async () => {
+    const [chain, forged] = [await user.certificate(NAMES), under(binding({ by: tenant }).credential)];
+    const use = await forged.sign(forged.url);
+    await offer(recordOf(forged, use));
+    expect(mesh.recordOf(forged, 2)).to.equal(undefined);
+    await offer(recordOf(forged, use, await registration(ofTenant())));
+    expect([mesh.recordOf(forged, 2)?.fleetId, await revokers(forged, chain)]).to.deep.equal([2, 0]);
+  });
+
+  it("gets it back at a member that has stored a thief's account too, once t members name it", async () => {
+    const owner = await changeKey();
+    const { thief, record } = await rival(ofDevice(0).credential);
+    report(record);
+    mesh.away.add(3);
+    await mesh.rotate([1, 2, 3, 5]);
+    expect(await outcomes(owner, [5])).to.deep.equal(["401 unauthorized"]);
+    mesh.away.clear();
+    await eventually(
+      "the thief's account is dropped",
+      async () => !mesh.recordOf(thief, 5) || void mesh.skipWaits(600_000),
+    );
+    expect([await outcomes(owner, [5]), await outcomes(thief, [5])]).to.deep.equal([["201"], ["401 unauthorized"]]);
+  });
+
+  it("does not lose it to a look-up of the thief's key at members that have both accounts", async () => {
+    await changeKey();
+    const { thief, record } = await rival(ofDevice(0).credential);
+    for (const number of MEMBERS) mesh.at(number).records.accounts.add(readHistory(record, undefined));
+    const { sharing, accounts } = mesh.at(1).records;
+    await sharing.share(accounts, digestOf(thief.key));
+    expect([accounts.withKey(user.key).length, await outcomes(thief, [1])]).to.deep.equal([2, ["401 unauthorized"]]);
+  });
+
+  it("keeps a move at a new member that reads two honest members and a withheld binding", async () => {
+    const nonce = Buffer.alloc(24);
+    nonce.writeBigUInt64BE(BigInt(NOW + 30) * 1_000_000n);
+    const withheld = await registration(given, { nonce: base64url(nonce) });
+    await user.register(ofDevice(1));
+    await mesh.spread(user);
+    report(recordOf(user, withheld));
+    mesh.away.add(3);
+    await mesh.rotate([1, 2, 4, 5]);
+    await outcomes(user, [1, 2]);
+    expect(devices([1, 2, 5])).to.deep.equal([1, 1, 1]);
+  });
+
+  for (const attack of ["successor", "account", "binding"] as const) {
+    it(`keeps its record at a staying member when an ousted committee reports another ${attack} of a replaced key`, async () => {
+      const owner = await changeKey();
+      const { digest, changes = [] } = mesh.recordOf(user, 1) ?? {};
+      const second = await rival(binding({ expiry: NOW + 999 * DAY }).credential);
+      const thief = attack === "account" ? second.thief : user.at(mesh.at(1), new AcmeClient());
+      const records = {
+        successor: recordOf(user, await succession(user, thief.client)),
+        account: second.record,
+        binding: recordOf(user, await registration(ofDevice(2)), ...changes.map(({ request }) => request)),
+      };
+      for (const number of [2, 3, 4]) reportAs(number, [records[attack]]);
+      mesh.world.now += 366 * DAY;
+      mesh.world.signingStatus.projection.recoveries.add(2n);
+      await mesh.rotate([1, 5, 6, 7]);
+      expect((await owner.update()).outcome).to.equal("200");
+      expect((await thief.at(mesh.at(5)).update()).status).to.be.oneOf([400, 401]);
+      expect([mesh.recordOf(user, 1)?.digest, devices([5])]).to.deep.equal([digest, [0]]);
+    });
+  }
+
+  it("keeps it after a recovery that replaces all members, also with an expired credential", async () => {
+    const owner = await changeKey();
+    mesh.world.now += 366 * DAY;
+    mesh.world.signingStatus.projection.recoveries.add(2n);
+    await mesh.rotate([5, 6, 7, 8]);
+    expect((await owner.at(mesh.at(5)).update()).outcome).to.equal("200");
+  });
+
+  it("needs one repetition beside other clients at its address", async () => {
+    const users = [user, new AcmeUser(mesh.at(1)), new AcmeUser(mesh.at(1))];
+    for (const one of users) {
+      await one.register(given);
+      await one.update({ contact: ["mailto:first@example.test"] });
+    }
+    const elsewhere = users.map((one) => one.at(mesh.at(2)));
+    const requests = await Promise.all(elsewhere.map((one) => one.sign(one.url, { contact: [] })));
+    for (const [i, { url }] of elsewhere.entries())
+      expect((await send(mesh.agent, "POST", url, requests[i])).outcome).to.equal("400 badNonce");
+    for (const one of elsewhere) expect((await one.update({ contact: [] })).outcome).to.equal("200");
   });
 
   it("does not lose it to a tenant that has seen its registration", async () => {

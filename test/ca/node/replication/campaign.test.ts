@@ -2,7 +2,6 @@
  * Every acknowledged record of every kind stays in force while all members are replaced. A seed draws the committees,
  * the members that acknowledge, lie, lag and are restored, and the lost messages. `SWARMKEEP_RECORD_SEEDS=200` runs more.
  */
-import { createHash } from "node:crypto";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -12,34 +11,13 @@ import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import * as messages from "../../../../src/ca/core/replication.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { type StoringMember, keyWorld } from "../../client/registrar/channel-keys/key-world.js";
+import { drawsOf } from "./draws.js";
 import { KIND_NAMES, type TestRecord, acknowledged, missing } from "./record-kinds.js";
 import { type Call, RecordMesh, accountOf, away } from "./record-mesh.js";
 
 const SEEDS = Number(process.env["SWARMKEEP_RECORD_SEEDS"] ?? 4);
 const ROTATIONS = 3;
 const LOST = 0.2;
-
-/** Each name has its own sequence, so that concurrent requests do not change one another's draws. */
-function drawsOf(seed: number) {
-  const counts = new Map<string, number>();
-  function draw(name = "scenario"): number {
-    counts.set(name, (counts.get(name) ?? 0) + 1);
-    return (
-      createHash("sha256")
-        .update(`${seed} ${name} ${counts.get(name)}`)
-        .digest()
-        .readUInt32BE() /
-      2 ** 32
-    );
-  }
-  const pick = <T>(items: readonly T[], count: number): T[] =>
-    items
-      .map((item) => [draw(), item] as const)
-      .sort(([a], [b]) => a - b)
-      .slice(0, count)
-      .map(([, item]) => item);
-  return { draw, pick };
-}
 
 /** Ways in which a member answers after it has acknowledged every record. None of them gives a record away. */
 const LIES: readonly ((call: Call) => Promise<Uint8Array>)[] = [

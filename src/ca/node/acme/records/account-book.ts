@@ -1,20 +1,22 @@
 /** The accounts that this validator knows, by their URL and by each key that they have had. */
 import { HttpError } from "../../../../base/net/error-body.js";
-import type { Quorum } from "../../../../base/statements/quorum.js";
 import { RECORD_KIND, RECORD_LIMITS } from "../../../core/acme/records.js";
-import type { GrantChecks } from "../grants.js";
+import { type Grant, type GrantChecks, isOfFormerRegistrar } from "../grants.js";
 import {
   CONSENT,
+  type Change,
   type History,
+  compareChanges,
   consentOf,
+  grantsIn,
   grantsOf,
   historyOf,
   isOrphaned,
   readHistory,
   withoutEndedMoves,
 } from "./account-history.js";
-import { mergeHistories, withoutRivals } from "./account-merging.js";
-import { type Room, Shelf, digestOf } from "./shelf.js";
+import { agreedAccounts, mergeHistories, withoutRivals } from "./account-merging.js";
+import { type Room, Shelf, type Votes, digestOf } from "./shelf.js";
 
 /** Of an account that is in use. The rest of a record is reserved for its deactivation. */
 const OPEN = { bytes: 65_536, requests: RECORD_LIMITS.requests - 2 } as const;
@@ -28,6 +30,8 @@ export class AccountBook extends Shelf<History> {
   readonly #checks: () => GrantChecks;
   /** The registrar of an account's fleet when its credential was last checked. */
   readonly #checked = new WeakMap<History, string | undefined>();
+  /** Keys for which t members have reported another account than a stored one. */
+  readonly #contradicted = new Set<string>();
 
   constructor(folder: string, checks: () => GrantChecks, room?: Room) {
     super(folder, room);
@@ -55,11 +59,42 @@ export class AccountBook extends Shelf<History> {
       .sort((a, b) => hasGivenUp(b) - hasGivenUp(a) || consentOf(b) - consentOf(a) || timeOf(a) - timeOf(b));
   }
 
-  override take(reports: readonly (readonly History[])[], quorum: Quorum): void {
+  override take(reports: readonly (readonly History[])[], quorum: Votes, name?: string): void {
+    const agreed = agreedAccounts(reports, quorum);
+    for (const [key, id] of agreed) {
+      // Only an answer for the key itself shows that a member has no second account with it.
+      const hasRival = this.withKey(key).some((one) => one.id !== id && one.givenUp.includes(key));
+      if (!hasRival || digestOf(key) === name) continue;
+      agreed.delete(key);
+      this.#contradicted.add(key);
+    }
     super.take(
-      withoutRivals(reports, (key) => this.withKey(key), quorum),
+      withoutRivals(reports, (key) => this.withKey(key), agreed),
       quorum,
     );
+    for (const [key, id] of agreed) this.#dropRivals(key, id);
+  }
+
+  /** Returns the names of the keys that several accounts have given up, here or according to reports since the last call. */
+  takeDisputed(): string[] {
+    const [seen, disputed] = [new Set<string>(), new Set(this.#contradicted)];
+    this.#contradicted.clear();
+    for (const key of this.all().flatMap(({ givenUp }) => givenUp)) (seen.has(key) ? disputed : seen).add(key);
+    return [...disputed].map(digestOf);
+  }
+
+  /** Drops what a key has signed for other accounts than this one. Their earlier keys stay replaced. */
+  #dropRivals(key: string, id: string): void {
+    if (this.get(id)?.givenUp.includes(key) !== true) return;
+    for (const rival of this.withKey(key)) {
+      const at = rival.givenUp.indexOf(key);
+      if (rival.id === id || at < 0) continue;
+      const earlier = rival.changes.filter(
+        ({ position, next }) => position < at || (position === at && next === undefined),
+      );
+      if (at === 0) this.remove(rival.id);
+      else this.put(historyOf(rival.creation, earlier));
+    }
   }
 
   /** Holds a history that a client has just changed. @throws HttpError `too-many-accounts`, `account-full` (429) */
@@ -77,12 +112,12 @@ export class AccountBook extends Shelf<History> {
     return readHistory(encoded, isOwn ? undefined : this.#checks());
   }
 
-  protected settle(stored: History | undefined, reports: readonly History[], quorum: Quorum): void {
+  protected settle(stored: History | undefined, reports: readonly History[], quorum: Votes): void {
     const checks = this.#checks();
     const current = (one: History): History => withoutEndedMoves(one, checks);
     const own = stored && current(stored);
     const merged = mergeHistories(own, reports.map(current), quorum, checks.now);
-    if (merged === undefined || (own === undefined && this.#isOver(merged))) return;
+    if (merged === undefined || isOrphaned(merged, checks) || (own === undefined && this.hasEnded(merged))) return;
     // Prevents: a member that binds the key of another account to a credential of its own.
     const consent = consentOf(merged);
     const isUnproven = own === undefined && consent < CONSENT.url && reports.length <= quorum.f;
@@ -92,19 +127,30 @@ export class AccountBook extends Shelf<History> {
     if (this.#refusal(merged, isOwed) === undefined) return this.put(merged);
     if (merged.givenUp.length <= (own?.givenUp.length ?? 0)) return;
     // The thief of that key can fill the record with requests, or move it to a device without room.
+    const isConfirmed = (change: Change): boolean =>
+      reports.filter(({ changes }) => changes.some((one) => compareChanges(one, change) === 0)).length > quorum.f;
     const needed = merged.changes.filter((one) => one.next !== undefined || own?.changes.includes(one));
-    const reduced = historyOf(merged.creation, needed);
-    if (this.#refusal(reduced, isOwed) === undefined) this.put(reduced);
+    const bindings = merged.changes.filter(({ grant }) => grant !== undefined);
+    // A record whose first credential has ended needs one of its bindings.
+    for (const more of [merged.changes.filter(isConfirmed), [], ...bindings.map((one) => [one])]) {
+      const reduced = historyOf(merged.creation, [...needed, ...more]);
+      if (!this.hasEnded(reduced) && this.#refusal(reduced, isOwed) === undefined) return this.put(reduced);
+    }
   }
 
-  /** Whether no request of the account can have an effect any more, so that its keys need not be remembered. */
-  #isOver(history: History): boolean {
-    return this.#isRevoked(history) || isOrphaned(history, this.#checks());
+  /** Whether no credential of the account gives a right any more, so that its keys need not be remembered. */
+  protected hasEnded(record: History | Uint8Array): boolean {
+    const checks = this.#checks();
+    const isOver = (grant: Grant): boolean =>
+      checks.projection.bitmap.isRevoked(grant.index) || isOfFormerRegistrar(grant, checks);
+    return (record instanceof Uint8Array ? grantsIn(record) : grantsOf(record)).every(isOver);
   }
 
+  /** Like `hasEnded`, but checks no signature other than that of a moved account's first credential. */
   #isRevoked(history: History): boolean {
     const { bitmap } = this.#checks().projection;
-    return grantsOf(history).every(({ index }) => bitmap.isRevoked(index));
+    const moves = grantsOf(history).slice(1);
+    return [history.grant, ...moves].every(({ index }) => bitmap.isRevoked(index)) && this.hasEnded(history);
   }
 
   /** Drops a fleet's accounts of revoked devices, and some of those of a former registrar: first those of this device. */
@@ -116,7 +162,7 @@ export class AccountBook extends Shelf<History> {
       .filter((one) => this.#checked.get(one) !== registrar)
       .sort((a, b) => Number(b.index === index) - Number(a.index === index));
     for (const one of unchecked.slice(0, CHECKS_AT_ONCE)) {
-      if (isOrphaned(one, checks)) this.remove(one.id);
+      if (this.hasEnded(one)) this.remove(one.id);
       else this.put(withoutEndedMoves(one, checks));
       this.#checked.set(one, registrar);
     }

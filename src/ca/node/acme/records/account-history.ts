@@ -13,7 +13,15 @@ import {
 } from "../../../core/acme/records.js";
 import { isRefusal } from "../../issuing/collecting.js";
 import { contactsOf } from "../contacts.js";
-import { type Grant, type GrantChecks, credentialIn, expectGrant, grantOf, isOfFormerRegistrar } from "../grants.js";
+import {
+  type Grant,
+  type GrantChecks,
+  credentialIn,
+  expectGrant,
+  expectGrantOrEnded,
+  grantOf,
+  isOfFormerRegistrar,
+} from "../grants.js";
 import {
   type Jws,
   accountIn,
@@ -45,7 +53,7 @@ export type Creation = Omit<AccountRecord, "requests">;
 
 export interface History extends Held {
   readonly creation: Creation;
-  /** The credential in its URL. */
+  /** The credential in its URL. It gives no right if `isOfFormerRegistrar`. */
   readonly origin: Grant;
   /** By key, then by time. */
   readonly changes: readonly Change[];
@@ -66,7 +74,7 @@ export function readHistory(encoded: Uint8Array, checks: GrantChecks | undefined
   const { account, contact, requests } = decodeAccountRecord(encoded);
   contactsOf({ contact });
   const first = decodeAcmeAccount(account);
-  if (checks !== undefined) expectGrant(first, checks);
+  if (checks !== undefined) expectGrantOrEnded(first, checks);
   const keys = [first.key];
   const changes = requests.flatMap((one) => {
     const key = keys[one.position];
@@ -84,13 +92,29 @@ export function readHistory(encoded: Uint8Array, checks: GrantChecks | undefined
     if (change.next !== undefined && one.position === keys.length - 1) keys.push(change.next);
     return change;
   });
-  return historyOf({ account, contact }, changes);
+  const history = historyOf({ account, contact }, changes);
+  if (checks !== undefined && isOrphaned(history, checks)) throw badRequest("all its credentials have ended");
+  return history;
+}
+
+/** Returns the credentials in a record, without verifying anything. @throws SwarmkeepError for a malformed record */
+export function grantsIn(encoded: Uint8Array): Grant[] {
+  const { account, requests } = decodeAccountRecord(encoded);
+  const bound = requests
+    .map(({ request }) => jwsIn(request))
+    .filter((jws) => pathOf(jws) === "new-account")
+    .map((jws) => credentialIn(parseJws(payloadOf(jws)["externalAccountBinding"])));
+  return [decodeAcmeAccount(account).credential, ...bound].map(grantOf);
+}
+
+function pathOf({ header }: Jws): string | undefined {
+  return /\/acme\/(new-account$|key-change$|account\?)/.exec(String(header["url"]))?.[1];
 }
 
 /** Verifies a request against the key that the account had then. @throws HttpError of jws.ts and `contactsOf`; those of `expectGrant` */
 export function readChange(account: Uint8Array, key: string, given: AccountRequest, checks?: GrantChecks): Change {
   const jws = jwsIn(given.request);
-  const { url, kid, nonce } = jws.header;
+  const { kid, nonce } = jws.header;
   if (checks !== undefined) expectSignedBy(key, jws);
   const { time, link } = stampOf(nonce);
   // Prevents: a validator that issues a nonce from the future, whose request no later one could replace.
@@ -99,7 +123,7 @@ export function readChange(account: Uint8Array, key: string, given: AccountReque
   const payload = jws.payload.length === 0 ? {} : payloadOf(jws);
   // Prevents: a member that pads requests until the account has no room for a change of its key.
   const change = { position: given.position, request: canonicalJws(jws), proof: null, time, link };
-  const path = /\/acme\/(new-account$|key-change$|account\?)/.exec(String(url))?.[1];
+  const path = pathOf(jws);
   if (path === "new-account") {
     if (payload["onlyReturnExisting"] === true) throw badRequest("it only looks for an account");
     const credential = credentialIn(parseJws(payload["externalAccountBinding"]));
@@ -186,9 +210,9 @@ export function stepsAt(changes: readonly Change[], position: number): Change[] 
   return steps.filter((one, i) => steps.findIndex(({ next }) => next === one.next) === i);
 }
 
-/** Whether a former registrar has given the credential in its URL. Members then refuse the account, and its record. */
-export function isOrphaned({ origin }: History, checks: GrantChecks): boolean {
-  return isOfFormerRegistrar(origin, checks);
+/** Whether all its credentials are from former registrars. Members then refuse the account, and its record. */
+export function isOrphaned(history: History, checks: GrantChecks): boolean {
+  return grantsOf(history).every((grant) => isOfFormerRegistrar(grant, checks));
 }
 
 /** Returns a history without its moves to credentials of former registrars, as a new member would read it. */

@@ -2,10 +2,12 @@
  * Combines the histories of one account that members report. Signatures show what the client has asked for, but not when. The rules here
  * hold against f members that also have an old key of the account, or the MAC key of an expired credential.
  */
-import type { Quorum } from "../../../../base/statements/quorum.js";
 import type { Grant } from "../grants.js";
 import { type Change, type History, NO_KEY, grantsOf, historyOf, stepsAt } from "./account-history.js";
 import { SETTINGS, mergeSettings, settingOf, settingsAt } from "./account-settings.js";
+import type { Votes } from "./shelf.js";
+
+const NO_VOTES = { f: Infinity, t: Infinity } as const;
 
 /**
  * @param reports at most one of each member @param now seconds since 1970
@@ -14,14 +16,15 @@ import { SETTINGS, mergeSettings, settingOf, settingsAt } from "./account-settin
 export function mergeHistories(
   own: History | undefined,
   reports: readonly History[],
-  { f, t }: Pick<Quorum, "f" | "t">,
+  { f, t, staying }: Votes,
   now: number,
 ): History | undefined {
   const count = (has: (report: History) => boolean): number => reports.filter(has).length;
   // An honest member has seen the credential in use while it was valid.
   const isTimely = ({ name, expiry }: Grant): boolean => {
     const has = (one: History): boolean => grantsOf(one).some((grant) => grant.name === name);
-    return expiry > now || (own !== undefined && has(own)) || count(has) > f;
+    const isStaying = reports.some((one) => staying?.has(one) && has(one));
+    return expiry > now || isStaying || (own !== undefined && has(own)) || count(has) > f;
   };
   const support = (one: History): number => count(({ digest }) => digest === one.digest);
   let sources = [...(own === undefined ? [] : [own]), ...reports.toSorted((a, b) => support(b) - support(a))];
@@ -41,9 +44,14 @@ export function mergeHistories(
     // A member never exchanges a successor for another, unless t members have that: only one successor can have as many.
     const known = held === undefined ? [] : stepsOf(held);
     const steps = agreed !== undefined ? [agreed] : known.length > 0 ? known : all.slice(0, 2);
+    // An ousted committee can only continue the settings that a member in office has.
+    const inOffice = held === undefined ? voters.filter((one) => staying?.has(one)) : [held];
+    const isFinal = inOffice.some((one) => stepsOf(one).length > 0);
     for (const setting of SETTINGS) {
       const of = (one: History): Change[] => settingsAt(one, position, setting);
-      changes.push(...mergeSettings(held && of(held), voters.map(of), { f, t }, known.length > 0));
+      let kept = held && of(held);
+      if (inOffice.length > 0) kept ??= mergeSettings(undefined, inOffice.map(of), { f, t }, false);
+      changes.push(...mergeSettings(kept, voters.map(of), kept && staying ? NO_VOTES : { f, t }, isFinal));
     }
     // Requests without an effect. A key that has a successor adds none, so they then come from one source.
     const uses = (steps.length === 0 ? sources : sources.slice(0, 1)).flatMap(at);
@@ -59,29 +67,41 @@ export function mergeHistories(
 }
 
 /**
+ * Returns, by key, the identifier of the account that has given it up according to t members. A member that has several such accounts votes
+ * for none. Fewer votes do not suffice: f members and one that has missed the change can all name a thief's account.
+ */
+export function agreedAccounts(reports: readonly (readonly History[])[], { t }: Votes): Map<string, string> {
+  const [counts, agreed] = [new Map<string, number>(), new Map<string, string>()];
+  for (const report of reports) {
+    const accounts = new Map<string, string | undefined>();
+    for (const { id, givenUp } of report)
+      for (const key of givenUp) accounts.set(key, accounts.has(key) ? undefined : id);
+    for (const [key, id] of accounts) {
+      if (id === undefined) continue;
+      const count = (counts.get(id + key) ?? 0) + 1;
+      counts.set(id + key, count);
+      if (count >= t) agreed.set(key, id);
+    }
+  }
+  return agreed;
+}
+
+/**
  * Removes the accounts with a key that another account has given up: a client that signs with that key now may be a thief. As with two successors
  * in one account, a member believes its own records, or t members. Without either it keeps all such accounts, and serves none of them.
  * @param reports one list of each member
  * @param heldWith returns this member's accounts that have or had a key
+ * @param agreed the result of `agreedAccounts`
  */
 export function withoutRivals(
   reports: readonly (readonly History[])[],
   heldWith: (key: string) => readonly History[],
-  { t }: Quorum,
+  agreed: ReadonlyMap<string, string>,
 ): History[][] {
-  const votes = reports.map((report) => {
-    // A member that has several accounts for a key votes for none.
-    const accounts = new Map<string, string | undefined>();
-    for (const { id, givenUp } of report)
-      for (const key of givenUp) accounts.set(key, accounts.has(key) ? undefined : id);
-    return accounts;
-  });
   const isRival = (id: string, key: string): boolean => {
-    const named = votes.flatMap((accounts) => accounts.get(key) ?? []);
-    const believed = [
-      ...heldWith(key).flatMap((one) => (one.givenUp.includes(key) ? [one.id] : [])),
-      ...[...new Set(named)].filter((one) => named.filter((other) => other === one).length >= t),
-    ];
+    const believed = heldWith(key)
+      .flatMap((one) => (one.givenUp.includes(key) ? [one.id] : []))
+      .concat(agreed.get(key) ?? []);
     return believed.length > 0 && !believed.includes(id);
   };
   return reports.map((report) => report.filter(({ id, keys }) => !keys.some((key) => isRival(id, key))));

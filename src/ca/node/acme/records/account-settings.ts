@@ -36,15 +36,17 @@ export function mergeSettings(
   isFinal: boolean,
 ): Change[] {
   const kept = [...(own ?? [])];
+  // Whether `kept` is known to come from an honest member. Until then, the links between requests may be missing.
+  let isConfirmed = own !== undefined;
   for (const change of reports.flat().sort(compareChanges)) {
     const isSame = (other: Change): boolean => compareChanges(change, other) === 0;
     if (kept.some(isSame)) continue;
     const holders = reports.filter((report) => report.some(isSame)).length;
-    let isTaken: boolean;
+    const follows = !isConfirmed || mayReplace(change, kept.toSorted(compareChanges).at(-1));
     // One honest member may be the only one to report an acknowledged request, but t members cannot lack it.
-    if (own === undefined) isTaken = reports.length - holders < t;
-    else if (isFinal) isTaken = holders >= t;
-    else isTaken = holders > f || mayReplace(change, kept.toSorted(compareChanges).at(-1));
+    const isRefuted = own === undefined && reports.length - holders >= t;
+    const isTaken = isFinal ? holders >= t : holders > f || (follows && !isRefuted);
+    isConfirmed ||= holders > f;
     if (isTaken) kept.push(change);
   }
   return kept;

@@ -74,6 +74,11 @@ export class CertificateBook extends Shelf<Issued> {
     for (const one of this.all()) if (one.x509.notAfter < now || one.generation !== generation) this.remove(one.id);
   }
 
+  protected hasEnded(record: Issued | Uint8Array): boolean {
+    const { x509 } = record instanceof Uint8Array ? this.read(record, true) : record;
+    return x509.notAfter < this.#checks().now;
+  }
+
   protected settle(own: Issued | undefined, reports: readonly Issued[]): void {
     const best = reports.find(({ replaces }) => replaces !== undefined) ?? reports[0];
     if (best !== undefined && (own === undefined || (own.replaces === undefined && best.replaces !== undefined)))

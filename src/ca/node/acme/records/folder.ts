@@ -1,5 +1,4 @@
 /** The layout of a validator's folder `acme`, and its preparation when a backup is restored. */
-import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -32,7 +31,9 @@ export async function restoreAcmeFolder(restored: string, replaced: string): Pro
   const [from, to] = [join(replaced, ACME_FOLDER.accounts), join(restored, ACME_FOLDER.accounts)];
   await makeFolder(to);
   await writeAtomically(join(restored, ACME_FOLDER.restored), "");
-  await inParallel(existsSync(from) ? await readdir(from) : [], FILES_AT_ONCE, async (name) => {
+  // The other members have the changes of a folder that is missing or unreadable.
+  const names = await readdir(from).catch(() => []);
+  await inParallel(names, FILES_AT_ONCE, async (name) => {
     const [current, saved] = await Promise.all([readIntact(from, name), readIntact(to, name)]);
     const merged = current && saved ? mergeHistories(current, [saved], OWN_COPIES, 0) : current;
     if (merged !== undefined && merged.digest !== saved?.digest) await writeAtomically(join(to, name), merged.encoded);

@@ -8,25 +8,18 @@ import { join } from "node:path";
 
 import { ZeroAddress } from "ethers";
 
-import { malformed } from "../../../../base/encoding/refusal.js";
 import type { Office } from "../../../../base/ledger/projection.js";
 import { readIfPresent, writeAtomically } from "../../../../base/runtime/atomic-file.js";
-import { type Clock, pause } from "../../../../base/runtime/clock.js";
+import { type Clock, pause, untilAborted } from "../../../../base/runtime/clock.js";
 import type { Logger } from "../../../../base/runtime/log.js";
 import { retry } from "../../../../base/runtime/retry.js";
 import { SwarmkeepError, refused } from "../../../../base/statements/errors.js";
 import { quorumOf } from "../../../../base/statements/quorum.js";
 import { pollMembers, seatOf } from "../../../../committee/node/published.js";
-import {
-  type HandoverRequest,
-  RECORD_LIMITS,
-  decodeHandoverPage,
-  encodeHandoverPage,
-  encodeHandoverRequest,
-} from "../../../core/acme/records.js";
+import { type HandoverRequest, RECORD_LIMITS, encodeHandoverPage } from "../../../core/acme/records.js";
 import { CA_PATH } from "../../../core/paths.js";
-import { isRefusal } from "../../issuing/collecting.js";
 import { ACME_FOLDER } from "./folder.js";
+import { ReportReader } from "./report-reader.js";
 import type { SharingOptions } from "./sharing.js";
 import { type Held, ROOM, type Shelf } from "./shelf.js";
 
@@ -35,7 +28,7 @@ const MILLISECONDS = {
   grace: 1_000,
   /** For the previous committee, from the handover on. Afterwards its members may be gone for good. */
   previous: 3_600_000,
-  /** For any other committee. */
+  /** For any other committee, and again for as long as more than f members deliver records. */
   other: 10_000,
   /** For which a request waits for the handover; less than members wait for one another. */
   request: 4_000,
@@ -46,10 +39,14 @@ const MILLISECONDS = {
 } as const;
 /** Committees that are read, if too few members of the later ones had taken over their predecessors' records. */
 const COMMITTEES = 3;
+/** Periods of waiting for an ousted committee, all of whose members may deliver slowly on purpose. */
+const OUSTED_PERIODS = 30;
 
 export interface HandoverOptions extends Pick<SharingOptions, "signingStatus" | "connect"> {
   /** Accounts first: the records of certificates refer to them. */
   readonly shelves: readonly Shelf[];
+  /** Runs after each comparison with the committee in office. */
+  readonly afterComparison: () => Promise<void>;
   /** Of this validator. */
   readonly account: string;
   /** Has the files of `ACME_FOLDER`. */
@@ -66,9 +63,18 @@ export interface Term {
   readonly holdsSeat: boolean;
 }
 
-interface Report {
-  readonly items: readonly (readonly Held[])[];
-  readonly known: number | null;
+/** A committee to read. */
+interface Source {
+  readonly from: Office;
+  /** Milliseconds for which its members are awaited at first. */
+  readonly patience: number;
+  /** Whether it or a later committee was removed from office or replaced by the root CA. All its members may be dishonest. */
+  readonly isOusted: boolean;
+}
+
+interface Member {
+  readonly reader: ReportReader;
+  readonly isInOffice: boolean;
 }
 
 /** The result of reading a committee. */
@@ -150,9 +156,10 @@ export class Handover {
         "Send the request as a member of the committee.",
       );
     }
-    const page = shelf.page(digests, after);
+    const known = this.#vouchedFor;
+    const page = await shelf.page(digests, after);
     await shelf.flush();
-    return encodeHandoverPage({ ...page, known: this.#vouchedFor });
+    return encodeHandoverPage({ ...page, known });
   }
 
   /** Resolves when nothing more is written. */
@@ -183,9 +190,11 @@ export class Handover {
     for (;;) {
       const hasEarlier = this.#known === number || (await this.#readEarlier(term, signal));
       // A member that comes late, or has lost its disk, also lacks the changes of this term.
-      let own: Reading;
-      do own = await this.#read(term.office, term.office, MILLISECONDS.other, signal);
-      while (!own.hasQuorum && this.#pending !== undefined);
+      const own = await this.#read(
+        { from: term.office, patience: MILLISECONDS.other, isOusted: false },
+        term.office,
+        signal,
+      );
       if (!hasEarlier && !own.hasEarlier) {
         log.warn("too few earlier members have given their records of ACME; they are asked again later");
       } else if (this.#known !== number) {
@@ -196,6 +205,7 @@ export class Handover {
       this.#isRestored = false;
       signal.throwIfAborted();
       this.#release();
+      await untilAborted(this.#options.afterComparison(), signal);
       await clock.sleep(own.hasQuorum ? MILLISECONDS.compare : MILLISECONDS.again, signal);
     }
   }
@@ -204,63 +214,34 @@ export class Handover {
   async #readEarlier({ office, time }: Term, signal: AbortSignal): Promise<boolean> {
     const { signingStatus, nowSeconds } = this.#options;
     const { projection } = signingStatus;
-    let from = projection.takeoverOf(office)?.before;
-    // The members of a committee that was removed from office, or replaced by the root CA, may be gone.
-    const isGone = office.ceremony < (from?.ceremony ?? 0n) || projection.recoveries.has(office.ceremony);
-    const left = isGone ? 0 : MILLISECONDS.previous - 1000 * (nowSeconds() - time);
-    let isComplete = true;
-    for (let count = 0; from !== undefined && count < COMMITTEES; count++) {
-      const reading = await this.#read(from, office, Math.max(count === 0 ? left : 0, MILLISECONDS.other), signal);
+    const left = MILLISECONDS.previous - 1000 * (nowSeconds() - time);
+    let [next, isOusted, isComplete] = [office, false, true];
+    for (let count = 0; count < COMMITTEES; count++) {
+      const from = projection.takeoverOf(next)?.before;
+      if (from === undefined) break;
+      isOusted ||= next.ceremony < from.ceremony || projection.recoveries.has(next.ceremony);
+      const patience = Math.max(count === 0 && !isOusted ? left : 0, MILLISECONDS.other);
+      const reading = await this.#read({ from, patience, isOusted }, office, signal);
       isComplete &&= reading.isComplete;
       if (reading.hasEarlier) break;
-      from = projection.takeoverOf(from)?.before;
+      next = from;
     }
     return isComplete;
   }
 
   /** Takes the records of a committee. */
-  async #read(from: Office, office: Office, patience: number, signal: AbortSignal): Promise<Reading> {
-    const { shelves, account, connect, clock } = this.#options;
-    const accounts = new Map(from.committee.flatMap((one, i) => (one === ZeroAddress ? [] : [[i + 1, one] as const])));
-    const [own, quorum] = [seatOf(accounts, account), quorumOf(from.committee.length)];
-    const peers = connect(accounts, own);
-    const digests = shelves.map((shelf) => shelf.digests());
-    const ask = async (seat: number, stop: AbortSignal): Promise<Report> => {
-      const items: Held[][] = [];
-      let known: number | null = null;
-      for (const [i, shelf] of shelves.entries()) {
-        const request = { kind: shelf.kind, ceremony: Number(office.ceremony), digests: digests[i] as Uint8Array };
-        try {
-          const report = await this.#pages(shelf, request, (body) =>
-            peers.post(seat, CA_PATH.acmeRecords, body, stop, { maximumAnswerBytes: RECORD_LIMITS.messageBytes }),
-          );
-          items.push(report.items);
-          known = report.known;
-        } catch (error) {
-          // A member of Swarmkeep 0.2.0 stores nothing.
-          if (isRefusal(error, "not-found")) return { items, known: Infinity };
-          throw error;
-        }
-      }
-      return { items, known };
-    };
-    const reports = await pollMembers({
-      seats: peers.seats,
-      ask,
-      needed: quorum.a - (own === undefined ? 0 : 1),
-      graceMilliseconds: MILLISECONDS.grace,
-      patienceMilliseconds: patience,
-      clock,
-      signal,
-    }).finally(() => peers.close());
+  async #read(source: Source, office: Office, signal: AbortSignal): Promise<Reading> {
+    const { shelves, account } = this.#options;
+    const { from, isOusted } = source;
+    const [own, quorum] = [seatOf(accountsOf(from), account), quorumOf(from.committee.length)];
+    const reports = await this.#collect(source, office, signal);
     for (const [i, shelf] of shelves.entries()) {
-      shelf.take(
-        reports.map(({ items }) => items[i] ?? []),
-        quorum,
-      );
+      const itemsOf = ({ reader }: Member): Held[] => reader.items[i] ?? [];
+      const staying = new Set(reports.filter(({ isInOffice }) => isInOffice).flatMap(itemsOf));
+      shelf.take(reports.map(itemsOf), isOusted ? { f: quorum.f, t: Infinity, staying } : quorum);
       await shelf.flush();
     }
-    const known = [...reports.map((report) => report.known), ...(own === undefined ? [] : [this.#vouchedFor])];
+    const known = [...reports.map(({ reader }) => reader.known), ...(own === undefined ? [] : [this.#vouchedFor])];
     return {
       hasQuorum: known.length >= quorum.t,
       isComplete: known.length >= quorum.a,
@@ -268,32 +249,55 @@ export class Handover {
     };
   }
 
-  /**
-   * Reads a member's records of one kind, up to three times the room of all fleets, which deactivations may exceed. Invalid records are
-   * skipped: an honest member has many after a fleet has changed hands.
-   */
-  async #pages(
-    shelf: Shelf,
-    request: Omit<HandoverRequest, "after">,
-    post: (body: Uint8Array) => Promise<Uint8Array>,
-  ): Promise<{ items: Held[]; known: number | null }> {
-    const most = 3 * this.#options.signingStatus.projection.fleets.size * ROOM.fleet.bytes;
-    const items: Held[] = [];
-    for (let [after, size]: [Uint8Array | null, number] = [null, 0]; ;) {
-      const { records, next, known } = decodeHandoverPage(await post(encodeHandoverRequest({ ...request, after })));
-      for (const record of records) {
-        const item = shelf.verified(record);
-        if (item !== undefined) items.push(item);
-        size += record.length;
+  /** Returns the other members of a committee whose records were read completely. */
+  async #collect({ from, patience, isOusted }: Source, office: Office, signal: AbortSignal): Promise<Member[]> {
+    const { shelves, account, connect, clock, signingStatus } = this.#options;
+    const accounts = accountsOf(from);
+    const [own, { f, t, a }] = [seatOf(accounts, account), quorumOf(from.committee.length)];
+    const ceremony = Number(office.ceremony);
+    const questions = await Promise.all(
+      shelves.map(async (shelf) => ({
+        shelf,
+        ceremony,
+        digests: await shelf.digests(),
+        verified: new Map<string, Held>(),
+      })),
+    );
+    // Deactivations may exceed the room of a fleet.
+    const maximumBytes = () => 3 * signingStatus.projection.fleets.size * ROOM.fleet.bytes;
+    const peers = connect(accounts, own);
+    const limits = { maximumAnswerBytes: RECORD_LIMITS.messageBytes };
+    const members = peers.seats.map((seat) => ({
+      reader: new ReportReader(questions, maximumBytes, (body, stop) =>
+        peers.post(seat, CA_PATH.acmeRecords, body, stop, limits),
+      ),
+      isInOffice: office.committee.includes(accounts.get(seat) as string),
+    }));
+    const ask = async (seat: number, stop: AbortSignal): Promise<Member> => {
+      const member = members[peers.seats.indexOf(seat)] as Member;
+      await member.reader.read(stop);
+      return member;
+    };
+    const self = own === undefined ? 0 : 1;
+    // The last member of an ousted committee may be its only honest one, and a restored member may have lost what it has acknowledged.
+    const needed = isOusted ? members.length : a - (this.#isRestored && from === office ? 0 : self);
+    const least = from === office && this.#pending !== undefined ? t - self : 0;
+    const poll = { seats: peers.seats, ask, needed, graceMilliseconds: MILLISECONDS.grace, clock, signal };
+    try {
+      for (let period = 1; ; period++) {
+        const before = members.map(({ reader }) => reader.progress);
+        const done = await pollMembers({ ...poll, patienceMilliseconds: period === 1 ? patience : MILLISECONDS.other });
+        const moved = members.filter(({ reader }, i) => reader.progress !== before[i]);
+        const isArriving =
+          moved.some((one) => !done.includes(one)) && (isOusted ? period < OUSTED_PERIODS : moved.length > f);
+        if (done.length >= Math.min(needed, members.length) || (done.length >= least && !isArriving)) return [...done];
       }
-      if (size > most || (next !== null && records.length === 0)) {
-        throw malformed(
-          "handoverPage.records",
-          `have ${size} bytes by now, and ${records.length} are in the last page`,
-        );
-      }
-      if (next === null) return { items, known };
-      after = next;
+    } finally {
+      peers.close();
     }
   }
+}
+
+function accountsOf({ committee }: Office): Map<number, string> {
+  return new Map(committee.flatMap((one, i) => (one === ZeroAddress ? [] : [[i + 1, one] as const])));
 }

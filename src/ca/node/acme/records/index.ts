@@ -1,4 +1,5 @@
 /** The records of ACME in a validator (docs/protocol.md, section 23.5): its folder `acme`, and the routes for other validators. */
+import { randomInt } from "node:crypto";
 import { join } from "node:path";
 
 import { makeFolder } from "../../../../base/runtime/atomic-file.js";
@@ -22,7 +23,11 @@ import { Handover, type HandoverOptions, type Term } from "./handover.js";
 import { Sharing } from "./sharing.js";
 import { type Room, type Shelf, digestOf } from "./shelf.js";
 
-export interface RecordsOptions extends Omit<HandoverOptions, "shelves">, Pick<GrantChecks, "context" | "signatures"> {
+/** Keys with several accounts for which the members are asked after one comparison. */
+const DISPUTES_AT_ONCE = 32;
+
+export interface RecordsOptions
+  extends Omit<HandoverOptions, "shelves" | "afterComparison">, Pick<GrantChecks, "context" | "signatures"> {
   readonly room?: Room;
 }
 
@@ -43,7 +48,7 @@ export class AcmeRecords {
       room,
     );
     const shelves = [this.accounts, this.certificates];
-    this.handover = new Handover({ ...options, shelves });
+    this.handover = new Handover({ ...options, shelves, afterComparison: () => this.#settleDisputes() });
     this.sharing = new Sharing({ ...options, ready: () => this.handover.ready() });
   }
 
@@ -71,6 +76,14 @@ export class AcmeRecords {
       await this.sharing.lookUp(this.accounts, digestOf(decodeAcmeAccount(account).key), "stranger");
       return expectSubscriber(account, this.checks);
     }
+  }
+
+  /** Begins at a random key, so that disputes without a result do not keep others waiting. */
+  async #settleDisputes(): Promise<void> {
+    const names = this.accounts.takeDisputed();
+    const first = randomInt(names.length + 1);
+    const chosen = [...names.slice(first), ...names.slice(0, first)].slice(0, DISPUTES_AT_ONCE);
+    await Promise.allSettled(chosen.map((name) => this.sharing.share(this.accounts, name)));
   }
 
   /** Called when a committee takes office, and at each start. */

@@ -130,7 +130,7 @@ export class Sharing {
       void Promise.all(peers.seats.map(ask)).then(() => resolve());
     });
     const answers = [...reports];
-    shelf.take(answers, quorum);
+    shelf.take(answers, quorum, name);
     await shelf.flush();
     const holders = (has: (item: Item) => boolean): number => answers.filter((report) => report.some(has)).length;
     return {

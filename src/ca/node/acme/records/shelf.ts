@@ -5,6 +5,7 @@
 import { type Hash, createHash } from "node:crypto";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
@@ -28,6 +29,8 @@ const FILE = /^[0-9a-f]{64}\.cbor$/;
 export const FILES_AT_ONCE = 16;
 /** Most members report the same bytes. */
 const KEPT_VERDICTS = 256;
+/** For which checks of stored records may block the event loop. */
+const BUSY_MILLISECONDS = 20;
 
 export interface Held {
   /** Hexadecimal, 32 bytes, like names. */
@@ -40,6 +43,12 @@ export interface Held {
   readonly encoded: Uint8Array;
   /** Of `encoded`. */
   readonly digest: string;
+}
+
+/** The weight of reports: more than f include an honest member's, and t override this member's record. */
+export interface Votes extends Pick<Quorum, "f" | "t"> {
+  /** Only for an ousted committee: the records of those of its members that are in office now. */
+  readonly staying?: ReadonlySet<Held>;
 }
 
 export const digestOf = (content: Uint8Array | string): string => createHash("sha256").update(content).digest("hex");
@@ -65,7 +74,10 @@ export abstract class Shelf<Item extends Held = Held> {
   protected abstract read(encoded: Uint8Array, isOwn: boolean): Item;
 
   /** Decides what to hold of one record. @param reports at most one of each member */
-  protected abstract settle(own: Item | undefined, reports: readonly Item[], quorum: Quorum): void;
+  protected abstract settle(own: Item | undefined, reports: readonly Item[], quorum: Votes): void;
+
+  /** Whether a record is of no use to a member that lacks it. @param record held, or encoded and not verified */
+  protected abstract hasEnded(record: Item | Uint8Array): boolean;
 
   /** @throws SwarmkeepError `record-damaged` */
   async load(): Promise<void> {
@@ -94,9 +106,10 @@ export abstract class Shelf<Item extends Held = Held> {
   }
 
   /** Verifies a record of another validator. @returns undefined for an invalid one */
-  verified(encoded: Uint8Array): Item | undefined {
+  verified(encoded: Uint8Array, { skipsEnded = false } = {}): Item | undefined {
     const digest = digestOf(encoded);
     try {
+      if (skipsEnded && this.hasEnded(this.#byDigest.get(digest) ?? encoded)) return undefined;
       // A copy, since a decoded record is a view of its whole message.
       const item =
         this.#byDigest.get(digest) ?? this.#verified.get(digest) ?? this.read(Uint8Array.from(encoded), false);
@@ -109,14 +122,18 @@ export abstract class Shelf<Item extends Held = Held> {
     }
   }
 
-  /** Takes over what members report, one list each. Records that more of them have are the first to get room. */
-  take(reports: readonly (readonly Item[])[], quorum: Quorum): void {
+  /**
+   * Takes over what members report, one list each. Room goes first to `staying` records, then to those that more members have.
+   * @param _name given if each list has all records of its member under this name
+   */
+  take(reports: readonly (readonly Item[])[], quorum: Votes, _name?: string): void {
     const byId = new Map<string, Item[]>();
     for (const report of reports) {
       for (const [id, item] of new Map(report.map((one) => [one.id, one])))
         byId.set(id, [...(byId.get(id) ?? []), item]);
     }
-    for (const [id, items] of [...byId].sort(([, a], [, b]) => b.length - a.length)) {
+    const isStaying = (items: Item[]): number => Number(items.some((one) => quorum.staying?.has(one)));
+    for (const [id, items] of [...byId].sort(([, a], [, b]) => isStaying(b) - isStaying(a) || b.length - a.length)) {
       const own = this.get(id);
       if (items.some(({ digest }) => digest !== own?.digest)) this.settle(own, items, quorum);
     }
@@ -134,22 +151,19 @@ export abstract class Shelf<Item extends Held = Held> {
   }
 
   /** Returns a digest of each group of records. */
-  digests(): Uint8Array {
-    const hashes: Hash[] = [];
-    for (const { id, digest } of this.#sorted()) (hashes[groupOf(id)] ??= createHash("sha256")).update(digest);
-    const empty = createHash("sha256").digest();
-    const all = Array.from({ length: GROUPS.number }, (_, group) => hashes[group]?.digest() ?? empty);
-    return Uint8Array.from(Buffer.concat(all.map((digest) => digest.subarray(0, GROUPS.digestBytes))));
+  async digests(): Promise<Uint8Array> {
+    return digestsOf(await this.#offered());
   }
 
   /** Returns the next records of the groups whose digests are not these. */
-  page(digests: Uint8Array, after: Uint8Array | null): Omit<HandoverPage, "known"> {
-    const [own, from] = [this.digests(), after === null ? "" : bytesToHex(after)];
+  async page(digests: Uint8Array, after: Uint8Array | null): Promise<Omit<HandoverPage, "known">> {
+    const offered = await this.#offered();
+    const [own, from] = [digestsOf(offered), after === null ? "" : bytesToHex(after)];
     const part = (all: Uint8Array, id: string): Uint8Array =>
       all.subarray(groupOf(id) * GROUPS.digestBytes, (groupOf(id) + 1) * GROUPS.digestBytes);
     const records: Uint8Array[] = [];
     let [size, last] = [0, from];
-    for (const { id, encoded } of this.#sorted()) {
+    for (const { id, encoded } of offered) {
       if (id <= from || equalBytes(part(own, id), part(digests, id))) continue;
       size += encoded.length;
       if (records.length === RECORD_LIMITS.page || size > RECORD_LIMITS.named * RECORD_LIMITS.bytes) {
@@ -209,9 +223,26 @@ export abstract class Shelf<Item extends Held = Held> {
     for (const name of item.names) this.#byName.set(name, (this.#byName.get(name) ?? new Set<Item>()).add(item));
   }
 
-  #sorted(): Item[] {
-    return this.all().sort((a, b) => (a.id < b.id ? -1 : 1));
+  /** Returns the records that members compare, by identifier. The first check of a record takes milliseconds. */
+  async #offered(): Promise<Item[]> {
+    const offered: Item[] = [];
+    let since = performance.now();
+    for (const item of this.all()) {
+      if (!this.hasEnded(item)) offered.push(item);
+      if (performance.now() - since < BUSY_MILLISECONDS) continue;
+      await setImmediate();
+      since = performance.now();
+    }
+    return offered.sort((a, b) => (a.id < b.id ? -1 : 1));
   }
+}
+
+function digestsOf(sorted: readonly Held[]): Uint8Array {
+  const hashes: Hash[] = [];
+  for (const { id, digest } of sorted) (hashes[groupOf(id)] ??= createHash("sha256")).update(digest);
+  const empty = createHash("sha256").digest();
+  const all = Array.from({ length: GROUPS.number }, (_, group) => hashes[group]?.digest() ?? empty);
+  return Uint8Array.from(Buffer.concat(all.map((digest) => digest.subarray(0, GROUPS.digestBytes))));
 }
 
 const groupOf = (id: string): number => Number.parseInt(id.slice(0, 2), 16);

@@ -9,10 +9,11 @@ import { Wallet } from "ethers";
 import { overloaded } from "../../../../../src/base/net/server-errors.js";
 import { openDataFolder } from "../../../../../src/base/runtime/data-folder.js";
 import { encodeAcmeAccount } from "../../../../../src/ca/core/acme/acme.js";
-import { historyOf } from "../../../../../src/ca/node/acme/records/account-history.js";
+import { decodeHandoverPage, encodeHandoverPage } from "../../../../../src/ca/core/acme/records.js";
+import { historyOf, readHistory } from "../../../../../src/ca/node/acme/records/account-history.js";
 import { backUp } from "../../../../../src/cli/folders/backup.js";
 import { restore } from "../../../../../src/cli/folders/restore.js";
-import { registerFleet, transferFleet } from "../../../../base/ledger/support/events.js";
+import { applierTo, registerFleet, transferFleet } from "../../../../base/ledger/support/events.js";
 import { removeScratchFolders } from "../../../../base/runtime/scratch.js";
 import { eventually } from "../../../../e2e/waiting.js";
 import { BASE } from "../../est/est-world.js";
@@ -96,6 +97,42 @@ describe("records of ACME accounts", () => {
     expect(isDeactivated(5)).to.equal(true);
   });
 
+  it("are neither offered nor verified at a handover once their device is revoked", async () => {
+    const { accounts } = mesh.at(1).records;
+    const account = encodeAcmeAccount({ credential: binding().credential, key: user.key });
+    const { encoded } = historyOf({ account, contact: [] }, []);
+    const counted = async () => [
+      (await accounts.page(new Uint8Array(4_096), null)).records.length,
+      accounts.verified(encoded, { skipsEnded: true }) !== undefined,
+    ];
+    expect(await counted()).to.deep.equal([1, true]);
+    const entries = `0x${(BASE >> 8).toString(16).padStart(8, "0")}${"ff".repeat(32)}`;
+    applierTo(mesh.world.signingStatus.projection)("revocations", "Revoked", { entries });
+    expect(await counted()).to.deep.equal([0, false]);
+    await mesh.rotate([1, 2, 3, 5]);
+    expect(await mesh.at(5).records.accounts.digests()).to.deep.equal(await accounts.digests());
+  });
+
+  it("are read to their end if a deadline passes and a request fails after each page", async () => {
+    for (let i = 0; i < 3; i++) await new AcmeUser(mesh.at(1)).register(binding());
+    await deactivate();
+    for (const number of [1, 3, 4]) {
+      let requests = 0;
+      mesh.lies.set(number, async (_path, honest) => {
+        if (++requests % 2 === 0) {
+          mesh.skipWaits(10_000, 10_000);
+          throw overloaded(1);
+        }
+        const { records, known } = decodeHandoverPage(await honest());
+        const next = records[0] === undefined ? null : Buffer.from(readHistory(records[0], undefined).id, "hex");
+        return encodeHandoverPage({ records: records.slice(0, 1), next, known });
+      });
+    }
+    await mesh.restart(2, () => rm(mesh.at(2).folder, { recursive: true }));
+    await mesh.ready(2);
+    expect(isDeactivated(2)).to.equal(true);
+  });
+
   describe("of a restored member", () => {
     const folder = (): string => dirname(mesh.at(2).folder);
     const erase = (): Promise<void> => rm(folder(), { recursive: true });
@@ -128,6 +165,17 @@ describe("records of ACME accounts", () => {
       expect([isDeactivated(2), mesh.recordOf(later, 2)?.keys.length, mesh.recordOf(damaged, 2)?.status]).to.deep.equal(
         [true, 2, "valid"],
       );
+    });
+
+    it("come from the backup if those of the replaced folder cannot be listed", async () => {
+      const [file, accounts] = [await backUpAs("backup"), join(mesh.at(2).folder, "accounts")];
+      isolate();
+      await mesh.restart(2, async () => {
+        await rm(accounts, { recursive: true });
+        await writeFile(accounts, "not a folder");
+        await restoreFrom(file);
+      });
+      expect([mesh.recordOf(user, 2)?.status, isServing(2)]).to.deep.equal(["valid", false]);
     });
 
     it("keep the changes of a backup that is newer than the replaced folder", async () => {
