@@ -114,7 +114,7 @@ export class Listening {
       twins?: TwinSource,
     ): Promise<RunningServer> => {
       const base = (): string => publicOrigin(settings, twins === undefined ? "ed25519" : "p256", server()?.port ?? 0);
-      const ready = readyRoute(() => [options.expectOffice(), this.#est.assertReady(), twins?.expectReady()]);
+      const ready = readyRoute(() => [options.expectOffice(), twins?.expectReady()]);
       const more = [...acme.routes(base, twins), ...issuer.openRoutes, ready];
       return this.#est.listen({ ...shared, listen, limits, routes: more, twins, proxies: settings.estProxies });
     };

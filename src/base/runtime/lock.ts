@@ -23,8 +23,10 @@ import { retry } from "./retry.js";
 const CLAIM = /^lock\.[1-9][0-9]{0,14}$/;
 const KERNEL_LOCK = /^lock\.[0-9a-f]{12}\.live$/;
 
-/** The kernel locks of claims that this process could not withdraw, as on a full disk. They must not lock it out. */
-const abandoned = new Set<string | undefined>();
+/** Claims that this process could not withdraw, as on a full disk. They must not lock it out. */
+const abandoned = new Set<string>();
+const nameOf = (path: string, { pid, namespace, kernelLock }: Claim): string =>
+  `${path} ${pid} ${namespace} ${kernelLock}`;
 
 /** Its `pid` is 0 after the release. */
 interface Claim extends ProcessIdentity {
@@ -100,12 +102,16 @@ async function tryNumber(folder: string, number: number, own: ProcessIdentity): 
   let isTaken = false;
   try {
     if (!(await create(folder, path, claim))) return undefined;
+    abandoned.delete(nameOf(path, claim));
     if ((await newestClaim(folder)) !== number) {
       await rm(path, { force: true });
       return undefined;
     }
     await removeEarlier(folder, number, name);
     isTaken = true;
+  } catch (error) {
+    abandoned.add(nameOf(path, claim));
+    throw error;
   } finally {
     if (!isTaken) await free?.();
   }
@@ -114,7 +120,7 @@ async function tryNumber(folder: string, number: number, own: ProcessIdentity): 
     try {
       await withdraw(path, claim);
     } catch (error) {
-      abandoned.add(name);
+      abandoned.add(nameOf(path, claim));
       throw error;
     } finally {
       await free?.();
@@ -157,7 +163,7 @@ async function removeEarlier(folder: string, number: number, kernelLock: string)
 
 async function holderOf(folder: string, number: number, own: ProcessIdentity): Promise<LockHolder | undefined> {
   const claim = await readClaim(claimPath(folder, number));
-  if (claim === undefined || abandoned.has(claim.kernelLock)) return undefined;
+  if (claim === undefined || abandoned.has(nameOf(claimPath(folder, number), claim))) return undefined;
   const { pid, kernelLock } = claim;
   const isElsewhere = isInOtherContainer(claim, own);
   const holder = { pid, number, description: `process ${pid}${isElsewhere ? " of another container" : ""}` };

@@ -163,7 +163,9 @@ export class Allowance {
     const name = (purpose?.name ?? "stuck transactions") + whose;
     const own = spent.fees.filter((one) => one.purpose === name);
     let left = dailyFees - sum(spent.fees);
-    if (purpose?.isRationed && ration !== "none") {
+    // The schedule bounds the number of heads, and contracts need them, so they may use half of the reserve.
+    if (purpose?.name === "heads") left -= dailyFees / 8n;
+    else if (purpose?.isRationed && ration !== "none") {
       // The last quarter is reserved for duties such as ceremonies, whose absence costs stake.
       left -= dailyFees / 4n;
       // A ration is half of what the others leave.

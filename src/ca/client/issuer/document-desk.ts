@@ -39,14 +39,18 @@ export class DocumentDesk<T extends Signed> {
     const { holders, quorum } = this.#mesh;
     const stored = await readIfPresent(join(this.#folder, kind.file), kind.maximumLength);
     const own = stored && kind.verify(stored);
-    const { newest, answeringMembers: answering } = await fetchDocument(kind, holders);
-    // Any n - f members include an honest one of the t that stored the last version.
-    if (answering < quorum.a) {
-      throw new SwarmkeepError(`only ${answering} members answered, but ${quorum.a} are needed`, {
+    const { newest, ...counts } = await fetchDocument(kind, holders);
+    // Any n - f members include an honest one of the t that stored the last version. Fewer do for a folder that has
+    // the newest version seen, so that f + 1 silent members cannot prevent the revocation of an issuer that they stole.
+    const isBehind = newest !== undefined && (own === undefined || kind.numberOf(own) < kind.numberOf(newest));
+    const needed = isBehind ? quorum.a : quorum.f + 1;
+    const answering = isBehind ? counts.answeringMembers : counts.answering;
+    if (answering < needed) {
+      throw new SwarmkeepError(`only ${answering} validators answered, but ${needed} are needed`, {
         kind: "network",
         code: "validators-unreachable",
         advice: "Check that the validators run and can be reached from this machine. Nothing was signed.",
-        details: { answering, needed: quorum.a },
+        details: { answering, needed },
       });
     }
     return own === undefined || (newest !== undefined && kind.numberOf(newest) >= kind.numberOf(own)) ? newest : own;

@@ -119,11 +119,6 @@ export class EstService {
     });
   }
 
-  /** @throws HttpError `counters-pending` while this member still reads the records of others */
-  assertReady(): void {
-    this.#options.replication.assertReady();
-  }
-
   /** Serves the P-256 issuer on its port, and by label on both. */
   offerTwins({ source, isDefault }: TwinOffer): void {
     this.#twins = {

@@ -199,10 +199,11 @@ export class Handover {
     if (isFew && reports.length <= f) return range.to;
     const names = [...later, officeName(from)];
     // The committee before a recovery may be dishonest as a whole, so only its direct successor reads it.
-    const isRecovery = signingStatus.projection.recoveries.has(from.ceremony);
+    const before = signingStatus.projection.takeoverOf(from)?.before;
+    const isRecovery =
+      signingStatus.projection.recoveries.has(from.ceremony) && from.ceremony > (before?.ceremony ?? 0n);
     const isLast = isGone || isRecovery || table === "refusals" || (table === "certificates" && isFew);
     if (isLast || isChainWhole(reports, new Set(names), f)) return end;
-    const before = signingStatus.projection.takeoverOf(from)?.before;
     if (before === undefined || names.includes(officeName(before))) return end;
     for (let at = range.from; at < end;)
       at = await this.#take(table, { from: at, to: end }, before, names, signal, isUrgent);

@@ -23,13 +23,11 @@ export interface CatchUpOptions {
   /** The current term, then the earlier ones that are known, newest first. */
   readonly terms: readonly TermMembers[];
   /** The other members of these terms, by account. */
-  readonly sources: ReadonlyMap<string, Pick<Source, "summary" | "isFailing">>;
+  readonly sources: ReadonlyMap<string, Pick<Source, "summary" | "firstFetched" | "isFailing">>;
   readonly account: string;
   /** The last term for which this validator was ready; undefined if its folder may lack records that it acknowledged. */
   readonly readyTerm: number | undefined;
   readonly isRestored: boolean;
-  /** Returns the number of stored records. */
-  readonly count: () => number;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -63,10 +61,11 @@ export class CatchUp {
     if (this.isComplete) await pause(GRACE_MILLISECONDS, AbortSignal.any([signal, this.#all.signal]), clock);
   }
 
-  /** As `wait`, and longer for as long as records keep arriving. */
+  /** As `wait`, and longer for as long as a first reading still brings records. */
   async waitForQuiet(milliseconds: number): Promise<void> {
-    const { count, signal } = this.#options;
-    for (let [before, time] = [-1, milliseconds]; count() > before && !this.isComplete && !signal.aborted; time = 0) {
+    const { sources, signal } = this.#options;
+    const count = (): number => [...sources.values()].reduce((sum, { firstFetched }) => sum + firstFetched, 0);
+    for (let [before, time] = [-1, milliseconds]; count() !== before && !this.isComplete && !signal.aborted; time = 0) {
       before = count();
       await this.wait(time);
     }

@@ -23,7 +23,7 @@ import type { RecordStore } from "./record-store.js";
  * An honest validator can have many records that this one declines, so useless records must not end a reading. Instead
  * the reader rests, so that a dishonest validator can waste only a twentieth of its time.
  */
-const WASTE = { freeMilliseconds: 200, restFactor: 19 } as const;
+const REST_FACTOR = 19;
 const RECORDS_AT_ONCE = 256;
 /** The limit for reading one kind. The next reading continues, since stored records are not fetched again. */
 const KIND_MILLISECONDS = 120_000;
@@ -36,11 +36,18 @@ export class Intake {
   readonly store: RecordStore<unknown>;
   /** Whether all records so far were valid. */
   isClean = true;
+  stored = 0;
   readonly #nowSeconds: () => number;
   readonly #rest: (milliseconds: number) => Promise<void>;
-  #free: number = WASTE.freeMilliseconds;
+  #free: number;
 
-  constructor(store: RecordStore<unknown>, nowSeconds: () => number, rest: (milliseconds: number) => Promise<void>) {
+  constructor(
+    store: RecordStore<unknown>,
+    nowSeconds: () => number,
+    rest: (milliseconds: number) => Promise<void>,
+    freeMilliseconds = 0,
+  ) {
+    this.#free = freeMilliseconds;
     this.store = store;
     this.#nowSeconds = nowSeconds;
     this.#rest = rest;
@@ -52,11 +59,12 @@ export class Intake {
       const part = records.slice(first, first + RECORDS_AT_ONCE);
       const present = part.filter((encoded) => encoded !== null);
       const { invalid, stored, wastedMilliseconds } = await this.store.merge(present, this.#nowSeconds());
+      this.stored += stored;
       this.isClean &&= invalid === 0;
       // A request that gains nothing costs about a millisecond.
       const wasted = wastedMilliseconds + Number(stored === 0);
       this.#free -= wasted;
-      if (this.#free < 0) await this.#rest(WASTE.restFactor * wasted);
+      if (this.#free < 0) await this.#rest(REST_FACTOR * wasted);
     }
   }
 }

@@ -61,6 +61,8 @@ interface Group<T> {
 const shortHash = (content: string | Uint8Array): Buffer =>
   createHash("sha256").update(content).digest().subarray(0, ID_LENGTH);
 
+/** The assumed cost of replacing a record on disk. */
+const REWRITE_MILLISECONDS = 2;
 const EMPTY_GROUP = { entries: [], digest: shortHash("") };
 
 export const groupOf = (id: string): number => Number.parseInt(id.slice(0, 2), 16);
@@ -188,6 +190,8 @@ export class RecordStore<T> {
         const entry = this.#decode(encoded);
         if (this.wants(entry.id, entry.rank) && !this.kind.hasEnded?.(entry.record, now)) {
           this.kind.check(entry.record, CLOCK_SKEW_SECONDS);
+          // Nothing proves the rank of a code's use, so a dishonest validator could have it rewritten for ever.
+          if (this.#byKey.has(entry.key)) wastedMilliseconds += REWRITE_MILLISECONDS;
           valid.set(entry, performance.now() - began);
           continue;
         }

@@ -43,6 +43,8 @@ export interface ReplicationOptions {
   readonly account: string;
   readonly projection: Projection;
   readonly connect: (accounts: ReadonlyMap<number, string>) => Peers;
+  /** Waits after a validator has wasted processor time; by default with `clock`. */
+  readonly rest?: Clock["sleep"];
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -56,7 +58,7 @@ export interface TermStart {
 }
 
 /** What the parts that use records need. */
-export type Replicating = Pick<Replication, "add" | "term" | "refresh" | "assertReady" | "whenReady" | "expectReady">;
+export type Replicating = Pick<Replication, "add" | "term" | "refresh" | "whenReady" | "expectReady">;
 
 export class Replication {
   readonly #options: ReplicationOptions;
@@ -73,6 +75,7 @@ export class Replication {
   #stop = new AbortController();
   /** Aborted when the handover ends; undefined from then on. */
   #pending: AbortController | undefined;
+  #pendingSince = 0;
   #swept = -Infinity;
 
   private constructor(options: ReplicationOptions, stored: string, lastRestore: number) {
@@ -115,13 +118,13 @@ export class Replication {
     const [isMember, isRestored] = [current.accounts.includes(own), this.#isRestored];
     this.#term = current.number;
     const isBehind = isRestored || (isMember && this.#readyTerm !== current.number);
+    if (this.#pending === undefined) this.#pendingSince = clock.now();
     if (isBehind) setMaxListeners(0, (this.#pending ??= new AbortController()).signal);
     else this.#release();
 
     const sources = new Map<string, Source>();
     const readyTerm = start.isDisputed || isRestored ? undefined : this.#readyTerm;
-    const count = (): number => this.#stores.reduce((sum, { size }) => sum + size, 0);
-    const catchUp = new CatchUp({ terms, sources, account: own, readyTerm, isRestored, count, clock, signal });
+    const catchUp = new CatchUp({ terms, sources, account: own, readyTerm, isRestored, clock, signal });
     const accounts = new Set((isMember || isRestored ? terms : [current]).flatMap((term) => term.accounts));
     accounts.delete(own);
     const bySeat = new Map([...accounts].map((account, i) => [i + 1, account]));
@@ -129,7 +132,19 @@ export class Replication {
     signal.addEventListener("abort", () => peers.close());
     const isUrgent = (): boolean => this.#pending !== undefined && !catchUp.isComplete;
     const onRead = (): void => catchUp.update();
-    const common = { peers, stores: this.#stores, projection, term: this.#term, isUrgent, onRead, clock, log, signal };
+    const { rest = clock.sleep.bind(clock) } = this.#options;
+    const common = {
+      peers,
+      stores: this.#stores,
+      projection,
+      term: this.#term,
+      isUrgent,
+      onRead,
+      rest,
+      clock,
+      log,
+      signal,
+    };
     const regular = isMember ? MILLISECONDS.member : MILLISECONDS.candidate;
     for (const [seat, account] of bySeat) {
       const isRecent = [current, previous].some((term) => term?.accounts.includes(account));
@@ -152,11 +167,6 @@ export class Replication {
   /** Waits a moment for the handover, since few clients repeat a request. @throws HttpError 503 `counters-pending` */
   async expectReady(): Promise<void> {
     if (this.#pending !== undefined) await pause(MILLISECONDS.request, this.#pending.signal, this.#options.clock);
-    this.assertReady();
-  }
-
-  /** @throws HttpError 503 `counters-pending` */
-  assertReady(): void {
     if (this.#pending === undefined) return;
     throw new HttpError("this validator has not read the codes and rules of the previous committee yet", {
       status: 503,
@@ -217,7 +227,8 @@ export class Replication {
     const before = projection.takeoverOf(office)?.before;
     const isGone = office.ceremony < (before?.ceremony ?? 0n) || projection.recoveries.has(office.ceremony);
     const patience = isGone ? 0 : (1_000 * Number(projection.genesis?.parameters.headLifetimeSeconds ?? 0n)) / 4;
-    const waited = catchUp.wait(patience);
+    // A further rotation does not begin the wait again.
+    const waited = catchUp.wait(patience - Math.max(0, clock.now() - this.#pendingSince));
     // A late or restored member may be needed for a quorum, so it serves earlier than it tells others that it is ready.
     await Promise.race([waited, catchUp.waitForQuiet(this.#readyTerm === term ? 0 : patience - 1_000 * age)]);
     signal.throwIfAborted();

@@ -1,6 +1,6 @@
 /** Another validator as a source of records during one term: when it is read, and what the readings have shown. */
 import type { Projection } from "../../../base/ledger/projection.js";
-import { type Clock, pause, seconds, systemClock } from "../../../base/runtime/clock.js";
+import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { backoff } from "../../../base/runtime/retry.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
@@ -17,6 +17,9 @@ const MILLISECONDS = {
   /** The longest pause during a handover, and the pause that `refresh` cannot shorten. */
   urgent: 1_000,
   request: 15_000,
+  /** The time that useless records of a kind may cost without a rest: in the first reading, and in each later one. */
+  firstWaste: 200,
+  laterWaste: 5,
 } as const;
 
 export interface SourceOptions {
@@ -34,6 +37,7 @@ export interface SourceOptions {
   readonly isUrgent: () => boolean;
   /** Called after each reading, also a failed one. */
   readonly onRead: () => void;
+  readonly rest: Clock["sleep"];
   readonly clock: Clock;
   readonly log: Logger;
   readonly signal: AbortSignal;
@@ -47,6 +51,8 @@ export class Source {
   /** The reading in progress, or the last one. Never rejects. */
   reading: Promise<unknown> = Promise.resolve();
   readonly #options: SourceOptions;
+  /** Those of the last reading that began before any had succeeded. */
+  #firstIntakes: readonly Intake[] | undefined;
   readonly #older: OlderValidator;
   /** Aborted to end the pause before the next reading. */
   #wake = new AbortController();
@@ -56,6 +62,11 @@ export class Source {
     this.#options = options;
     this.#older = new OlderValidator(options.projection);
     options.signal.addEventListener("abort", () => this.#wake.abort(), { once: true });
+  }
+
+  /** The number of records that the first reading has stored so far. */
+  get firstFetched(): number {
+    return (this.#firstIntakes ?? []).reduce((sum, { stored }) => sum + stored, 0);
   }
 
   /** Reads until the signal is aborted. A reading that fails or leaves a record out is repeated without limit. */
@@ -110,9 +121,10 @@ export class Source {
 
   async #read(): Promise<boolean> {
     const { stores, term, clock, signal } = this.#options;
-    // Real time, like the work that it makes up for.
-    const rest = (milliseconds: number): Promise<void> => systemClock.sleep(milliseconds, signal);
-    const intakes = stores.map((store) => new Intake(store, () => seconds(clock), rest));
+    const rest = (milliseconds: number): Promise<void> => this.#options.rest(milliseconds, signal);
+    const free = this.#firstIntakes === undefined ? MILLISECONDS.firstWaste : MILLISECONDS.laterWaste;
+    const intakes = stores.map((store) => new Intake(store, () => seconds(clock), rest, free));
+    if (this.summary === undefined) this.#firstIntakes = intakes;
     const ask = this.#askWithin(REPLICATION_LIMITS.answerBytes);
     const summary = await summaryOf(ask);
     if (summary === undefined) {

@@ -102,6 +102,17 @@ describe("reading another validator's records", () => {
     });
   }
 
+  it("rests if the source keeps raising the ranks of known records", async () => {
+    const rests: number[] = [];
+    const intake = new Intake(
+      own,
+      () => 0,
+      async (milliseconds) => void rests.push(milliseconds),
+    );
+    for (const rank of ["1", "2"]) await intake.take(notes(64, rank));
+    expect(rests).to.deep.equal([19 * 2 * 64]);
+  });
+
   it("ends if the source repeats a page", async () => {
     await other.put(notes(3_000));
     let page: Promise<Uint8Array> | undefined;

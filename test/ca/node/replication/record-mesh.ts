@@ -99,6 +99,7 @@ export class RecordMesh {
       account: accountOf(number),
       projection,
       connect,
+      rest: async () => undefined,
       clock,
       log,
     });

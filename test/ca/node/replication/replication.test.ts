@@ -129,6 +129,15 @@ describe("replication of records", () => {
       expect(readyOf()).to.deep.equal([5, 6]);
     });
 
+    it("does not begin its wait again at a further rotation", async () => {
+      cutOff(...FIRST);
+      for (let term = 0; term < 2; term++) {
+        await mesh.rotate(SECOND);
+        await mesh.pass(120);
+      }
+      expect(readyOf()).to.deep.equal(SECOND);
+    });
+
     it("goes back to the committee before one that never had the records", async () => {
       const records = await oneOfEach([1, 2, 3]);
       cutOff(...FIRST);

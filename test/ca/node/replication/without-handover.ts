@@ -12,7 +12,7 @@ export function withoutHandover(refresh = async (): Promise<unknown> => undefine
     term: 1,
     add: () => undefined,
     refresh: () => refresh().then(done),
-    assertReady: () => undefined,
+
     whenReady: done,
     expectReady: done,
   };

@@ -4,7 +4,7 @@
  */
 import { expectToken } from "../../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../../base/net/token-buckets.js";
-import type { Clock } from "../../../../base/runtime/clock.js";
+import { type Clock, pause } from "../../../../base/runtime/clock.js";
 import type { Logger } from "../../../../base/runtime/log.js";
 import { refused } from "../../../../base/statements/errors.js";
 import { FROST_KIND, type FrostResult } from "../../../../committee/core/member-messages.js";
@@ -60,7 +60,7 @@ export class ListTwins {
   readonly #limit: TokenBuckets;
   /** Lists for which this member awaits its turn or a signature. */
   readonly #pending = new Set<string>();
-  /** The last download of each seat and kind of list, also a failed one: an owner can cause one for each head. */
+  /** The last download of each member and kind of list. An owner can cause one for each head, and a failed one again after a turn. */
   readonly #downloads = new Map<string, { readonly number: number; readonly list: Promise<Uint8Array> }>();
 
   constructor(options: ListTwinsOptions) {
@@ -163,14 +163,18 @@ export class ListTwins {
 
   /** Fetches the TBSCertList that another member has for a head, without verifying it. */
   async #listOf(seat: number, isDelta: boolean, number: number): Promise<Uint8Array> {
-    const { peers, signal } = this.#options;
+    const { signingStatus, peers, clock, signal } = this.#options;
     const options = { signal, maximumAnswerBytes: MAXIMUM_CRL_LENGTH };
-    const name = `${seat} ${isDelta}`;
+    const name = `${signingStatus.committee?.accounts.get(seat)} ${isDelta}`;
     let download = this.#downloads.get(name);
     if (download?.number !== number) {
       for (const [other, earlier] of this.#downloads) if (earlier.number < number) this.#downloads.delete(other);
       download = { number, list: peers().get(seat, CA_PATH[originalName(isDelta)], options) };
       this.#downloads.set(name, download);
+      download.list.catch(async () => {
+        await pause(TURN_MILLISECONDS, signal, clock);
+        if (this.#downloads.get(name) === download) this.#downloads.delete(name);
+      });
     }
     const list = readCrlFrame(await download.list);
     if (list.number === number && (list.base !== undefined) === isDelta) return list.tbs;
