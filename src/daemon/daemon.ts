@@ -138,7 +138,12 @@ class Validator implements RunningValidator {
       signal,
       onShown: (credentials) => this.#listening?.renew(credentials),
       reachLedger: async (onWait) => {
-        const followed = await openFollowedMesh(mesh, endpoints, mark, { signal, log, onWait });
+        const followed = await openFollowedMesh(mesh, endpoints, mark, {
+          signal,
+          log,
+          onWait,
+          snapshotPath: folder.file(SNAPSHOT_FILE),
+        });
         const own = this.#limitedSender(endpoint, followed.places);
         atEnd(() => own.close());
         const { places: all } = followed;

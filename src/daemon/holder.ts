@@ -73,7 +73,12 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     const reach = async (onWait: () => void): Promise<LedgerHost> => {
       const endpoints = openEndpoints(mesh);
       atEnd(() => endpoints.forEach((endpoint) => endpoint.close()));
-      const { source, places } = await openFollowedMesh(mesh, endpoints, mark, { signal: abort.signal, log, onWait });
+      const { source, places } = await openFollowedMesh(mesh, endpoints, mark, {
+        signal: abort.signal,
+        log,
+        onWait,
+        snapshotPath: folder.file(SNAPSHOT_FILE),
+      });
       const context = meshContext(mesh.meshId, mesh.chainId, places.first.addresses, places);
       const calling = { context, ledger, signatures: nativeSignatures, nowSeconds };
       return { context, source, calling, nowSeconds };

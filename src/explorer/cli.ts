@@ -7,7 +7,7 @@ import { readLabels } from "./labels.js";
 import { expectLoopback } from "./server.js";
 import type { IndexStatus } from "./status.js";
 import { parseAddress } from "../base/ledger/address.js";
-import { addressesOf } from "../base/ledger/places.js";
+import { type MoveEvidence, addressesOf } from "../base/ledger/places.js";
 import { Endpoint } from "../base/ledger/endpoint.js";
 import { parseEndpoint } from "../base/net/endpoint.js";
 import { type DataFolder, openDataFolder } from "../base/runtime/data-folder.js";
@@ -69,8 +69,8 @@ interface Target extends CompanionAddresses {
   readonly anchor: string;
   readonly chainId: bigint;
   readonly firstBlock: number;
-  /** Those of the mesh file. */
-  readonly confirmedAnchors?: readonly string[] | undefined;
+  /** From the mesh file. */
+  readonly moveEvidence?: MoveEvidence | undefined;
 }
 
 /** @param own the mesh of the registrar, which is the default */
@@ -97,7 +97,7 @@ async function targetOf(options: ExplorerCommandOptions, own: MeshFile | undefin
       anchor,
       chainId,
       firstBlock: first ?? deployedBlock,
-      confirmedAnchors: mesh.confirmedAnchors,
+      moveEvidence: mesh,
       ...companionsOf(mesh),
       ...given,
     };

@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 import { Endpoint } from "../base/ledger/endpoint.js";
+import type { MoveEvidence } from "../base/ledger/places.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
 import { type CompanionAddresses, companionsOf } from "../base/runtime/mesh-file.js";
 import type { AlertSettings } from "./alerts/file.js";
@@ -29,8 +30,8 @@ export interface ExplorerOptions extends CompanionAddresses {
   readonly webSocket?: string;
   /** Address of the TrustAnchor. */
   readonly anchor: string;
-  /** Those of the mesh file. */
-  readonly confirmedAnchors?: readonly string[] | undefined;
+  /** From the mesh file. */
+  readonly moveEvidence?: MoveEvidence | undefined;
   readonly chainId: bigint;
   /** First block of the index: no event of the mesh may be older. */
   readonly firstBlock?: number;
@@ -88,7 +89,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
     views,
     firstBlock,
     retained: options.retained,
-    confirmedAnchors: options.confirmedAnchors,
+    moveEvidence: options.moveEvidence,
     companions: companionsOf(options),
     pollMs,
     onChange(status, events) {

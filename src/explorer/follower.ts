@@ -8,7 +8,7 @@ import type { MeshAddresses } from "../base/ledger/contracts.js";
 import type { Endpoint } from "../base/ledger/endpoint.js";
 import { LedgerError, isPassing } from "../base/ledger/errors.js";
 import { HeadSignal } from "../base/ledger/heads.js";
-import { type Places, placesOf } from "../base/ledger/places.js";
+import { type Places, type MoveEvidence, placesOf } from "../base/ledger/places.js";
 import { type Release, releaseOf } from "../base/ledger/release.js";
 import { pause } from "../base/runtime/clock.js";
 import { Chain } from "./chain.js";
@@ -28,8 +28,8 @@ import { startOf } from "./snapshot-start.js";
 export interface FollowerOptions extends Pick<SnapshotOptions, "servers"> {
   readonly endpoint: Endpoint;
   readonly anchor: string;
-  /** Those of the mesh file. */
-  readonly confirmedAnchors?: readonly string[] | undefined;
+  /** From the mesh file. */
+  readonly moveEvidence?: MoveEvidence | undefined;
   readonly companions?: CompanionAddresses;
   readonly database: Database;
   readonly views: readonly ViewServer[];
@@ -155,7 +155,7 @@ export class Follower {
     const [indexer, mesh] = [this.#indexer, this.#mesh];
     if (!isHistoryMissing(error) || indexer === undefined || mesh === undefined) throw error;
     const { endpoint, anchor, database, servers } = this.#options;
-    const places = await placesOf(anchor, endpoint.provider, this.#options.confirmedAnchors);
+    const places = await placesOf(anchor, endpoint.provider, this.#options.moveEvidence);
     let snapshot: DatedSnapshot;
     try {
       snapshot = await newestSnapshot({ endpoint, places, servers, signal: this.#stop.signal });
@@ -172,7 +172,7 @@ export class Follower {
   async #ready(): Promise<Indexer> {
     if (this.#indexer !== undefined) return this.#indexer;
     const { endpoint, anchor, database, views, firstBlock, retained } = this.#options;
-    const places = await placesOf(anchor, endpoint.provider, this.#options.confirmedAnchors);
+    const places = await placesOf(anchor, endpoint.provider, this.#options.moveEvidence);
     this.#isMoving = places.next !== undefined;
     const known = await contractsOf(places, endpoint, this.#options.companions);
     const rootKey = await readRootKey(known.first.anchor, endpoint);

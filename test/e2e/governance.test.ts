@@ -234,7 +234,9 @@ describe("governance of a swarm of processes", () => {
     const propose = () => succeed(["mesh", "succeed", operator(), `--successor=${file}`, `--out=${statement}`]);
     expect(await propose()).not.to.contain("replaces an earlier proposal");
     expect(await propose()).to.contain("replaces an earlier proposal");
-    await approveAt(mesh.validators.slice(0, t), statement);
+    const approve = ["validator", "approve", `--data=${mesh.validator(1).place.folder}`, `--statement=${statement}`];
+    expect(await succeed([...approve, `--mesh=${mesh.meshFile}`, "--yes"])).to.include("only announced");
+    await storeApprovals(mesh.validators.slice(0, t), statement);
     await succeed(["mesh", "succeed", operator(), `--statement=${statement}`]);
     expect((await anchor.successor()).meshId).to.equal(next.meshId);
     expect(await refused("succeed", statement)).to.include("StatementUsed");

@@ -53,10 +53,10 @@ const CODES = {
   "no-mesh": ["usage", "Give the address of a TrustAnchor that accepted its genesis."],
   /** the mesh has contracts that are newer than this program */
   "unknown-release": ["usage", "Install a newer version of this program."],
-  /** the node has dropped the root CA's signature for a move to contracts of release 2 or 3 */
+  /** no node shows the root CA's signature for a move to contracts of release 2 or 3 */
   "move-unproven": [
     "environment",
-    "Use a node that has these blocks, or ask the founder to which anchors the mesh has moved, and list them in `confirmedAnchors` of the mesh file.",
+    "Use a node that has these blocks, or ask the founder. In the mesh file, add the anchor of a true move to `confirmedAnchors`; for a false one, set `unmovedAnchor` to the former anchor.",
   ],
   /** a contract refused a call; `details.error` is the name of its error */
   reverted: ["refused", "See the documentation of the error in the contract's interface (contracts/interfaces)."],

@@ -6,8 +6,9 @@
 import { toHex0x } from "../encoding/hex.js";
 import { BlockRanges } from "./block-ranges.js";
 import { INTERFACES, type MeshAddresses } from "./contracts.js";
+import { LedgerError } from "./errors.js";
 import { type LedgerEvent, eventDecoder } from "./events.js";
-import type { Place, Places } from "./places.js";
+import type { MoveEvidence, Place, Places } from "./places.js";
 import { provenPlaces } from "./proven-places.js";
 import type { LedgerLog, LedgerSource } from "./source.js";
 
@@ -77,7 +78,11 @@ export interface MeshHistoryOptions {
   readonly source: LedgerSource;
   /** The places known at the start; the history adds new ones. */
   readonly places: Places;
-  readonly mesh: { readonly meshId: Uint8Array; readonly chainId: bigint; readonly attestationLog?: string };
+  readonly mesh: MoveEvidence & {
+    readonly meshId: Uint8Array;
+    readonly chainId: bigint;
+    readonly attestationLog?: string;
+  };
 }
 
 /** The history for a member of the swarm, which verifies each move by state proofs. */
@@ -101,18 +106,27 @@ export class MeshHistory {
     const logs = await logsOfPlaces(places.all, read, from, to, companions);
     // The contracts of the old place emit no event for the move itself.
     const mayMove = places.next !== undefined || logs.some(({ topics }) => topics[0] === SUCCESSOR_NAMED);
-    return mayMove && (await this.#follow()) ? logsOfPlaces(places.all, read, from, to, companions) : logs;
+    return mayMove && (await this.#follow(from)) ? logsOfPlaces(places.all, read, from, to, companions) : logs;
   }
 
-  /** Checks for a move at the finalised block. @returns whether the mesh has moved */
-  async #follow(): Promise<boolean> {
+  /**
+   * Checks for a move at the finalised block.
+   * @param from the first block that has not been read
+   * @returns whether the mesh has moved
+   */
+  async #follow(from: number): Promise<boolean> {
     const { source, mesh } = this.#options;
     const known = this.places.all.length;
-    // Nodes keep the blocks of a move until it is final: a running member does not stop for one that claims older ones.
-    const name = { meshId: toHex0x(mesh.meshId), chainId: mesh.chainId, confirmedAnchors: [] };
+    const { chainId, confirmedAnchors, unmovedAnchor } = mesh;
+    const name = { meshId: toHex0x(mesh.meshId), chainId, confirmedAnchors, unmovedAnchor };
     const found = await provenPlaces(this.places.all, name, source, await source.finalised());
     for (const place of found.all.slice(known)) this.places.add(place);
     this.places.next = found.next;
+    const block = found.all[known]?.move?.blockNumber ?? from;
+    if (block < from) {
+      const message = `the mesh moved in block ${block}, which was read before the node showed that move`;
+      throw new LedgerError("history-missing", message, { block }, undefined, "Start the program again.");
+    }
     return found.all.length > known;
   }
 }

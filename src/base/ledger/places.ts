@@ -9,10 +9,10 @@ import { TrustAnchor__factory } from "../../../typechain-types/factories/TrustAn
 import { CONTRACT_NAMES, type ContractName, type MeshAddresses, addressesAt } from "./contracts.js";
 import { LedgerError } from "./errors.js";
 import { placeReader } from "./moves/place-reader.js";
-import type { NamedSuccessor, Place, PlaceReader } from "./moves/place.js";
+import type { MoveEvidence, NamedSuccessor, Place, PlaceReader } from "./moves/place.js";
 import { newestState } from "./moves/stored-state.js";
 
-export type { Move, NamedSuccessor, Place, PlaceReader } from "./moves/place.js";
+export type { Move, MoveEvidence, NamedSuccessor, Place, PlaceReader } from "./moves/place.js";
 
 /**
  * Shared by all parts of a process: when the mesh moves, the new place is added, and every holder of a reference uses
@@ -100,7 +100,7 @@ export async function followSuccessors(
       return places;
     }
     const move = await read.moveTo(addresses.groupKeys);
-    places.next = await read.examine?.(places.current.addresses, { addresses, move });
+    places.next = await read.examine?.(places.current.addresses, { addresses, move }, places.all.length - 1);
     if (move === undefined) places.next ??= { anchor, addresses, isUnderWay: true };
     if (places.next !== undefined) return places;
     places.add({ addresses, move });
@@ -111,7 +111,7 @@ export async function followSuccessors(
  * Reads the places of a mesh from one node, without proofs. Follows only successors that have the code of a known
  * release and the root CA's signature.
  * @param anchor the first one, from the mesh file
- * @param confirmedAnchors those of the mesh file
+ * @param evidence usually the mesh file
  * @throws LedgerError `unknown-release` or `move-unproven` after a move that cannot be checked
  * @throws LedgerError `no-mesh` if there is no anchor at the address, or it has not accepted its genesis
  * @example
@@ -119,11 +119,7 @@ export async function followSuccessors(
  * (await placesOf(address, provider)).first.addresses; // => addresses
  * ```
  */
-export async function placesOf(
-  anchor: string,
-  runner: ContractRunner,
-  confirmedAnchors?: readonly string[],
-): Promise<Places> {
+export async function placesOf(anchor: string, runner: ContractRunner, evidence?: MoveEvidence): Promise<Places> {
   const first = await addressesAt(anchor, runner);
   const contract = TrustAnchor__factory.connect(anchor, runner);
   const { provider } = runner;
@@ -134,19 +130,24 @@ export async function placesOf(
     throw new LedgerError("unfit-node", message, { anchor }, undefined, "Give a provider, or a signer that has one.");
   }
   const { chainId, salt: meshId } = await contract.eip712Domain();
-  const mesh = { chainId, meshId, confirmedAnchors };
+  const mesh = { ...evidence, chainId, meshId };
   const reader = placeReader({ mesh, state: newestState(provider), providers: [provider] });
   return followSuccessors([{ addresses: first, move: undefined }], mesh, reader);
 }
 
 /**
  * Reads the current addresses of a mesh, starting at its first anchor.
+ * @param evidence usually the mesh file
  * @throws LedgerError `no-mesh` if there is no anchor at the address, or it has not accepted its genesis
  * @example
  * ```ts
  * (await addressesOf(address, provider)).anchor; // => address
  * ```
  */
-export async function addressesOf(anchor: string, runner: ContractRunner): Promise<MeshAddresses> {
-  return (await placesOf(anchor, runner)).current.addresses;
+export async function addressesOf(
+  anchor: string,
+  runner: ContractRunner,
+  evidence?: MoveEvidence,
+): Promise<MeshAddresses> {
+  return (await placesOf(anchor, runner, evidence)).current.addresses;
 }

@@ -12,7 +12,11 @@ import type { LedgerSource } from "./source.js";
 import type { VerifiedHeader } from "./state-proof.js";
 
 function provenState(source: LedgerSource, block: VerifiedHeader): StoredState {
-  return { words: (address, slots) => source.storage(address, slots, block), time: async () => block.timestamp };
+  return {
+    words: (address, slots) => source.storage(address, slots, block),
+    time: async () => block.timestamp,
+    block: async () => block.number,
+  };
 }
 
 /**

@@ -82,3 +82,8 @@ export function restoreSnapshot(projection: Projection, { state, times, dealings
   refill(projection.times, times);
   refill(projection.dealings, dealings);
 }
+
+/** Returns the number of moves that a snapshot includes: it has one registry for each place. */
+export function movesIn({ state }: Snapshot): number {
+  return (decodeLedgerState(state) as SavedProjection).registries.values().length - 1;
+}

@@ -58,6 +58,8 @@ export interface MeshFile extends CompanionAddresses {
   readonly anonymousCredentials?: string;
   /** Later anchors that are trusted like `anchor`, for nodes that have dropped the root CA's signature of a move. */
   readonly confirmedAnchors?: readonly string[];
+  /** An anchor from which the mesh has not moved to contracts of release 2 or 3. */
+  readonly unmovedAnchor?: string;
 }
 
 /** @throws SwarmkeepError `mesh-file-damaged`, and those of files. */
@@ -84,6 +86,7 @@ export function formatMeshFile(mesh: MeshFile): string {
     ...companionsOf(mesh),
     anonymousCredentials: mesh.anonymousCredentials,
     confirmedAnchors: mesh.confirmedAnchors,
+    unmovedAnchor: mesh.unmovedAnchor,
   };
   return `${JSON.stringify(fields, undefined, 2)}\n`;
 }
@@ -134,6 +137,7 @@ export function parseMeshFile(text: string, path: string): MeshFile {
     ...(fields.value("confirmedAnchors") !== undefined && {
       confirmedAnchors: fields.read("confirmedAnchors", `a list of up to ${MAXIMUM_CONFIRMED} addresses`, anchorsOf),
     }),
+    ...(fields.value("unmovedAnchor") !== undefined && { unmovedAnchor: address("unmovedAnchor") }),
   };
 }
 

@@ -56,7 +56,7 @@ export async function openMeshLedger(mesh: MeshFile): Promise<MeshLedger> {
   const endpoint = await firstEndpoint(mesh.rpc, mesh.chainId);
   try {
     await expectAnchor(endpoint, mesh.anchor, mesh.deployedBlock);
-    const places = await placesOf(mesh.anchor, endpoint.provider, mesh.confirmedAnchors);
+    const places = await placesOf(mesh.anchor, endpoint.provider, mesh);
     const { addresses } = places.current;
     const contracts = contractsAt(addresses, endpoint.provider);
     const found = await contracts.anchor.meshId();
@@ -144,6 +144,18 @@ export async function abandonedPlace(ledger: MeshLedger, anchor: string): Promis
   const { mesh, places } = ledger;
   const { provider } = ledger.endpoint;
   const addresses = await storedAddresses(newestState(provider), anchor);
+  if (places.next?.anchor === anchor && !RELEASES[await ledger.release()].namesAgain) {
+    throw new SwarmkeepError(
+      `the mesh can move only to ${anchor}, where an account cannot register again after an exit`,
+      {
+        kind: "usage",
+        code: "not-abandoned",
+        advice:
+          "Have the founder complete the move with `swarmkeep mesh migrate`; --former then returns the earlier stake.",
+        details: { anchor },
+      },
+    );
+  }
   const isInUse = places.contractAt(anchor) !== undefined || (places.next?.anchor === anchor && places.next.isUnderWay);
   const at = { provider, chainId: mesh.chainId, meshId: toHex0x(mesh.meshId) };
   for (const former of isInUse ? [] : places.all) {
@@ -182,7 +194,8 @@ export function expectSettled({ places }: Pick<MeshLedger, "places">): void {
   throw new SwarmkeepError(`the mesh is moving to other contracts, with the trust anchor ${anchor}`, {
     kind: "network",
     code: "mesh-moving",
-    advice: "Try again after the move, or once its time is over; `swarmkeep mesh status` shows its state.",
+    advice:
+      "Try again after the move; `swarmkeep mesh status` shows its state. If it stalls, the founder completes or abandons it with `swarmkeep mesh migrate`.",
     details: { anchor },
   });
 }
@@ -209,7 +222,7 @@ async function expectAgreement(mesh: MeshFile, first: Endpoint, places: Places):
     mesh.rpc.map(async (url) => {
       const other = new Endpoint({ url, chainId: mesh.chainId });
       try {
-        const found = await placesOf(mesh.anchor, other.provider, mesh.confirmedAnchors);
+        const found = await placesOf(mesh.anchor, other.provider, mesh);
         if (JSON.stringify(found.all) === JSON.stringify(places.all)) return;
         const message = `the endpoints ${first.label} and ${other.label} return different contracts for the anchor ${mesh.anchor}`;
         throw new LedgerError("endpoints-disagree", message, { endpoints: [first.label, other.label] });

@@ -120,7 +120,7 @@ export async function verifyDeviceSignature(
 
 /** The fleet follows from the device's index: a registrar can put any index into its own map. */
 async function fleetOfDevice(mesh: VerifierMesh, device: number): Promise<Fleet> {
-  const places = await placesOf(mesh.anchor, mesh.provider, mesh.file?.confirmedAnchors);
+  const places = await placesOf(mesh.anchor, mesh.provider, mesh.file);
   const projection = await fleetsOf(mesh, places);
   const fleet = projection.fleets.get(projection.batchOf(BigInt(device))?.fleetId ?? 0n);
   if (fleet === undefined) {

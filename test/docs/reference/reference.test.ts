@@ -41,6 +41,7 @@ describe("docs/reference", () => {
       attestationLog: text,
       anonymousCredentials: text,
       confirmedAnchors: [],
+      unmovedAnchor: text,
     };
     expect(JSON.parse(formatMeshFile(mesh))).to.have.all.keys(Object.keys(MESH));
     const key = { type: 1, bytes } as const;

@@ -102,6 +102,11 @@ export const MESH = {
     NONE,
     "up to 16 later anchors that are trusted like `anchor`, for [nodes without the blocks of a move](../guides/upgrade.md#earlier-moves-and-pruned-nodes)",
   ],
+  unmovedAnchor: [
+    "address",
+    NONE,
+    "anchor from which the mesh has not moved to contracts of release 2 or 3, against [a false successor](../guides/upgrade.md#a-false-successor)",
+  ],
 } satisfies Rows<MeshFile & { format: 1 }>;
 
 const PARAMETERS = {

@@ -1,19 +1,21 @@
 /** Decides whether a mesh has moved to a named successor, is moving there, or stays (docs/protocol/ledger.md, section 3.9). */
 import { type Provider, toBeHex } from "ethers";
 
+import { quorumOf } from "../../statements/quorum.js";
 import { type MeshAddresses, contractsAt } from "../contracts.js";
+import { Endpoint } from "../endpoint.js";
 import { LedgerError } from "../errors.js";
+import { LAG_BLOCKS } from "../pruning.js";
 import { RELEASES, releaseOf } from "../release.js";
 import { ANCHOR_SLOTS, OFFICE_SLOTS, bitsOf } from "../storage-layout.js";
-import type { NamedSuccessor, Place, PlaceReader } from "./place.js";
+import type { MoveEvidence, NamedSuccessor, Place, PlaceReader } from "./place.js";
 import { type StoredState, addressIn, moveWindow, storedAddresses } from "./stored-state.js";
-import { type Verdict, checkSuccessor } from "./successor-check.js";
+import { type Verdict, checkSuccessor, isConfirmed } from "./successor-check.js";
 
 /** A mesh, with the values of its mesh file. */
-export interface FollowedMesh {
+export interface FollowedMesh extends MoveEvidence {
   readonly meshId: string;
   readonly chainId: bigint;
-  readonly confirmedAnchors?: readonly string[] | undefined;
 }
 
 interface Reading {
@@ -26,6 +28,7 @@ interface Reading {
 /** `DEPLOYMENT_LIFETIME` of contracts/TrustAnchor.sol, which readers apply to successors of earlier releases. */
 const DEPLOYMENT_SECONDS = 30 * 86_400;
 const EXPIRED = { kind: "ended", reason: "the time for the move is over" } as const;
+const IMPOSSIBLE = { kind: "false", reason: "it claims a move in a block that does not exist" } as const;
 const REPLACED = { kind: "ended", reason: "it is bound to group keys that are not in office" } as const;
 
 /** Its `examine` throws LedgerError `unknown-release`, `move-unproven` and `endpoints-disagree`. */
@@ -42,8 +45,8 @@ export function placeReader(reading: Reading): PlaceReader {
       if (word === 0n) return undefined;
       return { blockNumber: Number(bitsOf(word, 0n, 64n)), deployedIn: Number(bitsOf(word, 64n, 64n)) };
     },
-    examine: (former, claimed) =>
-      examine(reading, former, claimed).catch((cause: unknown) => {
+    examine: (former, claimed, earlierMoves) =>
+      examine(reading, former, claimed, earlierMoves).catch((cause: unknown) => {
         if (cause instanceof LedgerError) throw cause;
         // ethers has its own errors for a node's refusals. Followers repeat a step only after a LedgerError.
         const { anchor } = claimed.addresses;
@@ -57,10 +60,15 @@ export function placeReader(reading: Reading): PlaceReader {
   };
 }
 
-async function examine(reading: Reading, former: MeshAddresses, claimed: Place): Promise<NamedSuccessor | undefined> {
+async function examine(
+  reading: Reading,
+  former: MeshAddresses,
+  claimed: Place,
+  earlierMoves: number,
+): Promise<NamedSuccessor | undefined> {
   const { addresses, move } = claimed;
   const { anchor } = addresses;
-  const { confirmedAnchors } = reading.mesh;
+  const { mesh, state } = reading;
   const verdict = await agreedVerdict(reading, former, claimed);
   if (move === undefined) return pending(reading, former, addresses, verdict);
   if (verdict.kind === "genuine") return undefined;
@@ -70,19 +78,39 @@ async function examine(reading: Reading, former: MeshAddresses, claimed: Place):
       anchor,
     });
   }
-  if (confirmedAnchors?.some((one) => BigInt(one) === BigInt(anchor))) return undefined;
-  if (verdict.kind === "unproven" && confirmedAnchors === undefined) {
-    // A head of a later block shows that the committee has stayed.
-    const head = await contractsAt(former, reading.providers[0]).revocations.latestHead();
-    if (head.blockNumber <= move.blockNumber) {
-      throw new LedgerError(
-        "move-unproven",
-        `the trust anchor ${anchor} claims to have taken over the mesh, but ${verdict.reason}`,
-        { anchor },
-      );
-    }
-  }
-  return { anchor, addresses: undefined, obstacle: verdict };
+  if (isConfirmed(mesh, anchor)) return undefined;
+  const ignored = { anchor, addresses: undefined, obstacle: { kind: verdict.kind, reason: verdict.reason } };
+  if (verdict.kind === "false" || mesh.unmovedAnchor?.toLowerCase() === former.anchor.toLowerCase()) return ignored;
+  // A naming is final after its move, so the number of a move identifies it.
+  if (earlierMoves < ((await mesh.followedMoves?.()) ?? 0)) return undefined;
+  if (await isShownElsewhere(mesh, former, claimed)) return undefined;
+  if (move.blockNumber > (await state.block()) + LAG_BLOCKS) return { ...ignored, obstacle: IMPOSSIBLE };
+  // Activity at the former contracts proves nothing: any account can relay the committee's statements to them.
+  throw new LedgerError(
+    "move-unproven",
+    `the trust anchor ${anchor} claims to have taken over the mesh from ${former.anchor}, but ${verdict.reason}`,
+    { anchor, former: former.anchor },
+  );
+}
+
+/** Returns whether a signature was read from a node's history. It proves itself, so one node is enough. */
+function hasSignature(verdict: Verdict): boolean {
+  return verdict.kind === "genuine" && verdict.begun !== undefined;
+}
+
+async function isShownElsewhere(
+  mesh: FollowedMesh,
+  former: MeshAddresses,
+  { addresses, move }: Place,
+): Promise<boolean> {
+  const answers = await Promise.allSettled(
+    (mesh.rpc ?? []).map(async (url) => {
+      const endpoint = new Endpoint({ url, chainId: mesh.chainId });
+      const at = { ...mesh, provider: endpoint.provider };
+      return checkSuccessor(at, former.anchor, addresses, move?.blockNumber).finally(() => endpoint.close());
+    }),
+  );
+  return answers.some((answer) => answer.status === "fulfilled" && hasSignature(answer.value));
 }
 
 async function agreedVerdict(
@@ -93,10 +121,8 @@ async function agreedVerdict(
   const verdicts = await Promise.all(
     providers.map((provider) => checkSuccessor({ ...mesh, provider }, former.anchor, addresses, move?.blockNumber)),
   );
-  // A node without the history has confirmed the code, and the signature from another node's history proves itself.
-  const fromHistory = verdicts.some(
-    (one) => one.kind === "false" || (one.kind === "genuine" && one.begun !== undefined),
-  );
+  // A node without the history has still confirmed the code.
+  const fromHistory = verdicts.some(hasSignature);
   const [first, ...others] = verdicts.filter(({ kind }) => kind !== "unproven" || !fromHistory);
   if (first !== undefined && others.every(({ kind }) => kind === first.kind)) return first;
   const { anchor } = addresses;
@@ -116,7 +142,8 @@ async function pending(
     state.words(former.anchor, ANCHOR_SLOTS.naming),
   ]);
   if (verdict.kind !== "genuine") {
-    return { anchor, addresses: undefined, isUnderWay: verdict.kind === "newer" && now <= expiry, obstacle: verdict };
+    const { kind, reason } = verdict;
+    return { anchor, addresses: undefined, isUnderWay: kind === "newer" && now <= expiry, obstacle: { kind, reason } };
   }
   if (RELEASES[verdict.release].guardsMoves) {
     const { generation, isOfKeysInOffice, until, isRenewed } = await moveWindow(state, former, anchor);
@@ -124,10 +151,22 @@ async function pending(
       return { anchor, addresses: undefined, obstacle: REPLACED };
     }
     const isInTime = now <= until && (isRenewed || now <= expiry);
-    return isInTime ? { anchor, addresses, isUnderWay: true } : { anchor, addresses: undefined, obstacle: EXPIRED };
+    return isInTime
+      ? { anchor, addresses, isUnderWay: true, ...(isRenewed && { isRenewed }) }
+      : { anchor, addresses: undefined, obstacle: EXPIRED };
   }
   // These contracts can take over at any time, so members keep copying revocations to them.
-  const isUnderWay = now <= expiry && now <= (verdict.begun ?? 0) + DEPLOYMENT_SECONDS;
-  const isOver = !isUnderWay && RELEASES[await releaseOf(former.anchor, providers[0])].namesAgain;
+  const isInTime = now <= expiry && now <= (verdict.begun ?? 0) + DEPLOYMENT_SECONDS;
+  const isOver = !isInTime && RELEASES[await releaseOf(former.anchor, providers[0])].namesAgain;
+  const isUnderWay = isInTime || (await isReadyToTakeOver(providers[0], former, addresses));
   return { anchor, addresses, isUnderWay, ...(isOver && { obstacle: EXPIRED }) };
+}
+
+/** Returns whether a successor has the copies and stakes to take over, which loses all devices that are added now. */
+async function isReadyToTakeOver(provider: Provider, former: MeshAddresses, next: MeshAddresses): Promise<boolean> {
+  const { fleets, registry } = contractsAt(next, provider);
+  if ((await fleets.adoption()).end === 0n) return false;
+  const committee = await contractsAt(former, provider).groupKeys.committee();
+  const seats = await registry.eligibleAmong([...committee]);
+  return committee.filter((_, i) => bitsOf(seats, BigInt(i), 1n) === 1n).length >= quorumOf(committee.length).t;
 }

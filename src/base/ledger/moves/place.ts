@@ -20,8 +20,25 @@ export interface NamedSuccessor {
   readonly addresses: MeshAddresses | undefined;
   /** Whether registrars have to wait for the move. */
   readonly isUnderWay?: boolean;
+  /** Whether the committee has renewed the naming, for up to 7 days. */
+  readonly isRenewed?: boolean;
   /** Why this program takes no part in the move. */
   readonly obstacle?: { readonly kind: "false" | "newer" | "unproven" | "ended"; readonly reason: string };
+}
+
+/**
+ * What decides on a move to contracts of release 2 or 3 if the node does not show the root CA's signature. A mesh file
+ * has this form.
+ */
+export interface MoveEvidence {
+  /** Later anchors that are trusted like the first. */
+  readonly confirmedAnchors?: readonly string[] | undefined;
+  /** An anchor from which the mesh has not moved to contracts of release 2 or 3. */
+  readonly unmovedAnchor?: string | undefined;
+  /** Addresses of nodes in whose history the signature is also sought. */
+  readonly rpc?: readonly string[] | undefined;
+  /** Returns the number of moves that this reader has followed in an earlier run. */
+  readonly followedMoves?: (() => Promise<number>) | undefined;
 }
 
 /** Contract state needed to follow a mesh, read with or without proofs. */
@@ -33,7 +50,8 @@ export interface PlaceReader {
   moveTo(groupKeys: string): Promise<Move | undefined>;
   /**
    * Authenticates the place that the answers above claim. A reader without this method vouches for those answers.
+   * @param earlierMoves the number of moves that led to `former`
    * @returns undefined if the mesh has moved there
    */
-  examine?(former: MeshAddresses, claimed: Place): Promise<NamedSuccessor | undefined>;
+  examine?(former: MeshAddresses, claimed: Place, earlierMoves: number): Promise<NamedSuccessor | undefined>;
 }

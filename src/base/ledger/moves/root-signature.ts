@@ -9,9 +9,8 @@ import { fromHex0x } from "../../encoding/hex.js";
 import { domainSeparator, statementDigest } from "../../statements/eip712.js";
 import { USUAL_RANGE } from "../block-ranges.js";
 import { INTERFACES } from "../contracts.js";
-import { endpointBehind } from "../endpoint.js";
 import { LedgerError } from "../errors.js";
-import { expectLogsServed } from "../node-history.js";
+import { reportsPruning } from "../pruning.js";
 import { ANCHOR_SLOTS } from "../storage-layout.js";
 
 /** A mesh and the node from which it is read. */
@@ -19,6 +18,8 @@ export interface MeshAtNode {
   readonly provider: Provider;
   readonly meshId: string;
   readonly chainId: bigint;
+  /** Anchors whose signature is not sought in the node's history. */
+  readonly confirmedAnchors?: readonly string[] | undefined;
 }
 
 export interface SignedGenesis {
@@ -30,6 +31,8 @@ export interface SignedGenesis {
 
 /** Blocks after a deployment in which its genesis is sought. A look-alike can claim any block for its deployment. */
 const SEARCHED_BLOCKS = 128 * USUAL_RANGE;
+/** Candidates for the signature that are tried in one transaction. */
+const MAXIMUM_SIGNATURES = 16;
 const EMPTY_LIST = fromHex0x(keccak256(AbiCoder.defaultAbiCoder().encode(["bytes32[]"], [[]])));
 
 /** Returns the encoded answer of a getter of an anchor. Only for known code: other code could make the call fail. */
@@ -74,8 +77,13 @@ export async function storedGenesis(provider: Provider, anchor: string): Promise
   };
 }
 
-/** The signature in the transaction of a genesis, and the time of its block; `pruned` if the node cannot tell. */
-export type SubmittedGenesis = { readonly signature: string; readonly time: number } | "none" | "pruned";
+/**
+ * The possible signatures in the transaction of a genesis, and the time of its block. `out-of-reach`: the search ended
+ * at its limit. No result proves that there is no signature: nodes drop logs without an error, and any account can
+ * submit a genesis through a contract that hides the arguments.
+ */
+export type SubmittedGenesis =
+  { readonly signatures: readonly string[]; readonly time: number } | "missing" | "out-of-reach";
 
 /** Seeks the genesis of an anchor of release 2 or 3 between the blocks of its deployment and of the move. */
 export async function submittedGenesis(
@@ -85,33 +93,35 @@ export async function submittedGenesis(
   movedIn = Infinity,
 ): Promise<SubmittedGenesis> {
   const last = Math.min(movedIn, await provider.getBlockNumber());
-  if (deployedIn > last) return "none";
   const topics = INTERFACES.anchor.encodeFilterTopics("GenesisAccepted", []);
   try {
     for (let fromBlock = deployedIn; fromBlock <= last; fromBlock += USUAL_RANGE) {
-      if (fromBlock >= deployedIn + SEARCHED_BLOCKS) return "pruned";
+      if (fromBlock >= deployedIn + SEARCHED_BLOCKS) return "out-of-reach";
       const toBlock = Math.min(last, fromBlock + USUAL_RANGE - 1);
       const [log] = await provider.getLogs({ address: anchor, topics, fromBlock, toBlock });
       if (log === undefined) continue;
       // Nodes keep blocks longer than their index of transactions.
       const block = await provider.getBlock(log.blockNumber, true);
       const sent = block?.prefetchedTransactions.find(({ hash }) => hash === log.transactionHash);
-      return block && sent ? { signature: signatureIn(sent.data), time: block.timestamp } : "pruned";
+      return block && sent ? { signatures: signaturesIn(sent.data), time: block.timestamp } : "missing";
     }
-    const endpoint = endpointBehind(provider);
-    if (endpoint === undefined) return "pruned";
-    await expectLogsServed(endpoint, deployedIn, last);
-    return "none";
   } catch (error) {
-    // The constructor of a look-alike can emit more than a node returns.
-    if (error instanceof LedgerError && (error.code === "history-missing" || error.code === "too-large"))
-      return "pruned";
-    throw error;
+    if (!isUnavailable(error)) throw error;
   }
+  return "missing";
 }
 
-/** Returns the second and third argument of `submitGenesis`, also of a call that a contract has passed on. */
-function signatureIn(input: string): string {
+function isUnavailable(error: unknown): boolean {
+  // The constructor of a look-alike can emit more than a node returns.
+  if (error instanceof LedgerError) return error.code === "history-missing" || error.code === "too-large";
+  // A provider of ethers wraps the node's error.
+  const code = (error as { error?: { code?: unknown } } | undefined)?.error?.code;
+  return reportsPruning("eth_getLogs", code, String(error)) === true;
+}
+
+/** Returns the second and third argument of each possible `submitGenesis`, also of a call that a contract passes on. */
+function signaturesIn(input: string): readonly string[] {
   const selector = INTERFACES.anchor.getFunction("submitGenesis")?.selector.slice(2);
-  return `0x${new RegExp(`${selector}\\w{64}(\\w{128})`).exec(input)?.[1] ?? ""}`;
+  const calls = [...input.matchAll(new RegExp(`${selector}(?=\\w{64}(\\w{128}))`, "g"))];
+  return calls.slice(0, MAXIMUM_SIGNATURES).map(([, signature]) => `0x${signature}`);
 }

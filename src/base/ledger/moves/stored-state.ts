@@ -10,12 +10,15 @@ export interface StoredState {
   words(address: string, slots: readonly bigint[]): Promise<readonly bigint[]>;
   /** Seconds since 1970. */
   time(): Promise<number>;
+  /** The number of the block. */
+  block(): Promise<number>;
 }
 
 /** The newest state of one node, which is trusted. */
 export function newestState(provider: Provider): StoredState {
   return {
     words: (address, slots) => Promise.all(slots.map(async (slot) => BigInt(await provider.getStorage(address, slot)))),
+    block: () => provider.getBlockNumber(),
     async time() {
       const block = await provider.getBlock("latest");
       if (block === null) throw new LedgerError("bad-answer", "the node returned no newest block");

@@ -28,15 +28,17 @@ export interface GenuineSuccessor {
 }
 
 export interface RefusedSuccessor {
-  /** `newer`: signed by the root CA, with an unknown anchor. `unproven`: known code, but the node lacks the signature. */
+  /** `newer`: signed by the root CA, with an unknown anchor. `unproven`: known code, but no signature was found. */
   readonly kind: "false" | "newer" | "unproven";
   readonly reason: string;
+  /** Whether another check would only repeat a long search. */
+  readonly isLasting?: boolean;
 }
 
 export type Verdict = GenuineSuccessor | RefusedSuccessor;
 
 const UNSIGNED: Verdict = { kind: "false", reason: "the root CA has not signed its genesis" };
-/** Readers ask with each block while a successor is named. Only the verdict `genuine` cannot change. */
+/** Readers ask with each block while a successor is named. Most refusals can change. */
 const REFUSAL_MILLISECONDS = 60_000;
 const REMEMBERED_VERDICTS = 32;
 const verdicts = new WeakMap<Provider, BoundedMap<string, { readonly verdict: Verdict; readonly until: number }>>();
@@ -56,12 +58,20 @@ export async function checkSuccessor(
 ): Promise<Verdict> {
   const known = verdicts.get(mesh.provider) ?? new BoundedMap(REMEMBERED_VERDICTS);
   verdicts.set(mesh.provider, known);
-  const key = [mesh.meshId, former, next.anchor, contractsHashOf(next)].join();
-  const kept = known.get(key);
+  const key = [mesh.meshId, former, next.anchor, contractsHashOf(next), isConfirmed(mesh, next.anchor)].join();
+  // A refusal from before a move does not decide on that move.
+  const refusalKey = `${key},${movedIn}`;
+  const kept = known.get(key) ?? known.get(refusalKey);
   if (kept !== undefined && performance.now() < kept.until) return kept.verdict;
   const verdict = await examine(mesh, former, next, movedIn);
-  known.set(key, { verdict, until: verdict.kind === "genuine" ? Infinity : performance.now() + REFUSAL_MILLISECONDS });
+  if (verdict.kind === "genuine") known.set(key, { verdict, until: Infinity });
+  else
+    known.set(refusalKey, { verdict, until: verdict.isLasting ? Infinity : performance.now() + REFUSAL_MILLISECONDS });
   return verdict;
+}
+
+export function isConfirmed({ confirmedAnchors = [] }: Pick<MeshAtNode, "confirmedAnchors">, anchor: string): boolean {
+  return confirmedAnchors.some((one) => BigInt(one) === BigInt(anchor));
 }
 
 async function examine(mesh: MeshAtNode, former: string, next: MeshAddresses, movedIn?: number): Promise<Verdict> {
@@ -80,12 +90,16 @@ async function examine(mesh: MeshAtNode, former: string, next: MeshAddresses, mo
   const isValid = ({ signature }: { readonly signature: string }): boolean =>
     isSignedBy(rootKey, mesh, next.anchor, { contractsHash: contractsHashOf(next), parametersHash, signature });
   if (RELEASES[code.release].guardsMoves) return isValid(await storedGenesis(provider, next.anchor)) ? code : UNSIGNED;
-  if (await hasSignedSuccessor(rootKey, mesh, next.anchor)) return code;
+  if (isConfirmed(mesh, next.anchor) || (await hasSignedSuccessor(rootKey, mesh, next.anchor))) return code;
   const submitted = await submittedGenesis(provider, next.anchor, code.deployedIn, movedIn);
-  if (submitted === "pruned") {
-    return { kind: "unproven", reason: `the node shows no signature of the root CA from block ${code.deployedIn} on` };
+  if (typeof submitted === "object" && submitted.signatures.some((signature) => isValid({ signature }))) {
+    return { ...code, begun: submitted.time };
   }
-  return submitted !== "none" && isValid(submitted) ? { ...code, begun: submitted.time } : UNSIGNED;
+  return {
+    kind: "unproven",
+    reason: `the root CA has not signed its genesis, or the node does not show that from block ${code.deployedIn} on`,
+    ...(submitted === "out-of-reach" && { isLasting: true }),
+  };
 }
 
 /** Checks everything except the signature. @param release that of the anchor's code */

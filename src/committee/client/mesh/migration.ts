@@ -28,7 +28,7 @@ import type { OperatorFolder } from "./operator-folder.js";
 import { type MeshParameters, formatParameters } from "./parameters.js";
 import { NO_SUCCESSOR, SUCCESSOR, type SuccessorProposal } from "../proposals/kinds/successor.js";
 import { swarmSignature } from "../proposals/proposal-kind.js";
-import { parametersInForce, reviewSuccessor } from "./successor-review.js";
+import { lossesBy, parametersInForce, reviewSuccessor } from "./successor-review.js";
 import { type Validators, openValidators } from "../swarm-signature.js";
 
 export interface MigrationOptions {
@@ -134,6 +134,7 @@ async function migrate(
   }
   const place = await preparePlace(operator, ledger, options);
   const adoption = adoptionOf(ledger, place.addresses, sender, say);
+  for (const loss of await lossesBy(ledger, place.addresses.anchor)) say(loss);
   await nameSuccessor(adoption, place, options);
   await during("copying the records", () => adoptAll(adoption));
   await untilFinal(ledger, place.addresses.anchor, options);
@@ -367,7 +368,7 @@ async function summary(
   next: MeshContracts,
   late: number,
 ): Promise<Migrated> {
-  const moved = await placesOf(ledger.mesh.anchor, ledger.endpoint.provider, ledger.mesh.confirmedAnchors);
+  const moved = await placesOf(ledger.mesh.anchor, ledger.endpoint.provider, ledger.mesh);
   if (moved.current.addresses.anchor !== addresses.anchor) {
     throw new LedgerError("behind", "the node does not show the move after its transaction", {
       anchor: addresses.anchor,

@@ -1,11 +1,12 @@
 /** The check of a proposed move, by its author and by each operator who approves it. */
-import { type MeshAddresses, contractsAt } from "../../../base/ledger/contracts.js";
+import { type MeshAddresses, addressesAt, contractsAt } from "../../../base/ledger/contracts.js";
 import { toHex0x } from "../../../base/encoding/hex.js";
 import { Endpoint } from "../../../base/ledger/endpoint.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { creationProblem } from "../../../base/ledger/moves/creation-check.js";
 import { moveWindow, newestState, storedAddresses } from "../../../base/ledger/moves/stored-state.js";
 import { checkSuccessor } from "../../../base/ledger/moves/successor-check.js";
+import { expectLogsServed } from "../../../base/ledger/node-history.js";
 import { RELEASES, type Release } from "../../../base/ledger/release.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { MeshLedger } from "../ledger.js";
@@ -59,6 +60,10 @@ async function reviewAt(ledger: MeshLedger, anchor: string): Promise<ReviewedSuc
   }
   if (verdict.kind !== "genuine") throw wrongSuccessor(anchor, verdict.reason);
   const { release } = verdict;
+  // After the move, members read the successor's events from its deployment on. A renewal can come much later.
+  if (ledger.places.next?.anchor === anchor) {
+    await expectLogsServed(ledger.endpoint, verdict.deployedIn, await provider.getBlockNumber());
+  }
   const problem =
     (await creationProblem(provider, former.anchor, next, verdict)) ?? (await whyOutdated(ledger, next, release));
   if (problem !== undefined) throw wrongSuccessor(anchor, problem);
@@ -87,6 +92,16 @@ export async function whyOutdated(
   const { isOfKeysInOffice, until } = await moveWindow(state, ledger.addresses, next.anchor);
   if (!isOfKeysInOffice) return "it is bound to group keys that are not in office";
   return (await state.time()) > until ? "it was deployed more than 30 days ago" : undefined;
+}
+
+/** Describes the devices that a move to a genuine successor loses because they were registered after its first copy. */
+export async function lossesBy({ contracts, endpoint }: MeshLedger, anchor: string): Promise<readonly string[]> {
+  const { fleets } = contractsAt(await addressesAt(anchor, endpoint.provider), endpoint.provider);
+  const [{ end }, next] = await Promise.all([fleets.adoption(), contracts.fleets.nextIndex()]);
+  if (end === 0n || next <= end) return [];
+  return [
+    `warning      the move revokes the devices ${end} to ${next - 1n}, which were registered after its first copy: they have to be registered and enrolled again`,
+  ];
 }
 
 /** Returns the mesh's parameters with the last committee size that the swarm has decided. */

@@ -9,8 +9,10 @@ import { Endpoint } from "../../../base/ledger/endpoint.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { expectFitNodes } from "../../../base/ledger/node-check.js";
 import { whenReachable } from "../../../base/ledger/when-reachable.js";
-import { type Places, placesOf } from "../../../base/ledger/places.js";
+import { type MoveEvidence, type Places, placesOf } from "../../../base/ledger/places.js";
 import { provenPlaces } from "../../../base/ledger/proven-places.js";
+import { movesIn } from "../../../base/ledger/snapshot-making.js";
+import { readSnapshotFile } from "../../../base/ledger/snapshot.js";
 import { LedgerSource } from "../../../base/ledger/source.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { MeshFile } from "../../../base/runtime/mesh-file.js";
@@ -37,15 +39,40 @@ export interface MeshSource {
   readonly places: Places;
 }
 
-/** @throws LedgerError `endpoints-disagree`, `too-few-endpoints`, `no-mesh`, `unfit-node`; SwarmkeepError `wrong-mesh` */
-export async function openMeshSource(mesh: MeshFile, endpoints: readonly Endpoint[]): Promise<MeshSource> {
+/**
+ * @param snapshotPath the data folder's snapshot, whose moves need no proof from the node's history
+ * @throws LedgerError `endpoints-disagree`, `too-few-endpoints`, `no-mesh`, `unfit-node`, `move-unproven`;
+ * SwarmkeepError `wrong-mesh`
+ */
+export async function openMeshSource(
+  mesh: MeshFile,
+  endpoints: readonly Endpoint[],
+  snapshotPath?: string,
+): Promise<MeshSource> {
   await Promise.all(endpoints.map((endpoint) => expectAnchor(endpoint, mesh.anchor, mesh.deployedBlock)));
-  const { first, finalityBlocks } = await agreedMesh(endpoints, mesh);
+  let moves: Promise<number> | undefined;
+  const followed = { ...mesh, followedMoves: () => (moves ??= storedMoves(mesh, snapshotPath)) };
+  const { first, finalityBlocks } = await agreedMesh(endpoints, followed);
   await expectFitNodes(endpoints, finalityBlocks);
   const source = new LedgerSource({ endpoints, ownNode: mesh.ownNode, finalityBlocks });
-  const name = { meshId: toHex0x(mesh.meshId), chainId: mesh.chainId, confirmedAnchors: mesh.confirmedAnchors };
+  const name = { ...followed, meshId: toHex0x(mesh.meshId) };
   const places = await provenPlaces([{ addresses: first, move: undefined }], name, source, await source.finalised());
   return { source, places };
+}
+
+async function storedMoves({ chainId, anchor }: MeshFile, path: string | undefined): Promise<number> {
+  // A damaged file confirms no move.
+  const stored = path === undefined ? undefined : await readSnapshotFile(path).catch(() => undefined);
+  if (stored === undefined) return 0;
+  const { scope } = stored.snapshot;
+  return scope.chainId === chainId && scope.anchor === anchor.toLowerCase() ? movesIn(stored.snapshot) : 0;
+}
+
+interface FollowOptions {
+  readonly signal: AbortSignal;
+  readonly log: Logger;
+  readonly onWait?: () => void;
+  readonly snapshotPath?: string;
 }
 
 /**
@@ -56,10 +83,10 @@ export function openFollowedMesh(
   mesh: MeshFile,
   endpoints: readonly Endpoint[],
   mark: HistoryMark,
-  { signal, log, onWait }: { readonly signal: AbortSignal; readonly log: Logger; readonly onWait?: () => void },
+  { signal, log, onWait, snapshotPath }: FollowOptions,
 ): Promise<MeshSource> {
   const open = async (): Promise<MeshSource> => {
-    const opened = await openMeshSource(mesh, endpoints);
+    const opened = await openMeshSource(mesh, endpoints, snapshotPath);
     await mark.check(opened.source);
     return opened;
   };
@@ -73,11 +100,12 @@ export function openFollowedMesh(
 /** Returns the first contracts of the mesh and its finality rule, on which all endpoints have to agree. */
 async function agreedMesh(
   endpoints: readonly Endpoint[],
-  { anchor, meshId, confirmedAnchors }: MeshFile,
+  mesh: MeshFile & MoveEvidence,
 ): Promise<{ readonly first: MeshAddresses; readonly finalityBlocks: number }> {
+  const { anchor, meshId } = mesh;
   const answers = await Promise.all(
     endpoints.map(async ({ provider }) => {
-      const places = await placesOf(anchor, provider, confirmedAnchors);
+      const places = await placesOf(anchor, provider, mesh);
       const contract = contractsAt(places.current.addresses, provider).anchor;
       const found = await contract.meshId();
       if (found !== toHex0x(meshId)) {

@@ -26,6 +26,8 @@ export async function isPausedByMove(
   { timestamp }: Pick<FinalisedBlock, "timestamp">,
 ): Promise<boolean> {
   if (context.places.next?.isUnderWay !== true) return false;
+  // A renewal has no event, and the successor limits it to the same length.
+  if (context.places.next.isRenewed === true) return true;
   const { successorNamedIn } = signingStatus.projection;
   // Places are proven at a later block than the events have reached.
   if (successorNamedIn === undefined) return true;

@@ -8,7 +8,7 @@ import { readMeshFile } from "../../../../base/runtime/mesh-file.js";
 import { when } from "../../../../base/statements/time.js";
 import { type MeshLedger, withLedger } from "../../ledger.js";
 import { type MeshParameters, formatParameters, parseParameters } from "../../mesh/parameters.js";
-import { parametersInForce, reviewSuccessor, wrongSuccessor } from "../../mesh/successor-review.js";
+import { lossesBy, parametersInForce, reviewSuccessor, wrongSuccessor } from "../../mesh/successor-review.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
 interface SuccessorFields {
@@ -103,7 +103,8 @@ export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedO
       "The successor can be replaced only until the mesh has moved, and never at contracts of release 1.",
     ];
   },
-  needsLedger: isMove,
+  // Anchors before release 4 believe a successor on their chain whatever its mesh id is.
+  needsLedger: ({ chainId, nextChainId }) => nextChainId === chainId,
   call: ({ nextChainId, nextAnchor, nextMeshId, expiry }) => ({
     method: "nameSuccessor",
     values: [{ chainId: nextChainId, anchor: nextAnchor, meshId: nextMeshId, expiry }],
@@ -126,7 +127,10 @@ async function changesBy(ledger: MeshLedger, successor: SuccessorProposal): Prom
   if (isWithdrawal(successor) && namesAgain) return [`successor    ${ledger.places.next?.anchor ?? "none"} -> none`];
   if (successor.nextMeshId.toLowerCase() !== toHex0x(ledger.mesh.meshId)) {
     if (guardsMoves)
-      return ["successor    another mesh, which is only announced: nothing moves there, and it is not checked"];
+      return [
+        "successor    another mesh, which is only announced: nothing moves there, and it is not checked",
+        "warning      it can stop contracts that were built with `DeviceMessages` of version 0.3.0",
+      ];
     throw wrongSuccessor(nextAnchor, "it was not deployed for this mesh, and naming it could prevent every later move");
   }
   const { release, parameters: after } = await reviewSuccessor(ledger, nextAnchor);
@@ -141,5 +145,6 @@ async function changesBy(ledger: MeshLedger, successor: SuccessorProposal): Prom
     "verified     the root CA's signature, the code of all contracts, and the transactions that created them",
     ...(changed.length === 0 ? ["parameters   unchanged"] : []),
     ...changed.map((name) => `parameter    ${name} ${before[name]} -> ${after[name]}`),
+    ...(await lossesBy(ledger, nextAnchor)),
   ];
 }
