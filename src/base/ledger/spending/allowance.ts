@@ -163,14 +163,15 @@ export class Allowance {
     const name = (purpose?.name ?? "stuck transactions") + whose;
     const own = spent.fees.filter((one) => one.purpose === name);
     let left = dailyFees - sum(spent.fees);
-    // The schedule bounds the number of heads, and contracts need them, so they may use half of the reserve.
-    if (purpose?.name === "heads") left -= dailyFees / 8n;
-    else if (purpose?.isRationed && ration !== "none") {
+    if (purpose?.isRationed && ration !== "none") {
       // The last quarter is reserved for duties such as ceremonies, whose absence costs stake.
       left -= dailyFees / 4n;
       // A ration is half of what the others leave.
       if (!isReplacement) left = (left + sum(own)) / 2n - sum(own);
     }
+    // Contracts need heads, so no flood takes their first quarter of the limit, for which they may use half of the reserve.
+    const isGuaranteed = name === "heads" && 4n * (sum(own) + added) <= dailyFees;
+    if (isGuaranteed) left = (7n * dailyFees) / 8n - sum(spent.fees);
     if (added > left) {
       const rest = `${formatEther(left > 0n ? left : 0n)} ETH for ${name}`;
       const problem = `it can cost ${formatEther(added)} ETH, and the daily limit of ${formatEther(dailyFees)} ETH leaves ${rest}`;

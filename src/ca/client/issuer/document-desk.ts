@@ -32,21 +32,20 @@ export class DocumentDesk<T extends Signed> {
 
   /**
    * Returns the newest version of the folder and the validators: a folder from a backup may lack one that has revoked
-   * an issuer. @throws SwarmkeepError `validators-unreachable`; Refusal for a damaged file
+   * an issuer.
+   * @param isEmergency accepts fewer answers, so that f + 1 members cannot keep an issuer whose key they stole by staying silent
+   * @throws SwarmkeepError `validators-unreachable`; Refusal for a damaged file
    */
-  async newest(): Promise<T | undefined> {
+  async newest(isEmergency = false): Promise<T | undefined> {
     const kind = this.#kind;
     const { holders, quorum } = this.#mesh;
     const stored = await readIfPresent(join(this.#folder, kind.file), kind.maximumLength);
     const own = stored && kind.verify(stored);
-    const { newest, ...counts } = await fetchDocument(kind, holders);
-    // Any n - f members include an honest one of the t that stored the last version. Fewer do for a folder that has
-    // the newest version seen, so that f + 1 silent members cannot prevent the revocation of an issuer that they stole.
-    const isBehind = newest !== undefined && (own === undefined || kind.numberOf(own) < kind.numberOf(newest));
-    const needed = isBehind ? quorum.a : quorum.f + 1;
-    const answering = isBehind ? counts.answeringMembers : counts.answering;
+    const { newest, answeringMembers: answering } = await fetchDocument(kind, holders);
+    // Any n - f members include an honest one of the t that stored the last version.
+    const needed = isEmergency ? quorum.f + 1 : quorum.a;
     if (answering < needed) {
-      throw new SwarmkeepError(`only ${answering} validators answered, but ${needed} are needed`, {
+      throw new SwarmkeepError(`only ${answering} members answered, but ${needed} are needed`, {
         kind: "network",
         code: "validators-unreachable",
         advice: "Check that the validators run and can be reached from this machine. Nothing was signed.",

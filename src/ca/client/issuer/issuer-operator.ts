@@ -121,7 +121,7 @@ export class IssuerOperator {
    * @throws SwarmkeepError `issuer-number-unknown`
    */
   async revoke(number: number, reason: IssuerRevocationReason): Promise<ChainChange> {
-    const chain = await this.#chain();
+    const chain = await this.#chain(reason === "compromised");
     if (number === chain.wanted) {
       return this.#published(await this.#sign(chain, async () => ({ ...chain, wanted: undefined })), true);
     }
@@ -308,8 +308,8 @@ export class IssuerOperator {
     return { chain, isChanged, ...(await this.#desk.publish(chain)) };
   }
 
-  async #chain(): Promise<IssuerChain> {
-    const chain = await this.#desk.newest();
+  async #chain(isEmergency = false): Promise<IssuerChain> {
+    const chain = await this.#desk.newest(isEmergency);
     if (chain !== undefined) return chain;
     throw new SwarmkeepError("the mesh has no P-256 issuer", {
       kind: "usage",

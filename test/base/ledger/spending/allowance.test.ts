@@ -78,8 +78,8 @@ describe("the allowance of a daemon", () => {
       expect(await accepts(callOf("revocations", "postHead"), "0.375")).to.equal(true);
       expect(await accepts(REVOKE, "1.1", { nonce: 999, isReplacement: true })).to.equal(true);
       expect(await accepts(REVOKE, "1.2", { nonce: 999, isReplacement: true })).to.equal(false);
-      const head = () => accepts(callOf("revocations", "postHead"), "0.25");
-      expect([await head(), await head(), await accepts(DEAL, "0.25")]).to.deep.equal([true, false, true]);
+      const head = () => accepts(callOf("revocations", "postHead"), "0.125");
+      expect([await head(), await head(), await accepts(DEAL, "0.4")]).to.deep.equal([true, false, true]);
     });
 
     it("lets no registrar use up the revocations of another, or the repetition of lost ones", async () => {

@@ -124,15 +124,21 @@ describe("the operator of the P-256 issuer", () => {
     expect(encodeIssuerRecords([decodeIssuerRecord(stored.get(1) as Uint8Array)])).to.deep.equal(recordsOf(1, 1));
   });
 
-  it("needs the answers of n - f members for a folder that lacks their version", async () => {
+  it("signs only the revocation of a compromised issuer while f + 1 members are silent", async () => {
     await world.operator().add();
-    await rm(join(world.path, "issuer-chain.cbor"));
     world.state.down = new Set([2, 3]);
-    expect((await errorOf(world.operator().add())).code).to.equal("validators-unreachable");
+    expect((await errorOf(world.operator().renewCrl())).code).to.equal("validators-unreachable");
+    expect((await errorOf(world.operator().revoke(1, "compromised"))).code).to.equal("not-published");
+    expect(numbers()).to.deep.equal([]);
   });
 
   it("names the validators that lack the chain, and needs t of them for a key", async () => {
     world.state.down = new Set([2, 3]);
+    expect((await errorOf(world.operator().add())).code, "nothing is signed").to.equal("validators-unreachable");
+    // They fail after they have answered the first request.
+    let effects = 0;
+    world.state.down = new Set();
+    world.state.onEffect = () => void (++effects === 5 && (world.state.down = new Set([2, 3])));
     const { code, message } = await errorOf(world.operator().add());
     expect([code, message.includes("validator-3: no connection")]).to.deep.equal(["not-published", true]);
     expect(warnings(), "while the first key may still come").to.deep.equal([]);

@@ -242,6 +242,16 @@ describe("replication of records", () => {
       expect(await missing(mesh, records, [1])).to.deep.equal([]);
     });
 
+    it("counts for no handover until it has read the others", async () => {
+      await mesh.backUp(1);
+      await mesh.stop(1, 2);
+      await mesh.restore(1, false);
+      await mesh.follow(1);
+      await mesh.rotate(SECOND);
+      await mesh.pass(20, 4);
+      expect(readyOf()).to.deep.equal([]);
+    });
+
     it("of all members, keeps the valid records of the replaced folders, also through a second restore", async () => {
       const before = await oneOfEach(FIRST);
       for (const number of FIRST) await mesh.backUp(number);
