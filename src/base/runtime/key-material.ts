@@ -8,12 +8,19 @@ import { syncFolder } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 
 export const BACKUP = "a backup";
+export const FLEET_KEY = "a delegated key of a fleet";
+/** Marks the header of a recovery file that is encrypted with age. */
+export const RECOVERY_STANZA = "swarmkeep-recovery";
 /** Enough for a chain of certificates before its key. */
 const READ_BYTES = 65_536;
 
 const BY_CONTENT: readonly (readonly [RegExp, string])[] = [
   [/"format":\s*"swarmkeep recovery /, "a recovery file"],
   [/^\{"version":\d+,"(purpose|kdf)":/, "a sealed secret, or the salt that opens it"],
+  [new RegExp(`^-> ${RECOVERY_STANZA}$`, "m"), "a recovery file"],
+  // The CBOR array [1, fleet, 32 bytes, versions].
+  // oxlint-disable-next-line no-control-regex
+  [/^\x84\x01([\x00-\x17]|\x18.|\x19.{2}|\x1a.{4}|\x1b.{8})\x58\x20.{33}/s, FLEET_KEY],
   [/"crypto"\s*:\s*\{.{0,2000}"kdf"/is, "a keystore"],
   [/^(-----BEGIN [A-Z0-9 ]*PRIVATE KEY|AGE-SECRET-KEY-|\/key\/swarm\/psk\/)/m, "a private key"],
 ];

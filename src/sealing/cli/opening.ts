@@ -1,10 +1,14 @@
 /** `shards` commands with which a fleet's owner opens the sealed data of its devices. */
+import { readFile } from "node:fs/promises";
+import { basename, dirname } from "node:path";
+
 import type { Command } from "commander";
 
 import { type Delegation, type SealingMaster, openSealingMaster } from "../client/shard-opening.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount } from "../../base/runtime/option-values.js";
-import { writeOutput } from "../../base/runtime/output.js";
+import { FLEET_KEY, keepPrevious, keyMaterialIn } from "../../base/runtime/key-material.js";
+import { outputFile, writeOutput } from "../../base/runtime/output.js";
 import { wipe } from "../../base/runtime/kdf.js";
 import { type FleetKey, MAXIMUM_KEY_BYTES, decodeFleetKey, wipeFleetKey } from "../../shards/keys/fleet-key.js";
 import { WHILE_IN_FORCE } from "../../shards/keys/retention.js";
@@ -110,15 +114,32 @@ async function delegate(context: CommandContext, options: DelegateOptions): Prom
   const { content, versions } = await withMaster(context, (master) =>
     device === undefined ? master.delegate(fleetId, { replace }) : master.keysOfDevice(fleetId, device),
   );
-  await writeOutput(out, content).finally(() => wipe(content));
+  let previous: string | undefined;
+  try {
+    if (device === undefined) previous = await keepOtherKey(out, content);
+    await writeOutput(out, content);
+  } finally {
+    wipe(content);
+  }
+  const moved = previous === undefined ? [] : [`the key that was in ${out} is now in ${previous}`];
   const use =
     device === undefined
       ? `${out} opens these and all later versions of fleet ${fleetId}, also after their retention: keep it secret`
       : `${out} has these versions for \`swarmkeep device restore-keys\` on device ${device}`;
   context.print(
-    { file: out, fleetId, device, versions: versions.map(describeVersion) },
-    [...versions.map(describeVersion).map(lineOf), use].join("\n"),
+    { file: out, previous, fleetId, device, versions: versions.map(describeVersion) },
+    [...versions.map(describeVersion).map(lineOf), ...moved, use].join("\n"),
   );
+}
+
+/** Moves an earlier key aside, and returns its new folder. It may be the last one for versions whose retention has ended. */
+async function keepOtherKey(out: string, content: Uint8Array): Promise<string | undefined> {
+  const path = await outputFile(out);
+  if (path === undefined || (await keyMaterialIn(path)) !== FLEET_KEY) return undefined;
+  const earlier = await readFile(path);
+  const isSame = earlier.equals(content);
+  wipe(earlier);
+  return isSame ? undefined : keepPrevious(dirname(path), [basename(path)]);
 }
 
 function describeVersion({ version, until }: Delegation["versions"][number]) {
