@@ -9,6 +9,7 @@ import { presentKeys } from "../client/deleted-keys.js";
 import { pendingRequests } from "../client/pending-requests.js";
 import { offeredKeys } from "../ssh/offered-keys.js";
 import { startSshAgent } from "../ssh/ssh-agent.js";
+import { untilAborted } from "../../base/runtime/clock.js";
 import { type Logger, createLogger } from "../../base/runtime/log.js";
 import { stopOnSignal } from "../../base/runtime/signals.js";
 import { when } from "../../base/statements/time.js";
@@ -21,6 +22,8 @@ import { parseSources } from "./options.js";
 
 /** Deletions and changes take effect after an hour at the earliest. */
 const LOOK_MILLISECONDS = 1_800_000;
+/** Time for which the search for missing keys delays the start. It continues afterwards. */
+const START_MILLISECONDS = 1_000;
 
 interface AgentOptions extends TransitOptions, DailyFeesOptions {
   readonly socket?: string;
@@ -52,8 +55,11 @@ export function registerAgent(group: Command): void {
           learnKeys(access, { custodians }).catch((error: unknown) =>
             log.warn({ error }, "custodians could not be asked for keys that this folder lacks"),
           );
-        await learn();
-        const offered = await offeredKeys(access, { names: options.sshKey, certificates: options.certificate, log });
+        const learning = learn();
+        await untilAborted(learning, AbortSignal.timeout(START_MILLISECONDS)).catch(() => undefined);
+        const offer = () => offeredKeys(access, { names: options.sshKey, certificates: options.certificate, log });
+        // The options may name a key that the search has yet to add.
+        const offered = await offer().catch(() => learning.then(offer));
         const path = resolve(options.socket ?? `${folder.path}/agent.sock`);
         const agent = await startSshAgent({ ...offered, path, log });
         const stops = [agent.stop.bind(agent)];

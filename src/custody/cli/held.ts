@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { action, alignColumns, parseHex, readInput } from "../../cli/shared/command.js";
+import { releaseId } from "../client/deleted-keys.js";
 import { checkedName } from "../client/key-folder.js";
 import { MAXIMUM_RECOVERY_BYTES } from "../client/recovery-files.js";
 import { addKey, heldKeys, heldRecord, recordOfFile } from "../client/restoring/held-keys.js";
@@ -21,11 +22,14 @@ export function registerHeld(group: Command): void {
   withSources(
     group
       .command("held")
-      .description("list the keys that custodians hold for this client, and add those that its folder lacks"),
+      .description("list the keys that custodians hold for this client, and add those that its folder lacks")
+      .option("--forget <id...>", "stop waiting for these keys or versions, which the folder lacks; deletes nothing"),
   ).action(
-    action<SourceOptions>(async (context, options) => {
+    action<SourceOptions & { readonly forget?: readonly string[] }>(async (context, options) => {
       const sources = await parseSources(options);
+      const forgotten = (options.forget ?? []).map((id) => parseHex(id, "--forget", 16));
       await using(context, async (access) => {
+        for (const keyId of forgotten) await access.folder.alone(() => releaseId(access.folder, keyId));
         const { keys, warnings } = await heldKeys(access, sources);
         const rows = keys.map(({ id, name, record, custodians }) => [
           name ?? "-",

@@ -13,7 +13,9 @@ export interface AgeEncrypter {
 
 /** The parts of the package that are used here. */
 export interface AgeEncryption {
-  readonly Encrypter: new () => AgeEncrypter & { addRecipient(recipient: string): void };
+  readonly Encrypter: new () => AgeEncrypter & {
+    addRecipient(recipient: string | { wrapFileKey(): PackageStanza[] }): void;
+  };
   readonly Decrypter: new () => {
     addIdentity(identity: { unwrapFileKey(stanzas: readonly PackageStanza[]): Promise<Uint8Array | null> }): void;
     decrypt(file: Uint8Array): Promise<Uint8Array>;
@@ -42,11 +44,15 @@ export async function loadAge(): Promise<AgeEncryption> {
   }
 }
 
-/** @throws SwarmkeepError `age-missing`, `bad-age-recipient` */
-export async function ageEncrypter(recipient: string): Promise<AgeEncrypter> {
+/**
+ * @param mark type of an empty stanza in the header, by which the file can be recognised. Readers of age skip unknown stanzas.
+ * @throws SwarmkeepError `age-missing`, `bad-age-recipient`
+ */
+export async function ageEncrypter(recipient: string, mark?: string): Promise<AgeEncrypter> {
   const encrypter = new (await loadAge()).Encrypter();
   try {
     encrypter.addRecipient(recipient);
+    if (mark !== undefined) encrypter.addRecipient({ wrapFileKey: () => [{ args: [mark], body: new Uint8Array() }] });
     return encrypter;
   } catch {
     // The beginning only, and no cause: it may be a secret key that was given by mistake.

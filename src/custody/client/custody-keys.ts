@@ -97,11 +97,16 @@ export function keyExists(name: string): SwarmkeepError {
   });
 }
 
-/** The plan of version 1, and the recovery files among its approvers. @throws SwarmkeepError as `checkPlan` and `withRecovery` */
+/**
+ * The plan of version 1, and the recovery files among its approvers.
+ * @param mayContinue whether the plan may have the approvers of an interrupted attempt, which the caller then completes
+ * @throws SwarmkeepError as `checkPlan` and `withRecovery`
+ */
 export async function firstPlan(
   access: KeyAccess,
   name: string,
   key: NewKey & Pick<KeyPlan, "imported">,
+  mayContinue = true,
 ): Promise<{ readonly plan: KeyPlan; readonly files: readonly RecoveryFile[] }> {
   const { mandate, recoveryTo: folders, recoveryRecipients: recipients, ...shared } = key;
   const { user } = access.custodians;
@@ -134,7 +139,8 @@ export async function firstPlan(
     return { plan: { ...plan, policy }, files };
   };
   const { pending } = (await access.folder.find(name)) ?? {};
-  if (recipients === undefined || pending?.receipts === undefined) return withFiles();
+  const isResumable = pending?.receipts !== undefined || (key.imported !== undefined && recipients === undefined);
+  if (pending === undefined || !mayContinue || !isResumable) return withFiles();
   const continued = await withFiles(pending.record.plan.policy.approvers);
   return isSameKey(pending.record.plan, continued.plan) ? continued : withFiles();
 }

@@ -4,6 +4,7 @@
  * ```
  * deletions/<id>          empty: the key was being deleted, or gone, when custodians last answered
  * deleted/<name>.<id>/    the files that a deleted key had in the folder; none has a share
+ * deleted/<id>            empty: the user has declared a key as gone that the folder never had
  * ```
  */
 import { readdir, rename, rm } from "node:fs/promises";
@@ -21,7 +22,7 @@ import { sharesThatEnd } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { KeyAccess } from "./custody-keys.js";
 import type { KeyFolder } from "./key-folder.js";
-import { namedSlots, subkeysIn } from "./whole-key/names.js";
+import { namedSlots, slotsOfName, subkeysIn } from "./whole-key/names.js";
 
 /** `unknown`: too few custodians answer, or they do not answer to this client. */
 export type DeletionState = "kept" | "deleting" | "deleted" | "unknown";
@@ -44,7 +45,12 @@ export async function deletionState(access: KeyAccess, record: KeyRecord): Promi
   return state;
 }
 
-async function reportedState(access: KeyAccess, record: KeyRecord): Promise<DeletionState> {
+/** For a key that the folder lacks: it counts as `deleting` only if custodians with a threshold of its shares still have it. */
+export function provenState(access: KeyAccess, record: KeyRecord): Promise<DeletionState> {
+  return reportedState(access, record, true);
+}
+
+async function reportedState(access: KeyAccess, record: KeyRecord, needsProof = false): Promise<DeletionState> {
   const { custodians } = access;
   const { plan } = record;
   if (!isAmong(membersOf(plan), custodians.user)) return "unknown";
@@ -59,11 +65,12 @@ async function reportedState(access: KeyAccess, record: KeyRecord): Promise<Dele
     void Promise.allSettled(answers).then(done);
   });
   if (shares.kept >= plan.threshold) return "kept";
-  if (shares.deleting > 0) return "deleting";
-  if (shares.deleted < sharesThatEnd(plan)) return "unknown";
+  if (needsProof ? shares.kept + shares.deleting >= plan.threshold : shares.deleting > 0) return "deleting";
+  const state = shares.deleted < sharesThatEnd(plan) ? "unknown" : "deleted";
+  if (state === "unknown" && !needsProof) return state;
   // Custodians that were replaced have no share either.
   const next = await custodians.successor(record);
-  return next === undefined ? "deleted" : reportedState(access, next.record);
+  return next === undefined ? state : reportedState(access, next.record, needsProof);
 }
 
 /** Lets all programs that use the folder know of a deletion, or that it was cancelled. */
@@ -91,11 +98,11 @@ interface Answer {
 const answers = new WeakMap<CustodianClient, Map<string, Answer>>();
 
 /** For everything that encrypts. @throws SwarmkeepError `key-deleted` if the key is deleted or being deleted */
-export async function expectKept(access: KeyAccess, name: string, record: KeyRecord): Promise<void> {
+export async function expectKept(access: KeyAccess, name: string, record: KeyRecord): Promise<"kept" | "unknown"> {
   const isNoted = (await notedIds(access.folder)).has(idOf(record));
   if (isNoted) answers.get(access.custodians)?.delete(idOf(record));
   const state = await (isNoted ? deletionState(access, record) : recentState(access, record));
-  if (state === "kept" || state === "unknown") return;
+  if (state === "kept" || state === "unknown") return state;
   const isGone = state === "deleted";
   throw new SwarmkeepError(
     `the key ${name} ${isGone ? "is deleted, or no longer this client's" : "is being deleted"}: it could not decrypt new data`,
@@ -177,14 +184,20 @@ export async function releaseName(access: KeyAccess, name: string): Promise<void
   }
 }
 
-/** Ids of the keys that `releaseName` has moved out of the folder, in hexadecimal. */
+/** Ends the wait for a key or version that the folder lacks. A search still adds it if its custodians return with its label. */
+export async function releaseId(folder: KeyFolder, keyId: Uint8Array): Promise<void> {
+  await makeFolder(join(folder.path, DELETED));
+  await writeAtomically(join(folder.path, DELETED, bytesToHex(keyId)), "");
+}
+
+/** Ids of the keys of `releaseName` and `releaseId`, in hexadecimal. */
 export async function releasedIds(folder: KeyFolder): Promise<ReadonlySet<string>> {
-  return new Set((await entriesOf(join(folder.path, DELETED))).map((entry) => entry.slice(entry.lastIndexOf(".") + 1)));
+  return new Set((await entriesOf(join(folder.path, DELETED))).flatMap((entry) => /[0-9a-f]{32}$/.exec(entry) ?? []));
 }
 
 async function isSubkeyName(folder: KeyFolder, name: string): Promise<boolean> {
-  for (const { index } of name.matchAll(/@/g)) {
-    if ((await subkeysIn(folder, name.slice(0, index))).some((one) => one.name === name)) return true;
+  for (const { main } of slotsOfName(name)) {
+    if ((await subkeysIn(folder, main)).some((one) => one.name === name)) return true;
   }
   return false;
 }

@@ -24,7 +24,7 @@ export async function isGivenUp(custodians: CustodianClient, record: KeyRecord):
 
 /**
  * Requests the deletion of a first version whose public key was never printed, and approves it with the recovery files that the next
- * attempt takes over. It is not repeated: shares that stay are worthless, and take only a place of this customer.
+ * attempt moves aside. It is not repeated: shares that stay are worthless, and take only a place of this customer.
  * @param next the plan of the next attempt
  */
 export async function deleteGivenUp(
@@ -40,7 +40,7 @@ export async function deleteGivenUp(
   if (completed.some((one) => one.status === "fulfilled" && one.value !== undefined)) return;
   const digest = recordDigest(record);
   const subject = { record: digest, action: "delete", user: customer, digest } as const;
-  const approvers = files.map(({ identity }) => new CustodianClient(identity));
+  const approvers = files.map(({ identity, earlier }) => new CustodianClient(earlier?.identity ?? identity));
   const deleteAt = async (target: Target): Promise<void> => {
     for (const approver of approvers) await approver.approve(target, keyId, digest, subject);
     await custodians.delete(target, keyId, false);

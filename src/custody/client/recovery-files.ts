@@ -4,7 +4,7 @@
  * encrypted, or to an age recipient of its keeper.
  */
 import { rm, stat } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -24,6 +24,7 @@ import {
   writeIfAbsent,
 } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { RECOVERY_STANZA, keepPrevious } from "../../base/runtime/key-material.js";
 import { type AgeEncrypter, ageEncrypter } from "./age-package.js";
 import { CustodianClient } from "./custodian-client.js";
 import { exportedRecord } from "./exported-keys.js";
@@ -45,6 +46,11 @@ export interface RecoveryFile {
   readonly note?: { readonly path: string; readonly recipient: string };
   /** Digest of the content that the same creation has written before. No other content is replaced. */
   readonly replaces?: string | undefined;
+  /**
+   * Present if that content has the record of an earlier attempt, and is therefore moved aside. Custodians answer a former customer as if
+   * its key had never been completed. `identity` is unknown for an encrypted file.
+   */
+  readonly earlier?: { readonly identity?: TlsIdentity };
 }
 
 export interface RecoveryPlaces {
@@ -52,9 +58,9 @@ export interface RecoveryPlaces {
   readonly folders?: readonly string[] | undefined;
   /** An age recipient for each file, or one for all. */
   readonly recipients?: readonly string[] | undefined;
-  /** The approvers of an interrupted attempt, whose encrypted files are kept: this client cannot read them. */
+  /** The approvers of an interrupted attempt, whose files are kept because it is continued. */
   readonly kept?: readonly Uint8Array[] | undefined;
-  /** Returns whether the key of an interrupted attempt was certainly never completed, also not by another copy of the client. */
+  /** Returns whether the key of an interrupted attempt appears never to have been completed, also not by another copy of the client. */
   readonly isGivenUp: (record: KeyRecord) => Promise<boolean>;
 }
 
@@ -102,6 +108,7 @@ export async function writeRecoveryFile({
   encrypter,
   note,
   replaces,
+  earlier,
 }: RecoveryFile): Promise<string> {
   const content = {
     format: FORMAT,
@@ -117,7 +124,8 @@ export async function writeRecoveryFile({
     await makeFolder(dirname(note.path));
     await writeAtomically(note.path, [digest, content.pin, note.recipient, present ?? ""].join(" "));
   }
-  if (present !== undefined) await writeAtomically(path, written);
+  if (earlier !== undefined) await keepPrevious(dirname(path), [basename(path)]);
+  if (present !== undefined && earlier === undefined) await writeAtomically(path, written);
   else if (!(await writeIfAbsent(path, written))) throw recoveryExists(path);
   return digest;
 }
@@ -144,7 +152,7 @@ export async function newRecoveryFile(path: string, record?: KeyRecord, recipien
 }
 
 async function drawnFile(path: string, recipient: string | undefined): Promise<RecoveryFile> {
-  const encrypter = recipient === undefined ? undefined : await ageEncrypter(recipient);
+  const encrypter = recipient === undefined ? undefined : await ageEncrypter(recipient, RECOVERY_STANZA);
   const key = await generateTlsKey();
   return { path, identity: await tlsIdentity(key).finally(() => key.fill(0)), record: undefined, encrypter };
 }
@@ -155,8 +163,8 @@ function pathOf(folder: KeyFolder, name: string, i: number, folders: readonly st
 }
 
 /**
- * Adds as many recovery files to the approvers of a new key as it lacks. Those of an interrupted attempt are used again, so that it can be
- * completed. Any other file is refused. An encrypted one is only written with the key's record.
+ * Adds as many recovery files to the approvers of a new key as it lacks. Those of an interrupted attempt are used again if it is
+ * continued, or had no key yet. Any other file is refused. An encrypted one is only written with the key's record.
  * @throws SwarmkeepError `recovery-recipients`, `recovery-exists`, `no-recovery-folder`, `bad-recovery-file`, and those of files
  */
 export async function withRecovery(
@@ -179,6 +187,7 @@ export async function withRecovery(
     const replaces = await digestAt(path);
     const [digest, pin, notedRecipient, previous] = new TextDecoder().decode(await readIfPresent(note.path)).split(" ");
     const isNoted = replaces === digest || replaces === previous;
+    const keptPin = kept?.[approvers.length];
     let file: RecoveryFile;
     if (replaces === undefined) {
       file = { ...(await drawnFile(path, recipient)), note };
@@ -191,15 +200,18 @@ export async function withRecovery(
           ? folders[i] === undefined
           : begun && equalBytes(begun.plan.keyId, file.record.plan.keyId);
       if (!(isNoted || isBegun) || (file.record && !(await isGivenUp(file.record)))) throw recoveryExists(path);
+      if (file.record !== undefined && !(keptPin && equalBytes(keptPin, file.identity.pin))) {
+        // With a new private key, so that the file that is moved aside has no power over the new key.
+        file = { ...(await drawnFile(path, recipient)), note, replaces, earlier: { identity: file.identity } };
+      }
     } else {
       if (begun === undefined || !isNoted) throw recoveryExists(path);
-      const keptPin = kept?.[approvers.length];
       if (keptPin !== undefined && toHex0x(keptPin) === pin && recipient === notedRecipient && replaces === digest) {
         approvers.push(keptPin);
         continue;
       }
       if (!(await isGivenUp(begun))) throw recoveryExists(path);
-      file = { ...(await drawnFile(path, recipient)), note, replaces };
+      file = { ...(await drawnFile(path, recipient)), note, replaces, earlier: {} };
     }
     files.push(file);
     approvers.push(file.identity.pin);

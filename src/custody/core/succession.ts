@@ -157,7 +157,8 @@ export function isCompleteVersion(
   }
 }
 
-function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
+/** Whether two records have the same id, kind and public keys. */
+export function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
   return one.plan.kind === other.plan.kind && equalBytes(one.plan.keyId, other.plan.keyId) && haveSameKeys(one, other);
 }
 

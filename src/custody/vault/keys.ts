@@ -8,6 +8,7 @@ import type { KeyRecord } from "../core/record.js";
 import { roleOf } from "../core/subkeys.js";
 import { type KeyAccess, isCustomerOf, usableRecord } from "../client/custody-keys.js";
 import { expectKept, presentKeys, releaseName } from "../client/deleted-keys.js";
+import { MAXIMUM_NAME_LENGTH } from "../client/key-folder.js";
 import { addCodes, addVersion } from "../client/whole-key/adding.js";
 import { findSubkeys } from "../client/whole-key/finding.js";
 import { isInferred } from "../client/whole-key/inferred.js";
@@ -16,8 +17,10 @@ import { DEFAULT_SETTINGS, type KeySettings, readSettings, removeSettings, write
 import { TransitError, type VersionedKind, shortened } from "./values.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import type { Target } from "../core/mandate.js";
-import { learnKeys, outOfReach } from "../client/restoring/learning.js";
+import { learnNames } from "../client/restoring/learning.js";
 import { FOLLOW_MILLISECONDS, Looks } from "./looks.js";
+
+const NAMES_IN_SEARCH = 4_096;
 
 export const DEFAULT_TYPE = "aes256-gcm96";
 /** Types of the API by kind of custody key. Data is encrypted with AES-256-GCM, by a key that is encrypted to the custody key. */
@@ -60,10 +63,9 @@ export class TransitKeys {
   readonly clock: Clock;
   readonly #custodians: readonly Target[];
   readonly #looks: Looks;
-  readonly #searches = new WorkQueue(
-    1,
-    () => new TransitError("too many unknown keys are asked for: try again later", 503),
-  );
+  readonly #searches = new WorkQueue();
+  /** The search that has not begun yet, which further names can join. */
+  #next: { readonly names: Set<string>; readonly failures: Promise<ReadonlyMap<string, unknown>> } | undefined;
   /** When custodians were last asked for a name. */
   readonly #searched = new BoundedMap<string, number>(4_096);
   /** The latest version after another look, which each request gets once. */
@@ -127,14 +129,23 @@ export class TransitKeys {
     return this.find(name);
   }
 
-  /** Searches for one name at a time, and for each at most every 10 s: programs can ask for any name. */
-  #learn(name: string): Promise<void> {
-    const isRecent = (): boolean => (this.#searched.get(name) ?? -Infinity) + FOLLOW_MILLISECONDS > this.clock.now();
-    return this.#searches.run(async () => {
-      if (isRecent()) return;
-      await learnKeys(this.access, { name, custodians: this.#custodians });
-      this.#searched.set(name, this.clock.now());
-    });
+  /** Searches for all waiting names at once, and for each at most every 10 s: programs can ask for any name. */
+  async #learn(name: string): Promise<void> {
+    if ((this.#searched.get(name) ?? -Infinity) + FOLLOW_MILLISECONDS > this.clock.now()) return;
+    const names = this.#next?.names ?? new Set<string>();
+    if (names.size >= NAMES_IN_SEARCH)
+      throw new TransitError("too many unknown keys are asked for: try again later", 503);
+    names.add(name);
+    this.#next ??= {
+      names,
+      failures: this.#searches.run(() => {
+        this.#next = undefined;
+        return learnNames(this.access, [...names], { custodians: this.#custodians });
+      }),
+    };
+    const failures = await this.#next.failures;
+    if (failures.has(name)) throw failures.get(name);
+    this.#searched.set(name, this.clock.now());
   }
 
   /** Whether a version is beyond the latest one, also after a look for new ones. */
@@ -174,9 +185,10 @@ export class TransitKeys {
 
   /** The version for a new ciphertext, signature or code: the latest if the request names none. @throws the error of `refuse` */
   async versionFor(key: TransitKey, named: number | undefined, refuse: (problem: string) => Error): Promise<number> {
-    const missing = this.#looks.missing(key.name);
-    if (named === undefined && missing > key.latest) throw outOfReach(`a version ${missing} of ${key.name}`);
-    if (named === undefined) return key.latest;
+    if (named === undefined) {
+      this.#looks.expectLatest(key.name, key.latest);
+      return key.latest;
+    }
     if (named < 0) throw refuse("is negative");
     if (await this.#isTooNew(key, named)) throw refuse("is higher than the latest key version");
     const { minEncryption, minDecryption } = key.settings;
@@ -286,7 +298,11 @@ export class TransitKeys {
     const { access } = this;
     return this.#creating(async () => {
       await releaseName(access, name);
-      await learnKeys(access, { name, custodians: this.#custodians, isLocked: true });
+      const names = [name, slotName(name, { version: 1, isMac: true })].filter(
+        ({ length }) => length <= MAXIMUM_NAME_LENGTH,
+      );
+      const [failure] = (await learnNames(access, names, { custodians: this.#custodians, isLocked: true })).values();
+      if (failure !== undefined) throw failure;
       const known = (await this.find(name))?.main;
       if (known !== undefined) await expectKept(access, name, known);
       const main = known ?? (await this.#first(name, kind, chosen));
@@ -352,6 +368,7 @@ export class TransitKeys {
     return this.#creating(async () => {
       const before = expectKey(await this.find(name));
       if (!(await isWanted(before))) return before;
+      this.#looks.expectLatest(name, before.latest);
       await addVersion(access, name);
       return expectKey(await this.find(name));
     });

@@ -3,16 +3,20 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { type Clock, untilAborted } from "../../base/runtime/clock.js";
-import { type KeyAccess, newestRecord } from "../client/custody-keys.js";
-import { deletionState } from "../client/deleted-keys.js";
-import { idOf, listedKeys } from "../client/restoring/survey.js";
+import { type KeyAccess, isCustomerOf, newestRecord, storedRecord } from "../client/custody-keys.js";
+import { deletionState, releasedIds } from "../client/deleted-keys.js";
+import { outOfReach } from "../client/restoring/learning.js";
+import { idOf, isGone, listedKeys } from "../client/restoring/survey.js";
 import { findSubkeys } from "../client/whole-key/finding.js";
+import type { KeyRecord } from "../core/record.js";
 import { slotOf } from "../core/subkeys.js";
 
 /** Time after which custodians are asked for new versions again. */
 export const FOLLOW_MILLISECONDS = 10_000;
-/** Time for which a repeated search holds up requests. A custodian that hangs would otherwise hold up most of them. */
+/** Time for which a repeated search holds up requests for another customer's key. */
 const PATIENCE_MILLISECONDS = 2_000;
+/** Time left to the other custodians once a threshold has answered. */
+const GRACE_MILLISECONDS = 250;
 
 interface Look {
   readonly done: Promise<void>;
@@ -20,10 +24,10 @@ interface Look {
   readonly awaited: Promise<void>;
   /** Infinity while it lasts. */
   until: number;
-  /** False while custodians are away. */
-  isAnswered: boolean;
-  /** The latest version on the ledger, if custodians are away and the folder lacks it; else 0. */
-  missing: number;
+  /** Whether requests wait for the next search: not while custodians are away, and not at the customer, which adds the versions itself. */
+  isNextAwaited: boolean;
+  /** The latest version on the ledger that the folder lacks. */
+  missing: { readonly version: number; readonly id: string } | undefined;
 }
 
 export class Looks {
@@ -51,39 +55,57 @@ export class Looks {
     return this.#look(name).done;
   }
 
-  /** The latest version that the ledger lists and that the last search could not fetch; 0 for none. */
-  missing(name: string): number {
-    return this.#looks.get(name)?.missing ?? 0;
+  /** @throws SwarmkeepError `key-out-of-reach` if the ledger lists a later version, which the last search could not fetch */
+  expectLatest(name: string, latest: number): void {
+    const missing = this.#looks.get(name)?.missing;
+    if (missing && missing.version > latest) throw outOfReach(`a version ${missing.version} of ${name}`, missing.id);
   }
 
   #look(name: string): Look {
     const last = this.#looks.get(name);
     if (last?.until === Infinity) return last;
     const done = this.#search(name)
-      .catch(() => ({ isAnswered: false }))
+      .catch(() => ({ isNextAwaited: false }))
       .then((result) => void Object.assign(look, result, { until: this.#clock.now() + FOLLOW_MILLISECONDS }));
-    // While custodians are away, only the first request waits for them.
-    const patience = last?.isAnswered ? PATIENCE_MILLISECONDS : 0;
+    const patience = last?.isNextAwaited ? PATIENCE_MILLISECONDS : 0;
     const awaited =
       last === undefined ? done : untilAborted(done, AbortSignal.timeout(patience)).catch(() => undefined);
-    const look: Look = { isAnswered: true, missing: 0, ...last, done, awaited, until: Infinity };
+    const look: Look = { isNextAwaited: false, missing: undefined, ...last, done, awaited, until: Infinity };
     this.#looks.set(name, look);
     return look;
   }
 
-  async #search(name: string): Promise<Pick<Look, "isAnswered" | "missing">> {
+  async #search(name: string): Promise<Pick<Look, "isNextAwaited" | "missing">> {
     const access = this.#access;
-    let main = await newestRecord(access, name);
-    if ((await deletionState(access, main)) !== "kept") {
-      await this.#learn(name);
-      main = await newestRecord(access, name);
+    const main = await this.#mainRecord(name).catch(() => storedRecord(access.folder, name));
+    const search = await findSubkeys(access, name, main, { grace: GRACE_MILLISECONDS }).catch(() => undefined);
+    if (!isCustomerOf(access, main)) return { isNextAwaited: search?.isSure === true, missing: undefined };
+    return { isNextAwaited: false, missing: await this.#missing(main) };
+  }
+
+  /** @throws if the stored record has to do */
+  async #mainRecord(name: string): Promise<KeyRecord> {
+    const access = this.#access;
+    if ((await deletionState(access, await storedRecord(access.folder, name))) === "kept") {
+      return untilAborted(newestRecord(access, name), AbortSignal.timeout(GRACE_MILLISECONDS));
     }
-    if ((await findSubkeys(access, name, main)).isSure) return { isAnswered: true, missing: 0 };
+    await this.#learn(name);
+    return newestRecord(access, name);
+  }
+
+  /** Also needed if a threshold has answered: one of them may conceal a version, or come from a backup. */
+  async #missing({ plan }: KeyRecord): Promise<Look["missing"]> {
+    const access = this.#access;
+    const listed = (await listedKeys(access)).flatMap((entry) => {
+      const slot = slotOf(entry.keyId, plan.keyId);
+      return slot === undefined || slot.isMac ? [] : [{ entry, version: slot.version, id: bytesToHex(entry.keyId) }];
+    });
+    if (listed.length === 0) return undefined;
     const records = (await access.folder.all()).flatMap(({ record, pending }) => record ?? pending?.record ?? []);
-    const known = new Set(records.map(idOf));
-    const slots = (await listedKeys(access))
-      .filter(({ keyId }) => !known.has(bytesToHex(keyId)))
-      .flatMap(({ keyId }) => slotOf(keyId, main.plan.keyId) ?? []);
-    return { isAnswered: false, missing: Math.max(0, ...slots.map(({ version, isMac }) => (isMac ? 0 : version))) };
+    const known = new Set([...records.map(idOf), ...(await releasedIds(access.folder))]);
+    for (const one of listed.toSorted((a, b) => b.version - a.version)) {
+      if (!known.has(one.id) && !(await isGone(access, plan.custodians, one.entry))) return one;
+    }
+    return undefined;
   }
 }

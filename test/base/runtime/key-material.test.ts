@@ -2,6 +2,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { readFile, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect } from "chai";
 import { Wallet } from "ethers";
 
@@ -38,6 +39,7 @@ describe("files with key material", () => {
     await (await openSealer(file("salt"), "secret", LIGHT_KDF)).write(file("sealed"), "a key", Uint8Array.of(1));
     await writeAccountKeystore(file("wallet"), "secret", Wallet.createRandom(), LIGHT_KDF);
     await newRecoveryFile(file("recovery"));
+    await newRecoveryFile(file("alice.age"), undefined, await identityToRecipient(await generateIdentity()));
     await writeFile(file("pem"), newKey().export({ format: "pem", type: "pkcs8" }));
     for (const name of ["a.1.recovery.age", "passphrase", "key.der"]) await writeFile(file(name), "opaque");
     await symlink(file("key.der"), file("link"));

@@ -109,11 +109,13 @@ async function dealOnce(
     if (!isImportOf(record, secret)) throw keyExists(name);
     return expectSameSettings(access.folder, name, record, settings);
   }
-  const { plan, files } = await firstPlan(access, name, { ...settings, kind, imported: publicKey });
+  const key = { ...settings, kind, imported: publicKey };
+  let { plan, files } = await firstPlan(access, name, key);
   if (pending !== undefined) {
     // Custodians may have stored shares of it, which another dealing would leave behind.
     const isSame = isSameKey(pending.record.plan, plan);
     if (isSame && (await settledOrGivenUp(access, name)).record !== undefined) return;
+    if (isSame) ({ plan, files } = await firstPlan(access, name, key, false));
     await deleteGivenUp(access.custodians, pending.record, plan, files);
   }
   const engine = isEcdsa(kind) ? await loadEcdsaEngine() : undefined;

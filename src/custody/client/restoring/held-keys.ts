@@ -1,5 +1,5 @@
 /** The list of all keys that custodians hold for this client, and the ways to add one that has no label. */
-import { bytesToHex } from "@noble/hashes/utils.js";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -7,6 +7,7 @@ import { inParallel } from "../../../base/runtime/in-parallel.js";
 import type { Target } from "../../core/mandate.js";
 import { followsListed } from "../../core/directory.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
+import { slotOf } from "../../core/subkeys.js";
 import { versionsAt } from "../catching-up.js";
 import { type KeyAccess, isCustomerOf } from "../custody-keys.js";
 import { releaseName } from "../deleted-keys.js";
@@ -52,7 +53,10 @@ export async function heldKeys(
   const unnamed = await inParallel(unknown, KEYS_AT_ONCE, async (key, i): Promise<HeldEntry[]> => {
     if (i >= MAXIMUM_FETCHED) return [{ ...key, record: undefined }];
     const entry = listed.get(key.id);
-    if (entry !== undefined && key.custodians.length === 0 && (await isGone(access, survey, entry))) return [];
+    if (entry !== undefined && key.custodians.length === 0) {
+      const isReleased = [...survey.released].some((main) => !known.has(main) && slotOf(entry.keyId, hexToBytes(main)));
+      if (isReleased || (await isGone(access, survey.targets, entry))) return [];
+    }
     return [{ ...key, record: await confirmedRecord(access, survey, key.id) }];
   });
   return {

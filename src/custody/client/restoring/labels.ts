@@ -40,9 +40,14 @@ function secretOf({ key }: TlsIdentity, use: "label" | "name"): Buffer {
   return Buffer.from(hkdfSync("sha256", scalar, TAG.custodyLabel, use, 32));
 }
 
+/** A search tests every unknown id for a name. */
+const nameSecrets = new WeakMap<TlsIdentity, Buffer>();
+
 /** Draws the id of a new key. The client can recognise the name in it, also on the ledger; to all others it is random. */
 export function idForName(identity: TlsIdentity, name: string, salt: Uint8Array = randomBytes(SALT_BYTES)): Uint8Array {
-  const code = createHmac("sha256", secretOf(identity, "name")).update(salt).update(name).digest();
+  const secret = nameSecrets.get(identity) ?? secretOf(identity, "name");
+  nameSecrets.set(identity, secret);
+  const code = createHmac("sha256", secret).update(salt).update(name).digest();
   return mainKeyId((length) => concatBytes(salt, code).subarray(0, length));
 }
 

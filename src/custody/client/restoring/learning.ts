@@ -5,7 +5,6 @@
 import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { seconds } from "../../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { inParallel } from "../../../base/runtime/in-parallel.js";
 import { positionOf } from "../../core/plan.js";
@@ -13,12 +12,13 @@ import type { Target } from "../../core/mandate.js";
 import type { KeyRecord } from "../../core/record.js";
 import { roleOf, slotOf } from "../../core/subkeys.js";
 import { type KeyAccess, isCustomerOf, newestRecord, usableRecord } from "../custody-keys.js";
-import { deletionState, expectKept, releaseName } from "../deleted-keys.js";
-import { MAXIMUM_NAME_LENGTH, type Turn } from "../key-folder.js";
+import { expectKept, provenState } from "../deleted-keys.js";
+import type { KeyFolder, Turn } from "../key-folder.js";
 import { findSubkeys } from "../whole-key/finding.js";
 import { expectNotInferred } from "../whole-key/inferred.js";
-import { type Label, fetchLabel, isIdForName, storeFound, storeLabel } from "./labels.js";
-import { type Report, type Survey, confirmedRecord, idOf, isGone, surveyKeys } from "./survey.js";
+import { type FoundKey, adoptAll, foundKeys } from "./adopting.js";
+import { type Label, isIdForName, storeLabel } from "./labels.js";
+import { type Report, type Survey, claimedRecords, idOf, isGone, surveyKeys } from "./survey.js";
 
 export interface Learning {
   /** The name that the caller needs. The ledger shows a key of this name even if no custodian has its label. */
@@ -39,31 +39,58 @@ const KEYS_AT_ONCE = 16;
  * Adds missing keys and their versions, and stores the labels that custodians lack.
  * @throws SwarmkeepError `key-out-of-reach`, and those of files; LedgerError
  */
-export async function learnKeys(access: KeyAccess, { name, custodians, isLocked }: Learning = {}): Promise<void> {
+export async function learnKeys(access: KeyAccess, { name, ...options }: Learning = {}): Promise<void> {
+  const failures = await learnNames(access, name === undefined ? [] : [name], options);
+  if (name !== undefined && failures.has(name)) throw failures.get(name);
+}
+
+/** As `learnKeys`, with one search for several names. Returns the errors by name, so that one key's failure affects no other. */
+export async function learnNames(
+  access: KeyAccess,
+  names: readonly string[],
+  { custodians, isLocked }: Omit<Learning, "name">,
+): Promise<ReadonlyMap<string, unknown>> {
   const { folder } = access;
+  const failures = new Map<string, unknown>();
   // A device or an account is no key's customer.
-  if (!equalBytes(access.custodians.user, folder.identity.pin)) return;
+  if (!equalBytes(access.custodians.user, folder.identity.pin)) return failures;
   const inTurn: Turn = isLocked ? (work) => work() : (work) => folder.alone(work);
   const first = await surveyKeys(access, custodians);
-  let survey = first;
+  let [survey, found] = [first, await foundKeys(access, first, names)];
   // A key that is added can lead to further custodians.
-  while (await adoptAll(access, survey, name, inTurn)) survey = await surveyKeys(access, custodians);
+  while (await adoptAll(access, survey, found, inTurn)) {
+    survey = await surveyKeys(access, custodians);
+    found = await foundKeys(access, survey, names);
+  }
+  const namesOf = (main: string): string[] => names.filter((name) => `${name}@`.startsWith(`${main}@`));
   // Custodians of other keys must not hold up a caller that needs one name.
   const isWanted = (id: string, own: string): boolean =>
-    name === undefined || `${name}@`.startsWith(`${own}@`) || !first.known.has(id);
+    names.length === 0 || namesOf(own).length > 0 || !first.known.has(id);
   const wanted = [...survey.known].flatMap(([id, key]) =>
     isWanted(id, key.name) && isCustomerOf(access, key.record) ? key : [],
   );
-  await inParallel(withUnknownSubkeys(survey, wanted), KEYS_AT_ONCE, async (main) =>
-    findSubkeys(access, main, await newestRecord(access, main), undefined, inTurn),
-  );
+  await inParallel(withUnknownSubkeys(survey, wanted), KEYS_AT_ONCE, async (main) => {
+    try {
+      await findSubkeys(access, main, await newestRecord(access, main), { inTurn });
+    } catch (error) {
+      if (!(error instanceof SwarmkeepError) || error.code !== "key-damaged") throw error;
+      for (const name of namesOf(main)) failures.set(name, error);
+    }
+  });
   await Promise.allSettled(survey.reports.map((report) => supplyLabels(access, survey, report)));
+  await inParallel(names, KEYS_AT_ONCE, (name) =>
+    expectNotMissing(access, survey, found, name).catch((error: unknown) => void failures.set(name, error)),
+  );
+  return failures;
 }
 
 /** Calls `learnKeys` unless the folder has a finished key of this name. */
 export async function learnName(access: KeyAccess, name: string): Promise<void> {
   if ((await access.folder.find(name))?.record === undefined) await learnKeys(access, { name });
 }
+
+/** Names that were searched for because too few custodians of their key answered. Only the first encryption waits for that. */
+const doubted = new WeakMap<KeyFolder, Set<string>>();
 
 /**
  * Returns the record to which data for a name is encrypted. If that key is deleted, a later key may have its name.
@@ -72,7 +99,12 @@ export async function learnName(access: KeyAccess, name: string): Promise<void> 
 export async function recipientRecord(access: KeyAccess, name: string): Promise<KeyRecord> {
   const checked = async (): Promise<KeyRecord> => {
     const record = await usableRecord(access.folder, name);
-    await expectKept(access, name, record);
+    const isDoubtful = (await expectKept(access, name, record)) === "unknown" && isCustomerOf(access, record);
+    if (isDoubtful && !doubted.get(access.folder)?.has(name)) {
+      await learnKeys(access, { name });
+      doubted.set(access.folder, new Set(doubted.get(access.folder)).add(name));
+      return checked();
+    }
     await expectNotInferred(access.folder, name, record);
     return record;
   };
@@ -84,97 +116,52 @@ export async function recipientRecord(access: KeyAccess, name: string): Promise<
   });
 }
 
-/** Returns whether the folder has changed. */
-async function adoptAll(access: KeyAccess, survey: Survey, name: string | undefined, inTurn: Turn): Promise<boolean> {
-  let isAdded = false;
-  for (const label of await newerLabels(access, survey)) if (await adopt(access, survey, label, inTurn)) isAdded = true;
-  return isAdded || (name !== undefined && adoptListed(access, survey, name, inTurn));
-}
-
-/** The newest label of each key that the folder lacks or has an older record of; the oldest key first. */
-async function newerLabels(access: KeyAccess, { known, reports }: Survey): Promise<Label[]> {
-  const newest = new Map<string, Label>();
-  const versionOf = (id: string): number => (newest.get(id) ?? known.get(id))?.record.plan.version ?? 0;
-  const readFrom = async ({ target, held }: Report): Promise<void> => {
-    for (const [id, labelled] of held) {
-      const keyId = hexToBytes(id);
-      // A new subkey takes the word of its main key's custodians, who have checked its terms.
-      if (labelled <= versionOf(id) || (roleOf(keyId) === "subkey" && !known.has(id))) continue;
-      const label = await fetchLabel(access, target, keyId);
-      // A list of invented keys costs one request.
-      if (label === undefined || idOf(label.record) !== id || label.record.plan.version < labelled) return;
-      if (label.record.plan.version > versionOf(id)) newest.set(id, label);
-    }
+/** @throws SwarmkeepError `key-out-of-reach` if the folder lacks a name that belongs to a key which may still exist */
+async function expectNotMissing(
+  access: KeyAccess,
+  survey: Survey,
+  found: readonly FoundKey[],
+  name: string,
+): Promise<void> {
+  const { record, pending } = (await access.folder.find(name)) ?? {};
+  if (record !== undefined) return;
+  const mayExist = async (id: string): Promise<boolean> => {
+    const key = found.find((one) => idOf(one.record) === id);
+    if (key !== undefined) return key.name === name && key.state !== "deleted";
+    if (!isIdForName(access.folder.identity, name, hexToBytes(id))) return false;
+    const entry = survey.listed.get(id);
+    if (entry !== undefined) return pending === undefined && !(await isGone(access, survey.targets, entry));
+    // Without a complete record, the id is that of a creation that was given up.
+    const claimed = await claimedRecords(access, survey, id);
+    const states = await Promise.all(claimed.map((one) => provenState(access, one.record)));
+    return states.some((state) => state !== "deleted");
   };
-  await Promise.all(reports.map(readFrom));
-  return [...newest.values()].toSorted((a, b) => a.created - b.created);
-}
-
-/** Returns whether the folder has changed. */
-async function adopt(access: KeyAccess, survey: Survey, label: Label, inTurn: Turn): Promise<boolean> {
-  const { folder } = access;
-  const id = idOf(label.record);
-  const known = survey.known.get(id);
-  if (known !== undefined) {
-    // The rules of succession lead on from a known record, unless too few of its custodians are left.
-    const isOwn = isCustomerOf(access, known.record);
-    if (isOwn && ["kept", "deleting"].includes(await deletionState(access, known.record))) return false;
+  for (const id of unknownIds(survey)) {
+    if (survey.released.has(id) || id === (pending && idOf(pending.record))) continue;
+    if (await mayExist(id)) throw outOfReach(`a key ${JSON.stringify(name)}`, id);
   }
-  // A dishonest custodian can keep the label of a deleted key.
-  const state = await deletionState(access, label.record);
-  if (state === "deleted" || (state !== "kept" && (known !== undefined || survey.released.has(id)))) return false;
-  return inTurn(async () => {
-    const suffix = `-${id.slice(0, 8)}`;
-    const second = label.name.slice(0, MAXIMUM_NAME_LENGTH - suffix.length) + suffix;
-    for (const name of known === undefined ? [label.name, second] : [known.name]) {
-      const stored = await folder.find(name).catch(() => "damaged" as const);
-      if (stored === "damaged") return false;
-      if (stored?.record !== undefined && idOf(stored.record) === id) {
-        if (stored.record.plan.version >= label.record.plan.version) return false;
-      } else {
-        await releaseName(access, name);
-        if ((await folder.find(name))?.record !== undefined) continue;
-      }
-      await storeFound(folder, { ...label, name });
-      return true;
-    }
-    return false;
-  });
 }
 
-/** Finds a name among the ids on the ledger. @throws SwarmkeepError `key-out-of-reach` */
-async function adoptListed(access: KeyAccess, survey: Survey, name: string, inTurn: Turn): Promise<boolean> {
-  const { folder } = access;
-  for (const [id, entry] of survey.listed) {
-    if (!isIdForName(folder.identity, name, entry.keyId)) continue;
-    const record = await confirmedRecord(access, survey, id);
-    if (record !== undefined) {
-      const label = { name, record, created: seconds(folder.clock), isInherited: false };
-      if (await adopt(access, survey, label, inTurn)) return true;
-    } else if ((await folder.find(name)) === undefined && !(await isGone(access, survey, entry))) {
-      throw outOfReach(`a key ${JSON.stringify(name)}`);
-    }
-  }
-  return false;
-}
-
-/** @param subject a key or a version */
-export function outOfReach(subject: string): SwarmkeepError {
-  return new SwarmkeepError(`the ledger lists ${subject} that this folder lacks, and its custodians have not sent it`, {
+/** @param subject a key or a version. @param id in hexadecimal */
+export function outOfReach(subject: string, id: string): SwarmkeepError {
+  return new SwarmkeepError(`this folder lacks ${subject} with the id 0x${id}, and custodians have not confirmed it`, {
     kind: "network",
     code: "key-out-of-reach",
     advice:
-      "Try again when they can be reached, name one in `swarmkeep keys held --custodian`, or give `swarmkeep keys add` a recovery file.",
+      "Try again when they can be reached, or give `swarmkeep keys add` a recovery file or the id. If the key is gone or not yours, run `swarmkeep keys held --forget ID`.",
+    details: { id },
   });
 }
 
-/** Names of those keys that have further subkeys at custodians or on the ledger, or too few of whose custodians have sent a list. */
-function withUnknownSubkeys(
-  { known, listed, reports }: Survey,
-  keys: readonly Pick<Label, "name" | "record">[],
-): string[] {
+function unknownIds({ known, listed, reports }: Survey): string[] {
   const ids = new Set([...listed.keys(), ...reports.flatMap(({ held }) => [...held.keys()])]);
-  const unknown = [...ids].flatMap((id) => (known.has(id) ? [] : [hexToBytes(id)]));
+  return [...ids].filter((id) => !known.has(id));
+}
+
+/** Names of those keys that have further subkeys at custodians or on the ledger, or too few of whose custodians have sent a list. */
+function withUnknownSubkeys(survey: Survey, keys: readonly Pick<Label, "name" | "record">[]): string[] {
+  const { reports } = survey;
+  const unknown = unknownIds(survey).map((id) => hexToBytes(id));
   const mains = keys.filter(({ record }) => roleOf(record.plan.keyId) !== "subkey");
   const areMany = unknown.length * mains.length > MAXIMUM_COMPARISONS;
   const mayHaveMore = ({ plan }: KeyRecord): boolean =>

@@ -7,7 +7,8 @@ import { anchorId } from "../../core/audit-anchor.js";
 import { followsListed } from "../../core/directory.js";
 import type { Target } from "../../core/mandate.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
-import { isCompleteVersion } from "../../core/succession.js";
+import { roleOf } from "../../core/subkeys.js";
+import { type CompleteRecord, isCompleteVersion, isSuccessor } from "../../core/succession.js";
 import { offeredCandidates } from "../candidates.js";
 import type { Access } from "../catching-up.js";
 import { releasedIds } from "../deleted-keys.js";
@@ -31,6 +32,8 @@ export interface Survey {
   readonly listed: ReadonlyMap<string, DirectoryEntry>;
   /** Why the ledger could not be read. */
   readonly ledgerProblem: string | undefined;
+  /** The custodians that were asked. */
+  readonly targets: readonly Target[];
   readonly reports: readonly Report[];
 }
 
@@ -55,13 +58,15 @@ export async function surveyKeys(access: Access, others: readonly Target[] = [])
       const id = bytesToHex(entry.keyId);
       if (!known.has(id) && !released.has(id)) listed.set(id, entry);
     }
-    if (listed.size > 0 && folder.ledger) targets.push(...(await offeredCandidates(folder.ledger.mesh, pin, [])));
+    // Subkeys are found at the custodians of their main key, and stay listed after its deletion.
+    const lacksKey = [...listed.values()].some(({ keyId }) => roleOf(keyId) !== "subkey");
+    if (lacksKey && folder.ledger) targets.push(...(await offeredCandidates(folder.ledger.mesh, pin, [])));
   } catch (error) {
     ledgerProblem = (error as Error).message;
   }
   const distinct = new Map(targets.map((target) => [`${bytesToHex(target.pin)} ${target.endpoint}`, target]));
   const reports = await Promise.all([...distinct.values()].map((target) => reportOf(access, target)));
-  return { known, released, listed, ledgerProblem, reports };
+  return { known, released, listed, ledgerProblem, targets, reports };
 }
 
 /** The ledger's entries for this customer's keys, deleted ones included. @throws LedgerError */
@@ -84,25 +89,36 @@ async function reportOf({ custodians }: Access, target: Target): Promise<Report>
   }
 }
 
+/** Fetches the records of a key without a label, by a request that every release answers. Each is verified only against itself. */
+export async function claimedRecords(access: Access, { reports }: Survey, id: string): Promise<CompleteRecord[]> {
+  const targets = reports.filter(({ held, problem }) => held.has(id) || problem).map(({ target }) => target);
+  const answers = await Promise.allSettled(targets.map((target) => access.custodians.newest(target, hexToBytes(id))));
+  return answers
+    .flatMap((one) => (one.status === "fulfilled" && one.value !== undefined ? [one.value] : []))
+    .filter((one) => isCompleteVersion(one, one.record, nativeSignatures))
+    .filter(({ record }) => idOf(record) === id && equalBytes(record.plan.customer, access.folder.identity.pin));
+}
+
 /**
- * Fetches the record of a key without a label, by a request that every release answers. The ledger has to confirm the record. If the ledger
- * does not list the key, all custodians of the record have to be among those that were asked, and to have signed it.
+ * Returns the claimed record that the ledger confirms. If the ledger does not list the key, the record has to equal or succeed every other
+ * one, and all its custodians have to be among those that were asked.
  * @throws LedgerError
  */
 export async function confirmedRecord(access: Access, survey: Survey, id: string): Promise<KeyRecord | undefined> {
   const { pin } = access.folder.identity;
-  const targets = survey.reports.filter(({ held, problem }) => held.has(id) || problem).map(({ target }) => target);
-  const answers = await Promise.allSettled(targets.map((target) => access.custodians.newest(target, hexToBytes(id))));
-  const records = answers
-    .flatMap((one) => (one.status === "fulfilled" && one.value !== undefined ? [one.value] : []))
-    .filter((one) => isCompleteVersion(one, one.record, nativeSignatures))
+  const claimed = await claimedRecords(access, survey, id);
+  const records = claimed
     .map(({ record }) => record)
-    .filter((record) => idOf(record) === id && equalBytes(record.plan.customer, pin))
     .toSorted((a, b) => b.plan.threshold - a.plan.threshold || b.plan.version - a.plan.version);
   const entry = survey.listed.get(id);
   if (entry === undefined) {
     const isAsked = (one: Target): boolean => survey.reports.some(({ target }) => equalBytes(target.pin, one.pin));
-    return records.find(({ plan }) => plan.custodians.every(isAsked));
+    const isUndisputed = (one: CompleteRecord): boolean =>
+      records.every(
+        (other) =>
+          equalBytes(recordDigest(other), recordDigest(one.record)) || isSuccessor(one, other, nativeSignatures),
+      );
+    return claimed.find((one) => one.record.plan.custodians.every(isAsked) && isUndisputed(one))?.record;
   }
   const same = records.find((record) => equalBytes(recordDigest(record), entry.digest));
   if (same !== undefined || records.length === 0) return same;
@@ -111,12 +127,12 @@ export async function confirmedRecord(access: Access, survey: Survey, id: string
 }
 
 /** Whether so many custodians of a listed key report no share of it that the others are below its threshold. @throws LedgerError */
-export async function isGone(access: Access, { reports }: Survey, entry: DirectoryEntry): Promise<boolean> {
+export async function isGone(access: Access, targets: readonly Target[], entry: DirectoryEntry): Promise<boolean> {
   const short = await access.directory?.reader.shortRecordOf(access.folder.identity.pin, entry);
   if (short === undefined) return false;
   const possible = await Promise.all(
     short.custodians.map(async ({ pin, shares }) => {
-      const target = reports.find((one) => equalBytes(one.target.pin, pin))?.target;
+      const target = targets.find((one) => equalBytes(one.pin, pin));
       const status = target && (await access.custodians.status(target, entry.keyId).catch(() => undefined));
       return status?.records.length === 0 ? 0 : shares;
     }),

@@ -2,7 +2,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { seconds } from "../../../base/runtime/clock.js";
+import { pause, seconds } from "../../../base/runtime/clock.js";
 import { type KeyPlan, positionOf } from "../../core/plan.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
 import { type HeldSubkey, type Slot, roleOf, slotOf } from "../../core/subkeys.js";
@@ -26,17 +26,23 @@ export interface Search {
   readonly unnamed: readonly Slot[];
 }
 
+interface SearchOptions {
+  readonly files?: RecoveryFiles | undefined;
+  readonly inTurn?: Turn;
+  /** Milliseconds left to the other custodians once those with a threshold of shares agree. By default all are awaited. */
+  readonly grace?: number;
+}
+
 /** Takes the folder's lock if there is something to add. */
 export async function findSubkeys(
   access: KeyAccess,
   name: string,
   main: KeyRecord,
-  files?: RecoveryFiles,
-  inTurn: Turn = (work) => access.folder.alone(work),
+  { files, inTurn = (work) => access.folder.alone(work), grace }: SearchOptions = {},
 ): Promise<Search> {
   const { folder } = access;
   const unnamed: Slot[] = [];
-  const { held, isSure } = await confirmedSubkeys(access, main.plan);
+  const { held, isSure } = await confirmedSubkeys(access, main.plan, grace);
   const codes = files?.ofCodes?.record;
   if (held.length === 0 && codes === undefined) return { isSure, unnamed };
 
@@ -86,15 +92,23 @@ export async function findSubkeys(
 async function confirmedSubkeys(
   { custodians }: KeyAccess,
   main: KeyPlan,
+  grace: number | undefined,
 ): Promise<{ readonly held: readonly HeldSubkey[]; readonly isSure: boolean }> {
-  const settled = await Promise.allSettled(main.custodians.map((target) => custodians.subkeys(target, main.keyId)));
-  const answers = main.custodians.flatMap((custodian, i) => {
-    const answer = settled[i];
-    if (answer?.status !== "fulfilled") return [];
-    return [{ ...custodian, held: new Map(answer.value.map((one) => [bytesToHex(recordDigest(one.record)), one])) }];
-  });
+  const answers: { pin: Uint8Array; shares: number; held: Map<string, HeldSubkey> }[] = [];
   const isThreshold = (some: typeof answers): boolean =>
     some.reduce((sum, { shares }) => sum + shares, 0) >= main.threshold;
+  await new Promise<unknown>((done) => {
+    const requests = main.custodians.map(async (custodian) => {
+      const reported = await custodians.subkeys(custodian, main.keyId);
+      const held = new Map(reported.map((one) => [bytesToHex(recordDigest(one.record)), one]));
+      answers.push({ ...custodian, held });
+      const same = answers.filter(
+        (one) => one.held.size === held.size && [...held.keys()].every((digest) => one.held.has(digest)),
+      );
+      if (grace !== undefined && isThreshold(same)) void pause(grace).then(done);
+    });
+    void Promise.allSettled(requests).then(done);
+  });
 
   const byId = new Map<string, HeldSubkey>();
   for (const digest of new Set(answers.flatMap(({ held }) => [...held.keys()]))) {

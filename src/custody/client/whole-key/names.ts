@@ -39,6 +39,12 @@ export function namedSlots(names: readonly string[], name: string): (Slot & { re
   return slots.toSorted((a, b) => a.version - b.version || Number(b.isMac) - Number(a.isMac));
 }
 
+/** The slots that a name can stand for, each with the name of its main key. */
+export function slotsOfName(name: string): (Slot & { readonly main: string })[] {
+  const mains = [...name.matchAll(/@/g)].map(({ index }) => name.slice(0, index));
+  return mains.flatMap((main) => namedSlots([name], main).map(({ version, isMac }) => ({ version, isMac, main })));
+}
+
 /** Whether the key under a slot's name is a subkey: `backup@2024` need not be a version of `backup`. */
 export function isSubkeyOf(
   main: { readonly name: string; readonly record: KeyRecord },

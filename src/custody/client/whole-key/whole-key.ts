@@ -241,7 +241,7 @@ export class WholeKey {
   /** Works on each subkey that is not deleted, with its newest record. @throws the first error, once all were tried */
   async #forSubkeys<T>(work: (subkey: Subkey, access: KeyAccess) => Promise<T>): Promise<T[]> {
     const main = await newestRecord(this.#access, this.name);
-    const search = await findSubkeys(this.#access, this.name, main, this.#files);
+    const search = await findSubkeys(this.#access, this.name, main, { files: this.#files });
     const subkeys = await subkeysIn(this.#access.folder, this.name);
     this.warnings = warningsAbout(this.name, main, subkeys, search);
     const [results, covered, failed]: [T[], string[], { name: string; error: unknown }[]] = [[], [], []];

@@ -3,15 +3,19 @@ import { randomBytes } from "node:crypto";
 import { cp, mkdir, readFile, readdir, rm, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect } from "chai";
 
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { SwarmkeepError } from "../../../../src/base/runtime/errors.js";
 import { type KeyAccess, createKey, keepUp, storedRecord } from "../../../../src/custody/client/custody-keys.js";
+import { releaseId } from "../../../../src/custody/client/deleted-keys.js";
 import { CustodyKeys } from "../../../../src/custody/client/library.js";
 import { custodianText } from "../../../../src/custody/client/new-key.js";
 import { heldKeys, heldRecord } from "../../../../src/custody/client/restoring/held-keys.js";
+import { storeLabel } from "../../../../src/custody/client/restoring/labels.js";
 import { learnKeys } from "../../../../src/custody/client/restoring/learning.js";
+import { idOf, surveyKeys } from "../../../../src/custody/client/restoring/survey.js";
 import type { Target } from "../../../../src/custody/core/mandate.js";
 import type { Custodian } from "../../../../src/custody/node/custodian.js";
 import { TransitKeys } from "../../../../src/custody/vault/keys.js";
@@ -58,6 +62,15 @@ describe("a restored client of custodians", () => {
     const copy = join(await scratchFolder(), "copy");
     await cp(client.folder.path, copy, { recursive: true });
     return closing(await openKeysClient(copy, PASSPHRASE));
+  }
+
+  /** The third custodian keeps its share and the label. */
+  async function deleteWithoutThird(name: string): Promise<void> {
+    await servers[2].stop();
+    await deleteApproved(client, name);
+    await clock.advance(3_600_000);
+    for (const one of servers.slice(0, 2)) await one.custodian?.deleteDue();
+    await servers[2].start();
   }
 
   beforeEach(async () => {
@@ -194,6 +207,141 @@ describe("a restored client of custodians", () => {
     expect([...(await library(client).decrypt("key", sealed))]).to.deep.equal([7]);
   });
 
+  it("encrypts nothing to a deleted key that one custodian has kept, while another is away", async () => {
+    await create(client, "other");
+    const restored = await backUp();
+    await create(client, "key");
+    const withDeleted = await backUp();
+    await deleteWithoutThird("key");
+    const encrypt = (by: KeyAccess) => library(by).encrypt("key", Uint8Array.of(7));
+    await servers[1].stop();
+    expect(await codeOf(encrypt(restored))).to.equal("key-out-of-reach");
+    await servers[1].start();
+    await create(client, "key");
+    await servers[1].stop();
+    const sealed = [await encrypt(restored)];
+    expect(await codeOf(encrypt(withDeleted))).to.equal("key-deleted");
+    await servers[1].start();
+    sealed.push(await encrypt(withDeleted));
+    for (const one of sealed) expect([...(await library(client).decrypt("key", one))]).to.deep.equal([7]);
+    for (const { folder } of [restored, withDeleted]) expect(await folder.names()).to.deep.equal(["key", "other"]);
+  });
+
+  it("adds a key that is being deleted, but not on the word of one custodian", async () => {
+    const restored = await backUp();
+    await create(client, "gone");
+    await deleteWithoutThird("gone");
+    await create(client, "going");
+    const status = restored.custodians.status.bind(restored.custodians);
+    restored.custodians.status = async (...values) => ({ ...(await status(...values)), deletion: 1 });
+    await learnKeys(restored, key());
+    expect(await restored.folder.names()).to.deep.equal(["going"]);
+  });
+
+  it("takes a label for a part of another key only if it has that key's terms", async () => {
+    const restored = await backUp();
+    const main = await createKey(client, "orders", key());
+    const thief = await backUp();
+    const unmarked = () => ({ ...key(), keyId: new Uint8Array(randomBytes(16)) });
+    await createKey(thief, "orders@2", { ...unmarked(), policy: main.plan.policy });
+    await createKey(thief, "orders@3", unmarked());
+    await createKey(thief, "orders@mac", { ...key(), kind: "prf" });
+    await createKey(thief, "backup@2024", key());
+    const own = await createKey(thief, "orders@4", unmarked());
+    const disguised = { ...own, plan: { ...own.plan, policy: main.plan.policy } };
+    for (const target of key().custodians) await storeLabel(thief, target, "orders@4", disguised);
+    for (const one of [client, restored]) {
+      await learnKeys(one, key());
+      expect(await one.folder.names()).to.have.members(["backup@2024", "orders", "orders@2"]);
+    }
+  });
+
+  it("takes no label that changes the public key of a known key, or names another customer", async () => {
+    const [own, other] = [await create(client, "key"), await create(client, "other")];
+    const restored = await backUp();
+    const foreign = { keys: other.keys, plan: { ...own.plan, customer: new Uint8Array(32).fill(1) } };
+    await restored.folder.write("key", { record: foreign, pending: undefined, unfinished: undefined });
+    const { plan } = await library(client).rotate("key");
+    await learnKeys(restored);
+    expect(await storedRecord(restored.folder, "key")).to.deep.equal(foreign);
+    const forged = { keys: other.keys, plan: { ...plan, customer: foreign.plan.customer } };
+    for (const target of key().custodians) await storeLabel(client, target, "key", forged);
+    await learnKeys(restored);
+    expect(await storedRecord(restored.folder, "key")).to.deep.equal(foreign);
+  });
+
+  it("creates no second key for a name whose id custodians report without a label, until the id is forgotten", async () => {
+    const restored = await backUp();
+    client.custodians.exchangeLabel = notFound;
+    const id = idOf(await create(client, "key"));
+    expect(await codeOf(create(restored, "key"))).to.equal("key-out-of-reach");
+    await swarmkeep(["keys", "held", "--data", restored.folder.path, "--forget", `0x${id}`], {
+      SWARMKEEP_PASSPHRASE: PASSPHRASE,
+    });
+    await create(restored, "key");
+  });
+
+  it("confirms no record of an unlisted id if other custodians have signed a different one", async () => {
+    const [restored, forger] = [await backUp(), await backUp()];
+    const { keyId } = (await create(client, "key")).plan;
+    const liars = await startCustodians(await scratchFolder(), 3, [client.pin], clock);
+    for (const one of liars) closing({ close: () => one.stop() });
+    const { plan } = await createKey(forger, "key", { ...newKey(liars, 2, client.folder.identity.pin), keyId });
+    expect(await codeOf(heldRecord(restored, keyId, [...plan.custodians, ...key().custodians]))).to.equal(
+      "key-not-held",
+    );
+  });
+
+  it("lists its keys although the file of a version is damaged", async () => {
+    await createKey(client, "key", { ...key(), kind: "prf" });
+    await new TransitKeys(client, undefined).rotate("key");
+    await writeFile(join(client.folder.path, "keys", "key@2.cbor"), "x");
+    expect(await library(client).names()).to.include("key");
+    expect(await codeOf(learnKeys(client, { name: "key" }))).to.equal("key-damaged");
+  });
+
+  it("finds versions beside a custodian that never answers", async () => {
+    await createKey(client, "key", { ...key(), kind: "prf" });
+    const restored = await backUp();
+    await new TransitKeys(client, undefined).rotate("key");
+    const { custodians } = restored;
+    const never = new Promise<never>(() => undefined);
+    const subkeys = custodians.subkeys.bind(custodians);
+    custodians.subkeys = (target, keyId) => (target.endpoint === servers[0].endpoint ? never : subkeys(target, keyId));
+    custodians.successor = () => never;
+    expect(await new TransitKeys(restored, undefined).read("key")).to.include({ latest: 2 });
+  });
+
+  it("searches once for all unknown names that are waiting", async () => {
+    let requests = 0;
+    client.custodians.holdings = async () => (requests++, []);
+    client.folder.find = async () => undefined;
+    const transit = new TransitKeys(client, undefined, clock, key().custodians);
+    await Promise.all(Array.from({ length: 50 }, (_, i) => transit.current(`key${i}`)));
+    expect(requests).to.equal(servers.length);
+  });
+
+  for (const ending of ["", ".age"]) {
+    it(`moves key.1.recovery${ending} aside if custodians no longer show it the completed key`, async () => {
+      const recoveryRecipients = [await identityToRecipient(await generateIdentity())];
+      const settings = { ...key(), ...(ending && { recoveryRecipients }) };
+      let restored = client;
+      const write = client.folder.write.bind(client.folder);
+      client.folder.write = async (...values) => {
+        await write(...values);
+        if (restored === client) restored = await backUp();
+      };
+      const first = await createKey(client, "key", settings);
+      const written = await files();
+      // Their answers to a former customer.
+      Object.assign(restored.custodians, { newest: async () => undefined, delete: notFound });
+      const second = await createKey(restored, "key", settings);
+      const aside = (await readdir(stick, { recursive: true })).filter((name) => /^previous-.*recovery/.test(name));
+      expect(await Promise.all(aside.map((name) => readFile(join(stick, name), "utf8")))).to.have.members(written);
+      expect(second.plan.policy.approvers).not.to.deep.include(first.plan.policy.approvers?.[0]);
+    });
+  }
+
   it("keeps both keys if two copies have used one name", async () => {
     const other = await backUp();
     const first = await create(client, "key");
@@ -206,17 +354,32 @@ describe("a restored client of custodians", () => {
     const world = closing(await listedWorld());
     servers.forEach(withoutLabels);
     const restored = world.withMesh(await backUp());
+    const forgetting = world.withMesh(await backUp());
     const listing = world.withMesh(client);
     const record = await createKey(listing, "key", { ...key(), kind: "prf" });
     await world.mine();
     await keepUp(listing);
     await rm(stick, { recursive: true });
     expect(await codeOf(learnKeys(restored, { name: "key" })), "it knows no custodian").to.equal("key-out-of-reach");
+    await releaseId(forgetting.folder, record.plan.keyId);
+    await learnKeys(forgetting, { name: "key" });
     expect(await codeOf(learnKeys(restored, { name: "other" }))).to.equal("it worked");
     expect(await codeOf(create(restored, "key"))).to.equal("key-exists");
     expect(await storedRecord(restored.folder, "key")).to.deep.equal(record);
 
     await new TransitKeys(listing, undefined).rotate("key");
+    // Reading the offers of this mesh would fail.
+    Object.defineProperty(forgetting.folder, "ledger", { value: {} });
+    expect((await surveyKeys(forgetting)).ledgerProblem, "for versions of a deleted key").to.equal(undefined);
+    expect((await heldKeys(forgetting, [])).keys).to.deep.equal([]);
+
+    await servers[2].stop();
+    const subkeys = restored.custodians.subkeys.bind(restored.custodians);
+    restored.custodians.subkeys = async (target, id) =>
+      target.endpoint === servers[1].endpoint ? [] : subkeys(target, id);
+    const misled = new TransitKeys(restored, undefined);
+    expect(await codeOf(misled.versionFor(await misled.read("key"), undefined, Error))).to.equal("key-out-of-reach");
+    expect(await codeOf(misled.rotate("key"))).to.equal("key-out-of-reach");
     for (const one of servers) await one.stop();
     const transit = new TransitKeys(restored, undefined);
     expect(await codeOf(transit.versionFor(await transit.read("key"), undefined, Error))).to.equal("key-out-of-reach");
