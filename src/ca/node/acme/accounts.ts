@@ -96,7 +96,8 @@ export class Accounts {
     const { sharing, accounts } = this.#records;
     const shared = await sharing.lookUp(accounts, digestOf(key), "stranger");
     const all = accounts.withKey(key);
-    const history = all.find((one) => !isOrphaned(one, this.#records.checks)) ?? all[0];
+    const history =
+      all.find((one) => !accounts.hasEnded(one)) ?? all.find((one) => !isOrphaned(one, this.#records.checks)) ?? all[0];
     if (history === undefined && isCertain && shared?.isComplete !== true) throw tooFew(undefined);
     return history;
   }
@@ -141,11 +142,16 @@ export class Accounts {
     // Another tenant may have bound the key, and could end that account at any time.
     const isForeign = (grant: Grant): boolean =>
       consentOf(history) === CONSENT.none && registrarOf(grant) !== registrarOf(origin);
+    const isGone = await this.#isGone(history);
+    const needsAccount = (grant: Grant): boolean =>
+      isForeign(grant) || (isGone && !checks.projection.bitmap.isRevoked(grant.index));
     const isMove = ({ index, scope }: Grant): boolean => index !== history.grant.index || scope !== history.grant.scope;
     // This validator may be alone with the result of an attempt that failed.
     const isAcknowledged = await this.#isAcknowledged(history);
-    const bound = await this.#bindingOf(sent, key, (grant) => !isAcknowledged || isMove(grant) || isForeign(grant));
-    if (bound !== undefined && isForeign(grantOf(bound.credential))) {
+    const bound = await this.#bindingOf(sent, key, (grant) => !isAcknowledged || isMove(grant) || needsAccount(grant));
+    if (bound !== undefined && needsAccount(grantOf(bound.credential))) {
+      // The members may have reported a successor meanwhile.
+      expectInUse(key, checks);
       expectStorable(sent);
       const account = encodeAcmeAccount(bound);
       const consent = readChange(account, key, { position: 0, request: sent.body, proof: bound.proof ?? null }, checks);
@@ -160,6 +166,16 @@ export class Accounts {
     }
     if (!isAcknowledged) throw tooFew(undefined);
     return { history, isNew: false };
+  }
+
+  /** Whether an account has ended and cannot be moved. Handovers leave out ended accounts, so too few members may have it. */
+  async #isGone(history: History): Promise<boolean> {
+    const { accounts, sharing, checks } = this.#records;
+    if (!accounts.hasEnded(history)) return false;
+    if (isOrphaned(history, checks)) return true;
+    const shared = await sharing.lookUp(accounts, digestOf(history.key), "account");
+    if (shared?.isComplete !== true) throw tooFew(undefined);
+    return !shared.isAccepted(({ id }) => id === history.id);
   }
 
   /** Returns the verified binding of a request to newAccount; undefined if it is missing, invalid or not wanted. */

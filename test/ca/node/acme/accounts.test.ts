@@ -3,6 +3,7 @@ import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
+import { Wallet } from "ethers";
 
 import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { HttpError } from "../../../../src/base/net/error-body.js";
@@ -17,7 +18,7 @@ import {
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { accountIn } from "../../../../src/ca/node/acme/jws.js";
 import { readHistory } from "../../../../src/ca/node/acme/records/account-history.js";
-import { applierTo, transferFleet } from "../../../base/ledger/support/events.js";
+import { applierTo, registerFleet, transferFleet } from "../../../base/ledger/support/events.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { eventually } from "../../../e2e/waiting.js";
 import { codeOf } from "../../../errors.js";
@@ -263,6 +264,37 @@ describe("ACME accounts", function () {
     const { outcome, location, json } = await at(2).register(binding({ index: BASE + 1 }), { contact: [] });
     expect([outcome, location, json["contact"]]).to.deep.equal(["200", at(2).url, contact]);
     expect(await at(3).certificate(NAMES)).to.include("BEGIN CERTIFICATE");
+  });
+
+  it("give way to a new account of their current key once they have ended and most members lack them", async () => {
+    const next = new AcmeClient();
+    await user.changeKey(next);
+    expect((await at(1, next).register(given)).outcome).to.equal("200");
+    revoke(BASE);
+    mesh.world.now += 601;
+    await mesh.rotate([1, 5, 6, 7]);
+    const [owner, fresh] = [at(1, next), binding({ index: BASE + 1, expiry: NOW + 9_000 })];
+    expect((await owner.register(fresh)).outcome).to.equal("201");
+    expect([(await owner.find()).location, (await owner.register(fresh)).outcome]).to.deep.equal([owner.url, "200"]);
+    expect((await owner.at(mesh.at(5)).order(NAMES)).outcome).to.equal("201");
+    expect((await user.register(fresh)).outcome, "the replaced key").to.equal("401 unauthorized");
+  });
+
+  it("change keys, are deactivated and are handed over when ended moves exceed the limits", async () => {
+    const [by, { projection }] = [Wallet.createRandom(), mesh.world.signingStatus];
+    registerFleet(projection, { fleetId: 2, base: 1_024, count: 1, registrar: by.address, expiry: 1n << 40n });
+    await user.update();
+    await user.register(binding({ by, fleetId: 2, index: 1_024 }));
+    await mesh.spread(user);
+    const [first, second, third] = [new AcmeUser(mesh.at(1)), new AcmeUser(mesh.at(1)), new AcmeUser(mesh.at(1))];
+    for (const one of [first, second, third]) await one.register(given);
+    transferFleet(projection, 2, `0x${"12".repeat(20)}`);
+    expect((await user.changeKey(new AcmeClient())).outcome).to.equal("200");
+    expect((await first.update({ status: "deactivated", padding: "x".repeat(7_500) })).outcome).to.equal("200");
+    expect((await second.changeKey(new AcmeClient())).outcome, "beyond the bytes").to.equal("200");
+    expect((await new AcmeUser(mesh.at(1)).register(given)).outcome).to.equal("429 rateLimited");
+    await mesh.rotate([1, 2, 3, 5]);
+    expect([user, first, second, third].map((one) => recordAt(5, one)?.givenUp.length)).to.deep.equal([1, 1, 1, 0]);
   });
 
   it("end when their fleet gets another registrar", async () => {

@@ -263,6 +263,33 @@ describe("the owner of an ACME account", () => {
     expect(devices([1, 2, 5])).to.deep.equal([1, 1, 1]);
   });
 
+  it("keeps its last contacts and move at a new member that reads them from one member only", async () => {
+    await user.update();
+    const repeated = ofDevice(2);
+    for (const [i, credential] of [ofDevice(1), repeated, ofDevice(0), repeated].entries()) {
+      for (const change of [
+        () => user.update({ contact: [`mailto:c${i}@example.test`] }),
+        () => user.register(credential),
+      ])
+        if ((await change()).outcome !== "200") expect((await change()).outcome).to.equal("200");
+      if (i > 0) continue;
+      await mesh.spread(user);
+      mesh.away.add(3);
+    }
+    report(mesh.recordOf(user, 3)?.encoded as Uint8Array);
+    mesh.away.add(2).delete(3);
+    await mesh.rotate([5, 6, 7, 8]);
+    expect([mesh.recordOf(user, 5)?.contact, devices([5])]).to.deep.equal([["mailto:c3@example.test"], [2]]);
+  });
+
+  it("does not fill its record with earlier contacts", async () => {
+    const kept = async (padding: string): Promise<number> => {
+      const requests = Array.from({ length: 11 }, () => user.sign(user.url, { contact: [], padding }));
+      return readHistory(recordOf(user, ...(await Promise.all(requests))), undefined).changes.length;
+    };
+    expect([await kept(""), await kept("x".repeat(5_000))]).to.deep.equal([9, 4]);
+  });
+
   for (const attack of ["successor", "account", "binding"] as const) {
     it(`keeps its record at a staying member when an ousted committee reports another ${attack} of a replaced key`, async () => {
       const owner = await changeKey();

@@ -16,10 +16,12 @@ import {
   withoutEndedMoves,
 } from "./account-history.js";
 import { agreedAccounts, mergeHistories, withoutRivals } from "./account-merging.js";
-import { type Room, Shelf, type Votes, digestOf } from "./shelf.js";
+import { ROOM, type Room, Shelf, type Unit, type Votes, digestOf } from "./shelf.js";
 
 /** Of an account that is in use. The rest of a record is reserved for its deactivation. */
 const OPEN = { bytes: 65_536, requests: RECORD_LIMITS.requests - 2 } as const;
+/** Up to this size an account can change its key, however many bytes other accounts take. */
+const ASSURED_BYTES = ROOM.fleet.bytes / ROOM.fleet.records;
 /** No time frees room, but clients that get no Retry-After repeat at once. */
 const RETRY_SECONDS = 3_600;
 /** Signatures of stored credentials that one request for room checks; each takes milliseconds. */
@@ -121,10 +123,14 @@ export class AccountBook extends Shelf<History> {
     // Prevents: a member that binds the key of another account to a credential of its own.
     const consent = consentOf(merged);
     const isUnproven = own === undefined && consent < CONSENT.url && reports.length <= quorum.f;
-    if (isUnproven && this.withKey(merged.key).some((one) => consentOf(one) >= consent)) return;
+    const isPreferred = (one: History): boolean =>
+      consentOf(one) >= consent && (consent === CONSENT.none || !this.hasEnded(one));
+    if (isUnproven && this.withKey(merged.key).some(isPreferred)) return;
     // A lack of room must not bring back a key that others know to be replaced.
     const isOwed = reports.filter(({ key }) => key === merged.key).length > quorum.f && merged.key !== own?.key;
-    if (this.#refusal(merged, isOwed) === undefined) return this.put(merged);
+    // Ended moves can have put a fleet over its number of accounts. An ousted committee could claim that without bounds.
+    const isAdmitted = isOwed && own === undefined && quorum.staying === undefined;
+    if (this.#refusal(merged, isOwed, isAdmitted) === undefined) return this.put(merged);
     if (merged.givenUp.length <= (own?.givenUp.length ?? 0)) return;
     // The thief of that key can fill the record with requests, or move it to a device without room.
     const isConfirmed = (change: Change): boolean =>
@@ -134,12 +140,12 @@ export class AccountBook extends Shelf<History> {
     // A record whose first credential has ended needs one of its bindings.
     for (const more of [merged.changes.filter(isConfirmed), [], ...bindings.map((one) => [one])]) {
       const reduced = historyOf(merged.creation, [...needed, ...more]);
-      if (!this.hasEnded(reduced) && this.#refusal(reduced, isOwed) === undefined) return this.put(reduced);
+      if (!this.hasEnded(reduced) && this.#refusal(reduced, isOwed, isAdmitted) === undefined) return this.put(reduced);
     }
   }
 
   /** Whether no credential of the account gives a right any more, so that its keys need not be remembered. */
-  protected hasEnded(record: History | Uint8Array): boolean {
+  hasEnded(record: History | Uint8Array): boolean {
     const checks = this.#checks();
     const isOver = (grant: Grant): boolean =>
       checks.projection.bitmap.isRevoked(grant.index) || isOfFormerRegistrar(grant, checks);
@@ -168,8 +174,8 @@ export class AccountBook extends Shelf<History> {
     }
   }
 
-  /** @param isOwed lifts the limit on bytes, as a deactivation does */
-  #refusal(history: History, isOwed: boolean): HttpError | undefined {
+  /** @param isOwed lifts the limit on bytes, as a deactivation does @param isAdmitted lifts the limit on records */
+  #refusal(history: History, isOwed: boolean, isAdmitted = false): HttpError | undefined {
     const { id, status, encoded, changes, key, givenUp, fleetId, index } = history;
     const most = status === "valid" ? OPEN : RECORD_LIMITS;
     // Other accounts of a key never keep a member from storing that the key was given up.
@@ -183,9 +189,14 @@ export class AccountBook extends Shelf<History> {
       );
     }
     if (this.excess(history) === undefined) return undefined;
+    const held = this.at(history.creation.account);
+    const isInPlace = held?.index === index;
+    const isAssured = isInPlace && held.key !== key && encoded.length <= ASSURED_BYTES;
+    const units: Unit[] = isInPlace || isAdmitted ? [] : ["records"];
+    if (status === "valid" && !isOwed && !isAssured) units.push("bytes");
     this.#makeRoom(history);
-    const excess = this.excess(history);
-    if (excess === undefined || (excess.unit === "bytes" && (isOwed || status !== "valid"))) return undefined;
+    const excess = this.excess(history, units);
+    if (excess === undefined) return undefined;
     const whose = excess.whose === "fleet" ? `fleet ${fleetId}` : `device ${index}`;
     return full(
       "too-many-accounts",

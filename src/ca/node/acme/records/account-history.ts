@@ -40,6 +40,8 @@ import { type Held, digestOf } from "./shelf.js";
 export const NO_KEY = "";
 /** Errors of a credential that a member may have accepted: under another registrar, in an earlier release, or before its chain was restored. */
 const ENDED_CREDENTIAL = ["not-registrar", "bad-signature", "unknown-device"];
+/** The latest requests of each setting stay, while all requests fit in half a record: they must not crowd out a change of key. */
+const CHAIN = { length: 8, requests: 32, bytes: 32_768 } as const;
 
 /** A request of the account, and its effect. One without an effect shows that the key's holder uses the account. */
 export interface Change extends AccountRequest, Stamp {
@@ -160,7 +162,9 @@ export function historyOf(creation: Creation, given: readonly Change[]): History
   const { account } = creation;
   const first = decodeAcmeAccount(account);
   const origin = grantOf(first.credential);
-  const sorted = given.toSorted(compareChanges);
+  const sorted = given
+    .toSorted(compareChanges)
+    .filter((one, i, all) => i === 0 || compareChanges(one, all[i - 1] as Change) !== 0);
   const keys = [first.key];
   const steps: Change[] = [];
   let status: History["status"] = "valid";
@@ -176,8 +180,8 @@ export function historyOf(creation: Creation, given: readonly Change[]): History
   const bindings = new Map(others.flatMap((one) => (one.grant === undefined ? [] : [[one.grant.name, one] as const])));
   const oldest = others.find(({ grant }) => grant === undefined);
   const update = others.findLast(({ contact }) => contact !== undefined);
-  const kept = new Set([oldest, update, ...steps, ...bindings.values()]);
-  const changes = sorted.filter((one) => kept.delete(one));
+  const kept = withChains([oldest ?? [], update ?? [], steps, ...bindings.values()].flat(), others);
+  const changes = sorted.filter((one) => kept.has(one));
   const grant = changes.findLast((one) => one.grant !== undefined)?.grant ?? origin;
   const encoded = encodeAccountRecord({ ...creation, requests: changes });
   return {
@@ -197,6 +201,22 @@ export function historyOf(creation: Creation, given: readonly Change[]): History
     grant,
     contact: update?.contact ?? creation.contact,
   };
+}
+
+/** Adds replaced bindings and contacts, whose links lead a member from an outdated setting to the one in force. */
+function withChains(needed: readonly Change[], sorted: readonly Change[]): Set<Change> {
+  const kept = new Set(needed);
+  let bytes = [...kept].reduce((sum, { request }) => sum + request.length, 0);
+  for (const setting of ["grant", "contact"] as const) {
+    const chain = sorted.filter((one) => one[setting] !== undefined).slice(-CHAIN.length);
+    for (const one of chain.toReversed()) {
+      if (kept.has(one)) continue;
+      if (kept.size >= CHAIN.requests || bytes + one.request.length > CHAIN.bytes) break;
+      kept.add(one);
+      bytes += one.request.length;
+    }
+  }
+  return kept;
 }
 
 /** Orders requests by key, then by time; 0 only for the same request. */

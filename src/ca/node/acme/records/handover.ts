@@ -263,8 +263,8 @@ export class Handover {
         verified: new Map<string, Held>(),
       })),
     );
-    // Deactivations may exceed the room of a fleet.
-    const maximumBytes = () => 3 * signingStatus.projection.fleets.size * ROOM.fleet.bytes;
+    // Deactivations and changes of keys may exceed the room of a fleet.
+    const maximumBytes = () => 4 * signingStatus.projection.fleets.size * ROOM.fleet.bytes;
     const peers = connect(accounts, own);
     const limits = { maximumAnswerBytes: RECORD_LIMITS.messageBytes };
     const members = peers.seats.map((seat) => ({

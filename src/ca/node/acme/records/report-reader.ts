@@ -6,6 +6,9 @@ import { type HandoverPage, decodeHandoverPage, encodeHandoverRequest } from "..
 import { isRefusal } from "../../issuing/collecting.js";
 import { type Held, type Shelf, digestOf } from "./shelf.js";
 
+/** Of verification, for which a reader waits one turn of the event loop. About the time for an ordinary record. */
+const TURN_MILLISECONDS = 4;
+
 /** The request for one kind of record, shared by the readers of all members. */
 export interface Question {
   readonly shelf: Shelf;
@@ -48,6 +51,7 @@ export class ReportReader {
           await this.#fetch(question, signal);
           continue;
         }
+        const started = performance.now();
         const digest = digestOf(record);
         const item = verified.get(digest) ?? shelf.verified(record, { skipsEnded: true });
         if (item !== undefined) {
@@ -55,8 +59,15 @@ export class ReportReader {
           current.items.push(item);
         }
         this.progress++;
-        // A page can take seconds to verify.
-        await setImmediate();
+        // Readers share time equally. Prevents: a member that delays the others with costly records, valid or not.
+        for (
+          let turns = Math.max(1, Math.round((performance.now() - started) / TURN_MILLISECONDS));
+          turns > 0;
+          turns--
+        ) {
+          await setImmediate();
+          signal.throwIfAborted();
+        }
       }
       this.items.push(current.items);
       this.#current = unread();

@@ -24,6 +24,7 @@ export const ROOM = {
   device: { records: 1_024, bytes: 8 << 20 },
 } as const;
 export type Room = Readonly<Record<keyof typeof ROOM, { readonly records: number; readonly bytes: number }>>;
+export type Unit = keyof Room["fleet"];
 
 const FILE = /^[0-9a-f]{64}\.cbor$/;
 export const FILES_AT_ONCE = 16;
@@ -184,10 +185,13 @@ export abstract class Shelf<Item extends Held = Held> {
   }
 
   /** Returns the limit that a record would exceed in the place of its previous version; undefined if it fits. */
-  protected excess(item: Item): { whose: keyof Room; unit: "records" | "bytes"; limit: number } | undefined {
+  protected excess(
+    item: Item,
+    units: readonly Unit[] = ["records", "bytes"],
+  ): { whose: keyof Room; unit: Unit; limit: number } | undefined {
     const fleet = [item, ...this.ofFleet(item.fleetId).filter(({ id }) => id !== item.id)];
     const sharing = { device: fleet.filter(({ index }) => index === item.index), fleet };
-    for (const unit of ["records", "bytes"] as const) {
+    for (const unit of units) {
       for (const whose of ["device", "fleet"] as const) {
         const used = sharing[whose].reduce((sum, { encoded }) => sum + (unit === "bytes" ? encoded.length : 1), 0);
         if (used > this.#room[whose][unit]) return { whose, unit, limit: this.#room[whose][unit] };
