@@ -27,6 +27,7 @@ import { LedgerError, isPassing } from "../../base/ledger/errors.js";
 import { signatureBytes } from "../../base/ledger/points.js";
 import { hexNumber } from "../../base/ledger/source.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { untilAborted } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { DirectoryMesh } from "./key-folder.js";
 import { ListedRecords, basesOf, withDigest } from "./listed-records.js";
@@ -211,6 +212,14 @@ export class DirectoryReader {
     if (state !== before) await this.#store(name, state);
     this.#known.set(name, { state, at: performance.now() });
     return state;
+  }
+
+  /** Returns the newest state, or the last one that was read if the ledger fails or does not answer within this time. */
+  async promptly(customer: Uint8Array, milliseconds: number): Promise<DirectoryState> {
+    const name = toHex0x(customer);
+    return untilAborted(this.newest(customer), AbortSignal.timeout(milliseconds)).catch(
+      () => this.#known.get(name)?.state ?? this.#stored(name),
+    );
   }
 
   /**

@@ -6,14 +6,14 @@ import { type Clock, untilAborted } from "../../base/runtime/clock.js";
 import { type KeyAccess, isCustomerOf, newestRecord, storedRecord } from "../client/custody-keys.js";
 import { deletionState, releasedIds } from "../client/deleted-keys.js";
 import { outOfReach } from "../client/restoring/learning.js";
-import { idOf, isGone, listedKeys } from "../client/restoring/survey.js";
+import { idOf, isGone } from "../client/restoring/survey.js";
 import { findSubkeys } from "../client/whole-key/finding.js";
 import type { KeyRecord } from "../core/record.js";
 import { slotOf } from "../core/subkeys.js";
 
 /** Time after which custodians are asked for new versions again. */
 export const FOLLOW_MILLISECONDS = 10_000;
-/** Time for which a repeated search holds up requests for another customer's key. */
+/** Time for which a repeated search holds up requests for another customer's key, and for which the ledger is awaited. */
 const PATIENCE_MILLISECONDS = 2_000;
 /** Time left to the other custodians once a threshold has answered. */
 const GRACE_MILLISECONDS = 250;
@@ -96,7 +96,8 @@ export class Looks {
   /** Also needed if a threshold has answered: one of them may conceal a version, or come from a backup. */
   async #missing({ plan }: KeyRecord): Promise<Look["missing"]> {
     const access = this.#access;
-    const listed = (await listedKeys(access)).flatMap((entry) => {
+    const directory = await access.directory?.reader.promptly(plan.customer, PATIENCE_MILLISECONDS);
+    const listed = [...(directory?.entries.values() ?? [])].flatMap((entry) => {
       const slot = slotOf(entry.keyId, plan.keyId);
       return slot === undefined || slot.isMac ? [] : [{ entry, version: slot.version, id: bytesToHex(entry.keyId) }];
     });
@@ -104,7 +105,7 @@ export class Looks {
     const records = (await access.folder.all()).flatMap(({ record, pending }) => record ?? pending?.record ?? []);
     const known = new Set([...records.map(idOf), ...(await releasedIds(access.folder))]);
     for (const one of listed.toSorted((a, b) => b.version - a.version)) {
-      if (!known.has(one.id) && !(await isGone(access, plan.custodians, one.entry))) return one;
+      if (!known.has(one.id) && !(await isGone(access, plan.custodians, one.entry).catch(() => false))) return one;
     }
     return undefined;
   }

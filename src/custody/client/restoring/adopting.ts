@@ -75,7 +75,10 @@ export async function adoptAll(
   let isAdded = false;
   for (const key of found) {
     if (!(await isAcceptable(access, survey, key, found))) continue;
-    if (await inTurn(() => store(access, key, survey.known.get(idOf(key.record))?.name))) isAdded = true;
+    const knownAs = survey.known.get(idOf(key.record))?.name;
+    // Nothing but the label ties such a version to its main key, so it may be a thief's, and only decrypts.
+    const isInherited = key.isInherited || (knownAs === undefined && isPartOfOlderKey(survey, key));
+    if (await inTurn(() => store(access, { ...key, isInherited }, knownAs))) isAdded = true;
   }
   return isAdded;
 }
@@ -97,6 +100,15 @@ async function isAcceptable(
   return !isCustomerOf(access, known) || !["kept", "deleting"].includes(await deletionState(access, known));
 }
 
+/** The parts of a key with a marked id have ids that name it. Only keys of older versions have parts with other ids. */
+function isPartOfOlderKey({ known }: Pick<Survey, "known">, { name, record }: Pick<Label, "name" | "record">): boolean {
+  if (roleOf(record.plan.keyId) !== "unmarked") return false;
+  const mains = [...known.values()].filter((main) => roleOf(main.record.plan.keyId) === "unmarked");
+  return slotsOfName(name).some((slot) =>
+    mains.some((main) => main.name === slot.main && hasTermsOf(record.plan, main.record.plan, slot)),
+  );
+}
+
 /** A name such as `orders@2` makes a key a part of `orders`, so it needs the terms of that key. */
 async function mayHaveName(
   access: KeyAccess,
@@ -106,10 +118,7 @@ async function mayHaveName(
 ): Promise<boolean> {
   const slots = slotsOfName(name);
   const keys = [...known.values()];
-  const hasTerms = slots.some((slot) =>
-    keys.some((main) => main.name === slot.main && hasTermsOf(record.plan, main.record.plan, slot)),
-  );
-  if (hasTerms) return isHeldExactly(access, record);
+  if (isPartOfOlderKey({ known }, { name, record })) return isHeldExactly(access, record);
   // `backup@2024` can be a key of its own.
   const isMain = roleOf(record.plan.keyId) === "main";
   return slots.every(({ main, isMac }) => isMain && !isMac && ![...keys, ...found].some((one) => one.name === main));

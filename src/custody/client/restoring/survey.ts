@@ -70,7 +70,7 @@ export async function surveyKeys(access: Access, others: readonly Target[] = [])
 }
 
 /** The ledger's entries for this customer's keys, deleted ones included. @throws LedgerError */
-export async function listedKeys({ folder, directory }: Access): Promise<DirectoryEntry[]> {
+async function listedKeys({ folder, directory }: Access): Promise<DirectoryEntry[]> {
   const entries = [...((await directory?.reader.newest(folder.identity.pin))?.entries.values() ?? [])];
   const anchors = new Set(entries.map(({ keyId }) => bytesToHex(anchorId(keyId))));
   return entries.filter(({ keyId }) => !anchors.has(bytesToHex(keyId)));

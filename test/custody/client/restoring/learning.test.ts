@@ -14,7 +14,7 @@ import { CustodyKeys } from "../../../../src/custody/client/library.js";
 import { custodianText } from "../../../../src/custody/client/new-key.js";
 import { heldKeys, heldRecord } from "../../../../src/custody/client/restoring/held-keys.js";
 import { storeLabel } from "../../../../src/custody/client/restoring/labels.js";
-import { learnKeys } from "../../../../src/custody/client/restoring/learning.js";
+import { learnKeys, recipientRecord } from "../../../../src/custody/client/restoring/learning.js";
 import { idOf, surveyKeys } from "../../../../src/custody/client/restoring/survey.js";
 import type { Target } from "../../../../src/custody/core/mandate.js";
 import type { Custodian } from "../../../../src/custody/node/custodian.js";
@@ -238,23 +238,31 @@ describe("a restored client of custodians", () => {
     expect(await restored.folder.names()).to.deep.equal(["going"]);
   });
 
-  it("takes a label for a part of another key only if it has that key's terms", async () => {
-    const restored = await backUp();
-    const main = await createKey(client, "orders", key());
-    const thief = await backUp();
-    const unmarked = () => ({ ...key(), keyId: new Uint8Array(randomBytes(16)) });
-    await createKey(thief, "orders@2", { ...unmarked(), policy: main.plan.policy });
-    await createKey(thief, "orders@3", unmarked());
-    await createKey(thief, "orders@mac", { ...key(), kind: "prf" });
-    await createKey(thief, "backup@2024", key());
-    const own = await createKey(thief, "orders@4", unmarked());
-    const disguised = { ...own, plan: { ...own.plan, policy: main.plan.policy } };
-    for (const target of key().custodians) await storeLabel(thief, target, "orders@4", disguised);
-    for (const one of [client, restored]) {
-      await learnKeys(one, key());
-      expect(await one.folder.names()).to.have.members(["backup@2024", "orders", "orders@2"]);
-    }
-  });
+  for (const isOlder of [false, true]) {
+    it(
+      isOlder
+        ? "takes a label for a part of an older key only with that key's terms, and encrypts nothing to it"
+        : "takes no label for a part of a key with a marked id",
+      async () => {
+        const restored = await backUp();
+        const unmarked = () => ({ ...key(), keyId: new Uint8Array(randomBytes(16)) });
+        const main = await createKey(client, "orders", isOlder ? unmarked() : key());
+        const thief = await backUp();
+        await createKey(thief, "orders@2", { ...unmarked(), policy: main.plan.policy });
+        await createKey(thief, "orders@3", unmarked());
+        await createKey(thief, "orders@mac", { ...key(), kind: "prf" });
+        await createKey(thief, "backup@2024", key());
+        const own = await createKey(thief, "orders@4", unmarked());
+        const disguised = { ...own, plan: { ...own.plan, policy: main.plan.policy } };
+        for (const target of key().custodians) await storeLabel(thief, target, "orders@4", disguised);
+        for (const one of [client, restored]) {
+          await learnKeys(one, key());
+          expect(await one.folder.names()).to.have.members(["backup@2024", "orders", ...(isOlder ? ["orders@2"] : [])]);
+          if (isOlder) expect(await codeOf(recipientRecord(one, "orders@2"))).to.equal("version-inherited");
+        }
+      },
+    );
+  }
 
   it("takes no label that changes the public key of a known key, or names another customer", async () => {
     const [own, other] = [await create(client, "key"), await create(client, "other")];
