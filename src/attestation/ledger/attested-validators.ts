@@ -13,6 +13,7 @@ export function isAttestedValidator(
   account: string,
   time: number,
 ): boolean {
+  if (!projection.attestation.isTrusted("validators")) return false;
   const { validatorFleet } = projection.attestation;
   const policy = projection.attestation.policyOf(validatorFleet);
   if (policy === undefined) return true;

@@ -3,11 +3,25 @@
  * are in every projection, since a program without them would compute other weights than `Rotation`, and would certify
  * devices that have to be attested.
  */
+import { SwarmkeepError } from "../statements/errors.js";
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
 import { History } from "./history.js";
 
 /** An appraisal policy without its content. */
 export type PolicyTerm = Pick<LedgerEventNamed<"PolicyChanged">["args"], "term" | "digest">;
+
+type RequirementChange = LedgerEventNamed<"PolicyChanged"> | LedgerEventNamed<"ValidatorFleetChanged">;
+
+/** The id of a fleet for its policy, the choice of the validators' fleet, or the holds of all devices. */
+type Requirement = bigint | "validators" | "holds";
+
+export function isRequirementChange(event: LedgerEvent): event is RequirementChange {
+  return event.name === "PolicyChanged" || event.name === "ValidatorFleetChanged";
+}
+
+function requirementOf(event: RequirementChange): Requirement {
+  return event.name === "PolicyChanged" ? event.args.fleetId : "validators";
+}
 
 export class AttestationRules {
   #validatorFleet = new History<bigint>();
@@ -15,8 +29,11 @@ export class AttestationRules {
   #confirmations = new Map<string, History<LedgerEventNamed<"CandidateConfirmed">["args"]>>();
   /** By fleet; `isLifted` if its machines need not attest from then on. */
   #changes = new Map<bigint, History<PolicyTerm & { readonly isLifted: boolean }>>();
+  /** Requirements whose last change may be a stranger's (false-naming.ts). */
+  #distrusted = new Set<Requirement>();
 
   apply(event: Extract<LedgerEvent, { contract: "attestations" }>): void {
+    if (isRequirementChange(event)) this.#distrusted.delete(requirementOf(event));
     if (event.name === "PolicyChanged") {
       const { fleetId, term, digest, policy } = event.args;
       const changes = this.#changes.get(fleetId) ?? new History();
@@ -30,6 +47,32 @@ export class AttestationRules {
     } else if (event.name === "ValidatorFleetChanged") this.#validatorFleet.set(event.blockNumber, event.args.fleetId);
   }
 
+  /** Marks a change that was just applied, until the next change of its requirement, or a release that was left out. */
+  distrust(event: LedgerEvent): void {
+    if (isRequirementChange(event)) this.#distrusted.add(requirementOf(event));
+    else if (event.name === "AttestationReleased") this.#distrusted.add("holds");
+  }
+
+  isTrusted(requirement: Requirement): boolean {
+    return !this.#distrusted.has(requirement) && (requirement !== "validators" || this.isTrusted(this.validatorFleet));
+  }
+
+  /** @throws SwarmkeepError `requirement-untrusted` */
+  expectTrusted(requirement: bigint | "validators"): void {
+    if (this.isTrusted(requirement)) return;
+    const subject = requirement === "validators" ? requirement : `fleet ${requirement}`;
+    throw new SwarmkeepError(
+      `the attestation requirement of ${subject} was changed while an unauthenticated successor was named`,
+      {
+        kind: "refused",
+        code: "requirement-untrusted",
+        advice:
+          "Have the founder run `swarmkeep mesh migrate --abandon`. Then the fleet's registrar sets an appraisal policy that differs from the one on the ledger, or the operators set the validators' fleet again.",
+        details: { subject },
+      },
+    );
+  }
+
   /** Drops what only a reader of blocks before `block` needs. */
   prune(block: number): void {
     for (const history of [this.#validatorFleet, ...this.#confirmations.values(), ...this.#changes.values()]) {
@@ -38,10 +81,17 @@ export class AttestationRules {
   }
 
   save() {
-    return { validatorFleet: this.#validatorFleet, confirmations: this.#confirmations, changes: this.#changes };
+    return {
+      validatorFleet: this.#validatorFleet,
+      confirmations: this.#confirmations,
+      changes: this.#changes,
+      // Omitted if empty, so that members of earlier versions sign the same snapshot.
+      ...(this.#distrusted.size > 0 && { distrusted: this.#distrusted }),
+    };
   }
 
-  restore({ validatorFleet, confirmations, changes }: ReturnType<AttestationRules["save"]>): void {
+  restore({ validatorFleet, confirmations, changes, distrusted }: ReturnType<AttestationRules["save"]>): void {
+    this.#distrusted = distrusted ?? new Set();
     [this.#validatorFleet, this.#confirmations, this.#changes] = [validatorFleet, confirmations, changes];
   }
 

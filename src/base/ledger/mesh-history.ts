@@ -118,7 +118,7 @@ export class MeshHistory {
     const { source, mesh } = this.#options;
     const known = this.places.all.length;
     const { chainId, confirmedAnchors, unmovedAnchor } = mesh;
-    const name = { meshId: toHex0x(mesh.meshId), chainId, confirmedAnchors, unmovedAnchor };
+    const name = { meshId: toHex0x(mesh.meshId), chainId, confirmedAnchors, unmovedAnchor, judged: this.places.next };
     const found = await provenPlaces(this.places.all, name, source, await source.finalised());
     for (const place of found.all.slice(known)) this.places.add(place);
     this.places.next = found.next;

@@ -5,7 +5,7 @@
 import type { Provider } from "ethers";
 
 import type { MeshAddresses } from "./contracts.js";
-import { type FollowedMesh, placeReader } from "./moves/place-reader.js";
+import { type FollowedMesh, type Reading, placeReader } from "./moves/place-reader.js";
 import { type StoredState, storedAddresses } from "./moves/stored-state.js";
 import { type Place, type Places, followSuccessors } from "./places.js";
 import type { LedgerSource } from "./source.js";
@@ -38,6 +38,10 @@ export async function provenPlaces(
   source: LedgerSource,
   block: VerifiedHeader,
 ): Promise<Places> {
+  return followSuccessors(known, mesh, placeReader(provenReading(mesh, source, block)));
+}
+
+export function provenReading(mesh: FollowedMesh, source: LedgerSource, block: VerifiedHeader): Reading {
   const providers = source.endpoints.map(({ provider }): Provider => provider) as [Provider, ...Provider[]];
-  return followSuccessors(known, mesh, placeReader({ mesh, state: provenState(source, block), providers }));
+  return { mesh, state: provenState(source, block), providers };
 }

@@ -76,7 +76,11 @@ export async function stateDifference(check: StateCheck, block: VerifiedHeader):
   for (const [address, slotOf, expected] of lists) {
     if (address === undefined) continue;
     const proven = await provenWords(source, address, words.map(slotOf), block);
-    const word = words.find((one) => proven[one] !== expected(one));
+    // Members keep the holds that were released under a false naming.
+    const mayHaveMore = address === attestationLog && !projection.attestation.isTrusted("holds");
+    const word = words.find((one) =>
+      mayHaveMore ? ((proven[one] ?? 0n) & ~expected(one)) !== 0n : proven[one] !== expected(one),
+    );
     if (word !== undefined) return `word ${word} of the revocation list`;
   }
   return undefined;

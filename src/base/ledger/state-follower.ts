@@ -9,6 +9,7 @@ import { SwarmkeepError } from "../statements/errors.js";
 import { adoptAddedLog } from "./added-log.js";
 import { LedgerError, isPassing } from "./errors.js";
 import type { LedgerEvent } from "./events.js";
+import { doubtfulChanges } from "./false-naming.js";
 import { type Batch, type Cursor, Follower, type FollowerHealth } from "./follower.js";
 import { MeshHistory, type MeshHistoryOptions } from "./mesh-history.js";
 import type { Projection } from "./projection.js";
@@ -203,7 +204,11 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
     let last = cursor.number;
     for await (const batch of follower) {
       const { events, through } = batch;
-      for (const event of events) projection.apply(event);
+      const doubtful = await this.#patiently(() => doubtfulChanges(this.#options, events));
+      for (const event of events) {
+        if (!doubtful.has(event) || event.name !== "AttestationReleased") projection.apply(event);
+        if (doubtful.has(event)) projection.attestation.distrust(event);
+      }
       // While it catches up, only the newest of these blocks is of use.
       const isNewest = through.number + SNAPSHOT_BLOCKS > (follower.health.finalised?.number ?? 0);
       const isDue = path !== undefined && through.number % SNAPSHOT_BLOCKS === 0 && through.number > last && isNewest;

@@ -102,9 +102,10 @@ function grantOf(projection: Projection, index: number): bigint | undefined {
   return batch && projection.fleets.get(batch.fleetId)?.grantId;
 }
 
-/** Checks a gateway that asks to become a candidate. Its certificate shows that it is attested. @throws SwarmkeepError `other-fleet` */
+/** Checks a gateway that asks to become a candidate. Its certificate shows that it is attested. @throws SwarmkeepError `other-fleet`, `requirement-untrusted` */
 export function expectValidatorFleet(projection: Pick<Projection, "attestation" | "batchOf">, index: number): void {
   const { validatorFleet } = projection.attestation;
+  projection.attestation.expectTrusted("validators");
   if (projection.attestation.policyOf(validatorFleet) === undefined) return;
   if (projection.batchOf(BigInt(index))?.fleetId === validatorFleet) return;
   throw refused(

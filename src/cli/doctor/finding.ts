@@ -15,6 +15,7 @@ export type Check =
   | "process"
   | "node"
   | "history"
+  | "successor"
   | "clock"
   | "balance"
   | "registration"

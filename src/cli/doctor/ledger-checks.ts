@@ -3,6 +3,7 @@ import { join } from "node:path";
 
 import { expectAnchor } from "../../base/ledger/anchor-check.js";
 import { Endpoint } from "../../base/ledger/endpoint.js";
+import { falseNaming } from "../../base/ledger/false-naming.js";
 import { expectFitNodes } from "../../base/ledger/node-check.js";
 import { NEEDED_BLOCKS, historyOfNode } from "../../base/ledger/node-history.js";
 import { LedgerSource } from "../../base/ledger/source.js";
@@ -43,6 +44,8 @@ export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]):
       const softened = (one: Finding): Finding =>
         one.level === "problem" && !hasDaemon ? { ...one, level: "warning" } : one;
       ofMesh.push(...nodes.flat().map(softened));
+      const naming = await falseNaming(ledger.places, ledger.endpoint.provider);
+      if (naming !== undefined) ofMesh.push(failure("successor", naming));
       const status = await meshStatus(ledger);
       ofMesh.push(...(await checkSwarm(ledger, status)));
       for (const folder of folders) byFolder.set(folder, await checkMember(folder, ledger, status));

@@ -13,6 +13,7 @@ import {
 } from "../../base/ledger/contracts.js";
 import { Endpoint } from "../../base/ledger/endpoint.js";
 import { LedgerError, isPassing } from "../../base/ledger/errors.js";
+import { falseNaming } from "../../base/ledger/false-naming.js";
 import { newestState, storedAddresses } from "../../base/ledger/moves/stored-state.js";
 import { checkSuccessor } from "../../base/ledger/moves/successor-check.js";
 import { type Places, placesOf } from "../../base/ledger/places.js";
@@ -185,6 +186,12 @@ export async function expectNoFalseSuccessor(ledger: MeshLedger): Promise<void> 
     advice: "Withdraw the naming with `swarmkeep mesh migrate --abandon` first.",
     details: { anchor },
   });
+}
+
+/** Returns the lines that tell an operator who replaces the group keys about a naming that outlasts them. */
+export async function namingNotes({ places, endpoint }: MeshLedger): Promise<string[]> {
+  const found = await falseNaming(places, endpoint.provider);
+  return found === undefined ? [] : [`Warning: ${found.message}.`, found.advice];
 }
 
 /** Refuses to write records that a running move may no longer copy. @throws SwarmkeepError `mesh-moving` */

@@ -24,6 +24,7 @@ import { isWithinMandate } from "../core/succession.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
 import { Endpoint } from "../../base/ledger/endpoint.js";
 import { LedgerError, isPassing } from "../../base/ledger/errors.js";
+import { expectNoFalseNaming } from "../../base/ledger/false-naming.js";
 import { signatureBytes } from "../../base/ledger/points.js";
 import { hexNumber } from "../../base/ledger/source.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
@@ -72,6 +73,10 @@ function listingIn({ entries }: DirectoryState, record: KeyRecord): Listing {
 /** @param prefix the part of the root that the contract stores */
 function hasRoot(entries: DirectoryState["entries"], prefix: string): boolean {
   return toHex0x(KeyTree.of(entries.values()).root).startsWith(prefix);
+}
+
+function isUntrusted(error: unknown): boolean {
+  return error instanceof SwarmkeepError && (error.code === "false-successor" || error.code === "move-unproven");
 }
 
 export class DirectoryReader {
@@ -204,7 +209,7 @@ export class DirectoryReader {
     return undefined;
   }
 
-  /** Reads the newest state from the ledger. @throws LedgerError */
+  /** Reads the newest state from the ledger. @throws LedgerError; SwarmkeepError `false-successor` */
   async newest(customer: Uint8Array): Promise<DirectoryState> {
     const name = toHex0x(customer);
     const before = this.#known.get(name)?.state ?? (await this.#stored(name));
@@ -240,7 +245,7 @@ export class DirectoryReader {
     for (const endpoint of this.#endpoints) endpoint.close();
   }
 
-  /** As `newest`, but returns the known state if it is recent enough or the ledger cannot be reached. */
+  /** As `newest`, but returns the known state if it is recent enough or the ledger cannot be reached or trusted. */
   async #recent(customer: Uint8Array, milliseconds: number): Promise<DirectoryState> {
     const name = toHex0x(customer);
     const known = this.#known.get(name);
@@ -249,7 +254,7 @@ export class DirectoryReader {
       return await this.newest(customer);
     } catch (error) {
       const before = known?.state ?? (await this.#stored(name));
-      if (before === NOTHING || !(isPassing(error) || isHistoryMissing(error))) throw error;
+      if (before === NOTHING || !(isPassing(error) || isHistoryMissing(error) || isUntrusted(error))) throw error;
       this.#known.set(name, { state: before, at: performance.now() });
       return before;
     }
@@ -276,6 +281,12 @@ export class DirectoryReader {
     );
     const [directory] = found;
     if (directory !== undefined && found.every((one) => one.join() === directory.join())) {
+      const known = this.#known.get(customer)?.state ?? (await this.#stored(customer));
+      const isKnown =
+        Number(directory.version) === known.version &&
+        (known.version === 0 || hasRoot(known.entries, directory.rootPrefix));
+      if (!isKnown)
+        await Promise.all(answering.map(({ endpoint }) => expectNoFalseNaming(this.#mesh, endpoint.provider)));
       return { endpoint: first.endpoint, block, directory };
     }
     throw new LedgerError("endpoints-disagree", `the endpoints disagree on the directory at block ${block}`, { block });

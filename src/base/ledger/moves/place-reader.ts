@@ -10,15 +10,17 @@ import { RELEASES, releaseOf } from "../release.js";
 import { ANCHOR_SLOTS, OFFICE_SLOTS, bitsOf } from "../storage-layout.js";
 import type { MoveEvidence, NamedSuccessor, Place, PlaceReader } from "./place.js";
 import { type StoredState, addressIn, moveWindow, storedAddresses } from "./stored-state.js";
-import { type Verdict, checkSuccessor, isConfirmed } from "./successor-check.js";
+import { type Verdict, checkSuccessor, isConfirmed, isUnmoved } from "./successor-check.js";
 
 /** A mesh, with the values of its mesh file. */
 export interface FollowedMesh extends MoveEvidence {
   readonly meshId: string;
   readonly chainId: bigint;
+  /** The successor as a running reader has judged it last. */
+  readonly judged?: NamedSuccessor | undefined;
 }
 
-interface Reading {
+export interface Reading {
   readonly mesh: FollowedMesh;
   readonly state: StoredState;
   /** Nodes that have to agree on whether a successor is genuine. */
@@ -28,7 +30,7 @@ interface Reading {
 /** `DEPLOYMENT_LIFETIME` of contracts/TrustAnchor.sol, which readers apply to successors of earlier releases. */
 const DEPLOYMENT_SECONDS = 30 * 86_400;
 const EXPIRED = { kind: "ended", reason: "the time for the move is over" } as const;
-const IMPOSSIBLE = { kind: "false", reason: "it claims a move in a block that does not exist" } as const;
+const IMPOSSIBLE = { kind: "false", reason: "it claims a move in a block that did not exist yet" } as const;
 const REPLACED = { kind: "ended", reason: "it is bound to group keys that are not in office" } as const;
 
 /** Its `examine` throws LedgerError `unknown-release`, `move-unproven` and `endpoints-disagree`. */
@@ -47,17 +49,39 @@ export function placeReader(reading: Reading): PlaceReader {
     },
     examine: (former, claimed, earlierMoves) =>
       examine(reading, former, claimed, earlierMoves).catch((cause: unknown) => {
-        if (cause instanceof LedgerError) throw cause;
-        // ethers has its own errors for a node's refusals. Followers repeat a step only after a LedgerError.
-        const { anchor } = claimed.addresses;
-        throw new LedgerError(
-          "rpc",
-          `the successor ${anchor} could not be checked: ${String(cause).slice(0, 200)}`,
-          { anchor },
-          cause,
-        );
+        throw failedCheck(claimed.addresses.anchor, cause);
       }),
   };
+}
+
+/** `safe`: the root CA has signed it, or the anchor checks that itself. `unproven`: it may be a true one that waits. */
+export type Naming = "safe" | "unproven" | "false";
+
+/** Judges a successor that `former` has named at some time, and to which the mesh has not moved. */
+export async function judgeNaming(reading: Reading, former: MeshAddresses, anchor: string): Promise<Naming> {
+  try {
+    const releases = await Promise.all(reading.providers.map((provider) => releaseOf(former.anchor, provider)));
+    if (releases.every((release) => RELEASES[release].guardsMoves)) return "safe";
+    const addresses = await storedAddresses(reading.state, anchor);
+    const { kind } = await agreedVerdict(reading, former, { addresses, move: undefined });
+    if (kind !== "unproven") return kind === "false" ? kind : "safe";
+    const [office = 0n] = await reading.state.words(addresses.groupKeys, [OFFICE_SLOTS.current]);
+    return office === 0n && !isUnmoved(reading.mesh, former.anchor) ? kind : "false";
+  } catch (cause) {
+    if (cause instanceof LedgerError && cause.code === "no-mesh" && cause.details["anchor"] === anchor) return "false";
+    throw failedCheck(anchor, cause);
+  }
+}
+
+/** ethers has its own errors for a node's refusals. Followers repeat a step only after a LedgerError. */
+function failedCheck(anchor: string, cause: unknown): LedgerError {
+  if (cause instanceof LedgerError) return cause;
+  return new LedgerError(
+    "rpc",
+    `the successor ${anchor} could not be checked: ${String(cause).slice(0, 200)}`,
+    { anchor },
+    cause,
+  );
 }
 
 async function examine(
@@ -80,7 +104,9 @@ async function examine(
   }
   if (isConfirmed(mesh, anchor)) return undefined;
   const ignored = { anchor, addresses: undefined, obstacle: { kind: verdict.kind, reason: verdict.reason } };
-  if (verdict.kind === "false" || mesh.unmovedAnchor?.toLowerCase() === former.anchor.toLowerCase()) return ignored;
+  if (verdict.kind === "false" || isUnmoved(mesh, former.anchor)) return ignored;
+  // The claim stays false when the chain reaches its block.
+  if (mesh.judged?.anchor === anchor && mesh.judged.obstacle === IMPOSSIBLE) return mesh.judged;
   // A naming is final after its move, so the number of a move identifies it.
   if (earlierMoves < ((await mesh.followedMoves?.()) ?? 0)) return undefined;
   if (await isShownElsewhere(mesh, former, claimed)) return undefined;

@@ -20,6 +20,8 @@ export interface MeshAtNode {
   readonly chainId: bigint;
   /** Anchors whose signature is not sought in the node's history. */
   readonly confirmedAnchors?: readonly string[] | undefined;
+  /** An anchor for whose successor the search is short. */
+  readonly unmovedAnchor?: string | undefined;
 }
 
 export interface SignedGenesis {
@@ -91,12 +93,13 @@ export async function submittedGenesis(
   anchor: string,
   deployedIn: number,
   movedIn = Infinity,
+  searchedBlocks = SEARCHED_BLOCKS,
 ): Promise<SubmittedGenesis> {
   const last = Math.min(movedIn, await provider.getBlockNumber());
   const topics = INTERFACES.anchor.encodeFilterTopics("GenesisAccepted", []);
   try {
     for (let fromBlock = deployedIn; fromBlock <= last; fromBlock += USUAL_RANGE) {
-      if (fromBlock >= deployedIn + SEARCHED_BLOCKS) return "out-of-reach";
+      if (fromBlock >= deployedIn + searchedBlocks) return "out-of-reach";
       const toBlock = Math.min(last, fromBlock + USUAL_RANGE - 1);
       const [log] = await provider.getLogs({ address: anchor, topics, fromBlock, toBlock });
       if (log === undefined) continue;

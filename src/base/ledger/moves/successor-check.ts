@@ -5,6 +5,7 @@
 import { AbiCoder, type Provider, dataSlice, getAddress, keccak256 } from "ethers";
 
 import { BoundedMap } from "../../collections/bounded-map.js";
+import { USUAL_RANGE } from "../block-ranges.js";
 import { CONTRACT_NAMES, type MeshAddresses } from "../contracts.js";
 import { RELEASES, type Release, releaseOf } from "../release.js";
 import { ANCHOR_SLOTS } from "../storage-layout.js";
@@ -60,7 +61,7 @@ export async function checkSuccessor(
   verdicts.set(mesh.provider, known);
   const key = [mesh.meshId, former, next.anchor, contractsHashOf(next), isConfirmed(mesh, next.anchor)].join();
   // A refusal from before a move does not decide on that move.
-  const refusalKey = `${key},${movedIn}`;
+  const refusalKey = `${key},${movedIn},${isUnmoved(mesh, former)}`;
   const kept = known.get(key) ?? known.get(refusalKey);
   if (kept !== undefined && performance.now() < kept.until) return kept.verdict;
   const verdict = await examine(mesh, former, next, movedIn);
@@ -72,6 +73,10 @@ export async function checkSuccessor(
 
 export function isConfirmed({ confirmedAnchors = [] }: Pick<MeshAtNode, "confirmedAnchors">, anchor: string): boolean {
   return confirmedAnchors.some((one) => BigInt(one) === BigInt(anchor));
+}
+
+export function isUnmoved({ unmovedAnchor }: Pick<MeshAtNode, "unmovedAnchor">, anchor: string): boolean {
+  return unmovedAnchor?.toLowerCase() === anchor.toLowerCase();
 }
 
 async function examine(mesh: MeshAtNode, former: string, next: MeshAddresses, movedIn?: number): Promise<Verdict> {
@@ -91,14 +96,22 @@ async function examine(mesh: MeshAtNode, former: string, next: MeshAddresses, mo
     isSignedBy(rootKey, mesh, next.anchor, { contractsHash: contractsHashOf(next), parametersHash, signature });
   if (RELEASES[code.release].guardsMoves) return isValid(await storedGenesis(provider, next.anchor)) ? code : UNSIGNED;
   if (isConfirmed(mesh, next.anchor) || (await hasSignedSuccessor(rootKey, mesh, next.anchor))) return code;
-  const submitted = await submittedGenesis(provider, next.anchor, code.deployedIn, movedIn);
+  // The mesh file denies this move. One request still finds the usual genesis, in case the file is wrong.
+  const isDenied = isUnmoved(mesh, former);
+  const submitted = await submittedGenesis(
+    provider,
+    next.anchor,
+    code.deployedIn,
+    movedIn,
+    isDenied ? USUAL_RANGE : undefined,
+  );
   if (typeof submitted === "object" && submitted.signatures.some((signature) => isValid({ signature }))) {
     return { ...code, begun: submitted.time };
   }
   return {
     kind: "unproven",
     reason: `the root CA has not signed its genesis, or the node does not show that from block ${code.deployedIn} on`,
-    ...(submitted === "out-of-reach" && { isLasting: true }),
+    ...((isDenied || submitted === "out-of-reach") && { isLasting: true }),
   };
 }
 

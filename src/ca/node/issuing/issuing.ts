@@ -43,7 +43,11 @@ export function issuanceLedger(projection: Projection, block: { number: number; 
     blockTime: block.timestamp,
     certificatePeriodSeconds: Number(parameters?.certificatePeriodSeconds ?? 1n),
     headLifetimeSeconds: Number(parameters?.headLifetimeSeconds ?? 0n),
-    deviceAt: (index) => registeredDevice(projection, index),
+    deviceAt(index) {
+      const device = registeredDevice(projection, index);
+      if (device !== undefined) projection.attestation.expectTrusted(BigInt(device.fleetId));
+      return device;
+    },
     isRevoked: (index) => isRevoked(projection, index, block.number),
     isUnattested: (index) => isUnattested(projection, index, block.number),
   };

@@ -4,7 +4,7 @@
 import type { Command } from "commander";
 
 import { parseMember } from "../../client/mesh/genesis.js";
-import { withSender, withLedger } from "../../client/ledger.js";
+import { namingNotes, withSender, withLedger } from "../../client/ledger.js";
 import { continueRecovery, requestRecovery } from "../../client/mesh/recovery.js";
 import { type CommandContext, action, readInput } from "../../../cli/shared/command.js";
 import { text, withOperator } from "../../../cli/shared/sessions.js";
@@ -34,6 +34,7 @@ async function recover(context: CommandContext, { member: paths, compromised }: 
   await withOperator(context, async (operator) =>
     withLedger(await operator.meshFile(), (ledger) =>
       withSender(ledger.endpoint, operator.wallet, async (sender) => {
+        for (const line of await namingNotes(ledger)) process.stderr.write(`${line}\n`);
         if (members.length === 0) {
           const step = await continueRecovery(ledger, sender);
           const next =

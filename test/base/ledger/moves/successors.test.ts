@@ -246,6 +246,40 @@ describeMove("2 -> 3", release2, release3, () => {
     expect(found.next?.obstacle?.kind).to.equal("false");
   });
 
+  it("stays false for a running member when the chain reaches the claimed block", async () => {
+    const copy = await lookAlikeOf(from, next, release3);
+    await nameSuccessor(from, copy);
+    const block = await from.on.ethers.provider.getBlockNumber();
+    await store(from, copy.groupKeys, OFFICE_SLOTS.move, BigInt(block + 70));
+    const source = new LedgerSource({ endpoints: [endpointOf(proxy.url)], ownNode: true, finalityBlocks: 0 });
+    const history = new MeshHistory({ source, places: await places(), mesh: moving.file });
+    for (let i = 0; i < 70; i++) await from.on.networkHelpers.mine();
+    await history.logs(block + 2, block + 71).finally(() => source.close());
+    expect(history.places.next?.obstacle?.kind).to.equal("false");
+  });
+
+  it("costs one search request in all if the mesh file denies the move", async () => {
+    await nameSuccessor(from, await lookAlikeOf(from, next, release3));
+    await from.on.networkHelpers.mine(10_000);
+    let searches = 0;
+    proxy.lie = ({ method }, result) => {
+      if (method === "eth_getLogs") searches++;
+      return result;
+    };
+    const endpoint = endpointOf(proxy.url);
+    const read = () => placesOf(moving.file.anchor, endpoint.provider, { unmovedAnchor: moving.file.anchor });
+    const now = performance.now.bind(performance);
+    try {
+      await read();
+      performance.now = () => now() + 61_000;
+      await read();
+    } finally {
+      performance.now = now;
+      endpoint.close();
+    }
+    expect(searches).to.equal(1);
+  });
+
   for (const [decoys, outcome, result] of [
     [1, "is followed", 2],
     [16, "stops readers", "move-unproven"],

@@ -1,7 +1,7 @@
 /** Re-keys: the committee generates new group keys. */
 import { RELEASES } from "../../../../base/ledger/release.js";
 import { when } from "../../../../base/statements/time.js";
-import type { MeshLedger } from "../../ledger.js";
+import { type MeshLedger, namingNotes } from "../../ledger.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, outdated } from "../proposal-kind.js";
 
 interface RekeyFields {
@@ -49,6 +49,7 @@ export const REKEY = new ProposalKind<"Rekey" | "RekeyAfter", RekeyFields, { rea
     `  creates   group keys of generation ${generation}, signed by the current ones`,
     `  submitted until ${when(Number(expiry))}${ceremony === undefined ? "" : `, unless another key ceremony follows number ${ceremony}`}`,
   ],
+  notes: namingNotes,
   call: ({ generation, expiry }) => ({
     method: "startRekey",
     values: [generation, expiry],
