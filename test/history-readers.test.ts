@@ -15,6 +15,7 @@ const READERS: Readonly<Record<string, string>> = {
   "base/ledger/endpoint.ts": "those of its caller",
   "base/ledger/late-records.ts": "the newest 8,192",
   "base/ledger/mesh-history.ts": "those of its caller",
+  "base/ledger/moves/root-signature.ts": "the genesis of a successor before release 4; else `confirmedAnchors`",
   "base/ledger/node-history.ts": "samples",
   "base/ledger/source.ts": "those of its caller",
   "base/ledger/state-follower.ts": "since a snapshot; all if there is none",

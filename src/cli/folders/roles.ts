@@ -56,7 +56,9 @@ export function omissionOf(role: string, path: string, withShares: boolean): str
 }
 
 const WHOLE_MESH =
-  "The chain is back at the time of the backup. The validators repeat later revocations only if --replace has found their earlier folders: otherwise repeat them before devices reach the validators.";
+  "The chain and the record of issued certificates are back at the time of the backup. Later revocations, codes and rules are kept only if --replace has set the earlier data aside: otherwise repeat them before devices reach the validators.";
+const RECOVERY_FILES =
+  "A backup has no recovery files. Before you delete an earlier folder, save those in its folder `recovery`.";
 const CUSTOMERS = "For a key in custody that was created or rotated since, its owner has to replace this custodian.";
 
 const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
@@ -77,6 +79,7 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
     "If `swarmkeep fleet keys NAME --withhold` was used since, run it again before you start a daemon.",
   ],
   keys: [
+    RECOVERY_FILES,
     "Settings, mounts and tokens of the transit API are those of the backup: repeat later changes.",
     "Run `swarmkeep keys held`: it adds the keys and versions that were created after the backup.",
   ],
@@ -84,7 +87,7 @@ const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
     "Make sure that the original is stopped, then run `swarmkeep device renew`.",
     "It signs with one-time keys again when its registrar has generated the next version of the shards.",
   ],
-  [OWN_MESH]: [WHOLE_MESH, "Start it with `swarmkeep up`."],
+  [OWN_MESH]: [WHOLE_MESH, RECOVERY_FILES, "Start it with `swarmkeep up`."],
   "local-mesh": [WHOLE_MESH],
 };
 

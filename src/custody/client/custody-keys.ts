@@ -92,7 +92,7 @@ export function keyExists(name: string): SwarmkeepError {
   return new SwarmkeepError(`the key ${JSON.stringify(name)} already exists`, {
     kind: "usage",
     code: "key-exists",
-    advice: "Choose another name.",
+    advice: "Use the existing key, or choose another name.",
     details: { name },
   });
 }
