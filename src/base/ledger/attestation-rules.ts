@@ -67,7 +67,7 @@ export class AttestationRules {
         kind: "refused",
         code: "requirement-untrusted",
         advice:
-          "Have the founder run `swarmkeep mesh migrate --abandon`. Then the fleet's registrar sets an appraisal policy that differs from the one on the ledger, or the operators set the validators' fleet again.",
+          "Have the founder withdraw a false successor with `swarmkeep mesh migrate --abandon`; add a true one to `confirmedAnchors` in the mesh file, and restart. Then the fleet's registrar sets an appraisal policy that differs from the one on the ledger, or the operators set the validators' fleet again.",
         details: { subject },
       },
     );

@@ -27,7 +27,7 @@ export async function falseNaming({ current, next }: Places, provider: Provider)
     kind: "refused",
     code: "false-successor",
     advice:
-      'New group keys do not end this naming. Withdraw it with `swarmkeep mesh migrate --abandon`, and set `unmovedAnchor` in the mesh file until then; a true successor belongs in `confirmedAnchors`. First read "A false successor" in docs/guides/upgrade.md.',
+      'Ask the founder. A true successor belongs in `confirmedAnchors` of the mesh file. New group keys do not end a false naming: withdraw it with `swarmkeep mesh migrate --abandon`, and set `unmovedAnchor` until then. First read "A false successor" in docs/guides/upgrade.md.',
     details: { anchor: next.anchor, former },
   });
 }

@@ -83,6 +83,7 @@ export class DirectoryReader {
   readonly records: ListedRecords;
   /** Digest of the listed record that this process has kept last, by the key's id. */
   readonly #kept = new Map<string, string>();
+  #hasWarned = false;
   readonly #mesh: DirectoryMesh;
   readonly #folder: string;
   readonly #copies: Pick<DirectoryCopies, "note" | "fetch"> | undefined;
@@ -260,6 +261,19 @@ export class DirectoryReader {
     }
   }
 
+  /** Warns once, since readers go on with the directory that they know. @throws as `expectNoFalseNaming` */
+  async #expectTrusted(endpoints: readonly Endpoint[]): Promise<void> {
+    try {
+      await Promise.all(endpoints.map(({ provider }) => expectNoFalseNaming(this.#mesh, provider)));
+    } catch (error) {
+      if (error instanceof SwarmkeepError && isUntrusted(error) && !this.#hasWarned) {
+        this.#hasWarned = true;
+        process.emitWarning(`changes of the key directory are ignored: ${error.message}. ${error.advice}`);
+      }
+      throw error;
+    }
+  }
+
   #contract({ provider }: Endpoint): ReturnType<typeof KeyDirectory__factory.connect> {
     return KeyDirectory__factory.connect(this.#mesh.keyDirectory, provider);
   }
@@ -285,8 +299,7 @@ export class DirectoryReader {
       const isKnown =
         Number(directory.version) === known.version &&
         (known.version === 0 || hasRoot(known.entries, directory.rootPrefix));
-      if (!isKnown)
-        await Promise.all(answering.map(({ endpoint }) => expectNoFalseNaming(this.#mesh, endpoint.provider)));
+      if (!isKnown) await this.#expectTrusted(answering.map(({ endpoint }) => endpoint));
       return { endpoint: first.endpoint, block, directory };
     }
     throw new LedgerError("endpoints-disagree", `the endpoints disagree on the directory at block ${block}`, { block });
