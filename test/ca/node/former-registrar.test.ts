@@ -104,6 +104,7 @@ describe("a former registrar's", () => {
         key: "",
         keys: [],
         givenUp: [],
+        creation: { account: Uint8Array.of(n) },
         changes: [],
         status: "valid",
         origin: grant,
