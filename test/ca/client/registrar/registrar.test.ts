@@ -14,7 +14,9 @@ const POLICY = { scopes: SCOPES, maximumLifetime: 3_600, quota: 4, joinMethods: 
 /** The fields of a batch that its registration reads. */
 function batchAt(base: number, root: number): BatchFolder {
   const facts = { manifestRoot: new Uint8Array(32).fill(root), base, count: 3 };
-  return { facts, save: async (saved: object) => ({ facts: saved }) } as unknown as BatchFolder;
+  // No device has a pre-shared key.
+  const someRecords = async () => new Uint8Array();
+  return { facts, someRecords, save: async (saved: object) => ({ facts: saved }) } as unknown as BatchFolder;
 }
 
 describe("a registrar on the ledger", () => {
