@@ -27,7 +27,7 @@ export interface NamedSuccessor {
 }
 
 /**
- * What decides on a move to contracts of release 2 or 3 if the node does not show the root CA's signature. A mesh file
+ * The evidence for a move to contracts of release 2 or 3 if the node does not show the root CA's signature. A mesh file
  * has this form.
  */
 export interface MoveEvidence {

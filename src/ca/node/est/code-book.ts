@@ -61,7 +61,7 @@ export interface CodeBookOptions {
 export class CodeBook {
   readonly store: RecordStore<CodeList>;
   /**
-   * Codes that Swarmkeep 0.3.0 or earlier stored. They stay valid here, but are not replicated: those versions kept no
+   * Codes that Swarmkeep 0.3.0 or earlier stored. They are replicated only once a use is recorded: those versions kept no
    * proof of a code's use, so a new member would accept a used code again.
    */
   readonly #older: RecordStore<CodeList>;

@@ -62,7 +62,7 @@ export interface SignedRule<Rule> {
 }
 
 interface StoredRule<Rule> extends SignedRule<Rule> {
-  /** What the registrar has signed. */
+  /** The digest that the registrar has signed. */
   readonly digest: Uint8Array;
   readonly isOfRegistrar: SignerCheck;
 }

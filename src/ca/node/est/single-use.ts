@@ -15,7 +15,7 @@ import type { UseBook } from "./use-book.js";
 export type Order = EstOrder<OpenCode>;
 
 export interface UseRecords {
-  /** What this member has signed for. */
+  /** The requests and proofs that this member has signed for. */
   readonly uses: UseBook;
   /** The codes that any member has signed for. */
   readonly codeUses: Pick<CodeUses, "isSpent" | "record">;

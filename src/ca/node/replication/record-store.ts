@@ -13,7 +13,7 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { GROUP_COUNT, ID_LENGTH, type Rank, outranks } from "../../core/replication.js";
 import type { RecordFiles } from "./record-files.js";
 
-/** What a kind of record supplies: its key, its check and its merge rule. */
+/** A kind of record supplies its key, its check and its merge rule. */
 export interface RecordKind<T> {
   /** Names the kind between validators. */
   readonly name: string;

@@ -57,7 +57,7 @@ export interface TermStart {
   readonly isDisputed: boolean;
 }
 
-/** What the parts that use records need. */
+/** The interface for the parts that use records. */
 export type Replicating = Pick<Replication, "add" | "term" | "refresh" | "whenReady" | "expectReady">;
 
 export class Replication {

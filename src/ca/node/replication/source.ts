@@ -44,7 +44,7 @@ export interface SourceOptions {
 }
 
 export class Source {
-  /** What the validator's summary said in the last reading that succeeded after the validator had entered the term. */
+  /** The validator's summary from the last reading that succeeded after the validator had entered the term. */
   summary: Pick<RecordSummary, "readyTerm" | "isRestored"> | undefined;
   /** Whether the last reading failed. */
   isFailing = false;

@@ -241,7 +241,7 @@ export function withoutEndedMoves(history: History, checks: GrantChecks): Histor
   return changes.length === history.changes.length ? history : historyOf(history.creation, changes);
 }
 
-/** What the holder of an account's key has signed of it. Any tenant can bind a credential to a public key that it has only seen. */
+/** The parts of an account that the holder of its key has signed. Any tenant can bind a credential to a public key that it has only seen. */
 export const CONSENT = { none: 0, credential: 1, url: 2 } as const;
 
 export function consentOf({ changes, origin }: History): number {
