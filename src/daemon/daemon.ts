@@ -89,6 +89,7 @@ class Validator implements RunningValidator {
   #ended: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
   #entry: EntryWatch | undefined;
+  #replication: { readonly warning: string | undefined } | undefined;
   #reach: ReachWatch | undefined;
   #allowance: Allowance | undefined;
   /** Warnings of the ledger's watch that were already logged. */
@@ -197,6 +198,7 @@ class Validator implements RunningValidator {
     };
     this.#entry = new EntryWatch(registered);
     this.#reach = parts.reach;
+    this.#replication = parts.issuing.replication;
     const move = new MoveWatch({ ...registered, provider: endpoint.provider });
     const step = this.#stepOf(parts, source, mark, { entry: this.#entry, move, funds }, metrics);
     const follower = new StateFollower({
@@ -391,6 +393,7 @@ class Validator implements RunningValidator {
       finalityWarning: finalityWarning ?? null,
       entryWarning: this.#entry?.warning ?? null,
       spendingWarning: this.#allowance?.warnings.join(" ") || null,
+      recordsWarning: this.#replication?.warning ?? null,
       reachable: this.#reach?.isReached ?? null,
       reachWarning: this.#reach?.warning ?? null,
       finalisedBlock: finalised?.number ?? null,

@@ -31,6 +31,11 @@ const WARNINGS: readonly (readonly [field: string, check: Check, remedy: string]
   ["finalityWarning", "node", "Check the chain. If it stays that slow, exit before the next handover."],
   ["entryWarning", "registration", "Restart it with funds in its account, so that it changes its entry."],
   ["spendingWarning", "balance", "See docs/spending.md for the limits of a validator."],
+  [
+    "recordsWarning",
+    "reachability",
+    "Start the members of the current and the previous committee, if they still exist.",
+  ],
   ["reachWarning", "reachability", "Open or forward the port of its registered address for the other validators."],
 ];
 

@@ -45,6 +45,15 @@ export class CatchUp {
     return this.#enough.signal.aborted;
   }
 
+  /** Whether more than f members of the current or the previous committee have not been read in this term. */
+  get lacksAnswers(): boolean {
+    const { terms, sources, isRestored } = this.#options;
+    // This validator is no source: it counts as unread if it was restored.
+    const isUnread = (account: string): boolean =>
+      sources.has(account) ? sources.get(account)?.summary === undefined : isRestored;
+    return terms.slice(0, 2).some(({ seats, accounts }) => accounts.filter(isUnread).length > quorumOf(seats).f);
+  }
+
   /** Called after each reading. */
   update(): void {
     if (!this.#hasRecords()) return;

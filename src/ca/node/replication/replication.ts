@@ -32,6 +32,7 @@ const MILLISECONDS = {
   request: 2_000,
   afterDiskError: 5_000,
 } as const;
+const INCOMPLETE = "too few members answer: codes, rules and revoked certificates may be missing until they do";
 const SWEEP_SECONDS = 60;
 const EARLIER_TERMS = 8;
 /** Has the last term for which this validator took over earlier records, and the time of the last restore before that. */
@@ -58,7 +59,7 @@ export interface TermStart {
 }
 
 /** The interface for the parts that use records. */
-export type Replicating = Pick<Replication, "add" | "term" | "refresh" | "whenReady" | "expectReady">;
+export type Replicating = Pick<Replication, "add" | "term" | "warning" | "refresh" | "whenReady" | "expectReady">;
 
 export class Replication {
   readonly #options: ReplicationOptions;
@@ -76,6 +77,8 @@ export class Replication {
   /** Aborted when the handover ends; undefined from then on. */
   #pending: AbortController | undefined;
   #pendingSince = 0;
+  /** Set if this validator began to serve in this term without enough answers. */
+  #unfinished: CatchUp | undefined;
   #swept = -Infinity;
 
   private constructor(options: ReplicationOptions, stored: string, lastRestore: number) {
@@ -101,6 +104,11 @@ export class Replication {
     return this.#term;
   }
 
+  /** For health checks; undefined unless this validator serves although it may lack records. */
+  get warning(): string | undefined {
+    return this.#unfinished?.lacksAnswers ? INCOMPLETE : undefined;
+  }
+
   get routes(): CalledRoute[] {
     const state = () => ({ term: this.#term, readyTerm: this.#readyTerm, isRestored: this.#isRestored });
     return replicationRoutes(this.#stores, state, () => seconds(this.#options.clock));
@@ -117,6 +125,7 @@ export class Replication {
     const [current, previous] = terms as [TermMembers, TermMembers?];
     const [isMember, isRestored] = [current.accounts.includes(own), this.#isRestored];
     this.#term = current.number;
+    this.#unfinished = undefined;
     const isBehind = isRestored || (isMember && this.#readyTerm !== current.number);
     if (this.#pending === undefined) this.#pendingSince = clock.now();
     if (isBehind) setMaxListeners(0, (this.#pending ??= new AbortController()).signal);
@@ -233,7 +242,8 @@ export class Replication {
     await Promise.race([waited, catchUp.waitForQuiet(this.#readyTerm === term ? 0 : patience - 1_000 * age)]);
     signal.throwIfAborted();
     if (!catchUp.isComplete) {
-      log.warn({}, "too few members answer: codes, rules and revoked certificates may be missing until they do");
+      log.warn({}, INCOMPLETE);
+      this.#unfinished = catchUp;
       this.#release();
     }
     await waited;

@@ -138,6 +138,16 @@ describe("replication of records", () => {
       expect(readyOf()).to.deep.equal(SECOND);
     });
 
+    it("reports that records may be missing until enough previous members have answered", async () => {
+      cutOff(1, 2);
+      await mesh.rotate(SECOND);
+      await mesh.pass(600, 6);
+      expect(mesh.at(5).replication.warning).to.include("may be missing");
+      cutOff(1);
+      await mesh.pass(60);
+      expect(mesh.at(5).replication.warning).to.equal(undefined);
+    });
+
     it("goes back to the committee before one that never had the records", async () => {
       const records = await oneOfEach([1, 2, 3]);
       cutOff(...FIRST);

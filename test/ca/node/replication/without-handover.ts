@@ -10,6 +10,7 @@ export function withoutHandover(refresh = async (): Promise<unknown> => undefine
   const done = async () => undefined;
   return {
     term: 1,
+    warning: undefined,
     add: () => undefined,
     refresh: () => refresh().then(done),
 
