@@ -3,9 +3,9 @@
  */
 import { writeFileSync } from "node:fs";
 
-import { CHAINS, CHAIN_PARAMETERS } from "../src/committee/client/mesh/chains.js";
-import { PUBLIC_PARAMETERS } from "../src/committee/client/mesh/parameters.js";
-import { postingInterval } from "../src/committee/client/mesh/running-costs.js";
+import { CHAINS, CHAIN_PARAMETERS } from "../src/committee/client/chains.js";
+import { PUBLIC_PARAMETERS } from "../src/committee/client/parameters.js";
+import { postingInterval } from "../src/committee/client/running-costs.js";
 import { PAGE_RECORDS } from "../src/attestation/core/attestation-batches.js";
 import { MAXIMUM_BATCH } from "../src/attestation/core/attestation-chain.js";
 import { attestationBytes } from "./attestation-costs.js";
@@ -61,16 +61,16 @@ and the gas prices are assumptions; replace them by your own.
 
     gas per day = ${headsPerDay} / postEvery x (postHead + postCheckpoint) + fleets x registerFleet1M + revocations x revoke1
 
-There are ${headsPerDay} scheduled heads a day (\`headSeconds\` ${PUBLIC_PARAMETERS.headSeconds}). Every \`postEvery\`-th is posted to the ledger with a checkpoint (\`swarmkeep validator
+The committee signs ${headsPerDay} scheduled revocation heads a day (\`headSeconds\` ${PUBLIC_PARAMETERS.headSeconds}). Every \`postEvery\`-th head is posted to the ledger with a checkpoint (\`swarmkeep validator
 init --post-every\`), for contracts and gateways that read them there; devices get heads from validators and from each other. The table
-assumes ${DAILY.fleets} new fleet a day, of up to a million devices, and ${DAILY.revocations} separate revocations; revoking 256 devices of one word together costs as
-much as one. Issuing, renewing and proving need no transaction, whatever the number of devices.
+assumes ${DAILY.fleets} new fleet a day, of up to a million devices, and ${DAILY.revocations} separate revocations; revoking up to 256 devices in the same word of the revocation list costs as
+much as revoking one. Certificates and revocation proofs need no transaction, whatever the number of devices.
 
-With \`auto\`, a head is posted when the list has changed, and otherwise only if the one on the ledger would expire before the next arrives: one
-of ${interval("ethereum")} on Ethereum, of ${interval("gnosis")} on Gnosis and of ${interval("optimism")} on OP Stack chains. A checkpoint is posted once a day. The table counts one more head for each change,
-which is the most that it can cost. On a development chain, \`auto\` posts every head. One validator that posts every head pays for all that the others leave out.
+With \`auto\`, a head is posted when the revocation list has changed, or when the head on the ledger would expire before the next one arrives. Without changes, that is one head
+out of ${interval("ethereum")} on Ethereum, of ${interval("gnosis")} on Gnosis and of ${interval("optimism")} on OP Stack chains. A checkpoint is posted once a day. The table counts one more head for each change,
+which is the worst case. On a development chain, \`auto\` posts every head. If one validator is set to post every head, it pays for all the heads that the others skip.
 
-The committee makes one signature, so the daily gas is the same with 7 and with 16 validators.
+The contracts verify one combined signature, so the daily gas is the same with 7 and with 16 validators.
 
 ${table(
   ["posted", "gas a day", ...prices()],
@@ -83,8 +83,8 @@ ${table(
 
     gas per epoch = rotation + measurement
 
-If committees change (\`epochSeconds\`, a day by default), a rotation includes the handover by all members. The measurement includes the
-reports of all members, and the credits, rewards and new weights that result; probes need no transaction. Without probes
+The committee changes once in each epoch (\`epochSeconds\`, a day by default). The rotation column covers all members' transactions for the handover.
+The measurement column covers their reports on the candidates' quality, and the resulting updates of reputation, rewards and weights; probes need no transaction. Without probes
 (\`probesPerEpoch\` 0) there is no measurement.
 
 ${table(
@@ -115,7 +115,7 @@ ${attestationSection(gas, headsPerDay)}
 
     gas = deployment + genesis + n x registerValidator + keyGeneration
 
-The transactions of all members. Stakes are not included, since they are returned. The genesis is that of seven validators.
+The table adds up all members' transactions for founding a mesh. Stakes are not included, since they are returned. Both rows assume a genesis that lists seven validators.
 
 ${table(
   ["validators", "gas", ...prices()],
@@ -123,7 +123,7 @@ ${table(
 )}
 ## Scaling
 
-Weights are stored in a tree of five levels: changing a weight writes a path of five words, whatever the number of candidates. A draw reads one
+The candidates' lottery weights are stored in a tree of five levels: changing a weight writes a path of five storage words, whatever the number of candidates. A draw reads one
 path for each seat, and paths share words if there are few candidates. Measured by \`npm run bench -- growth\`:
 
 ![Gas over the number of candidates](images/growth-candidates.svg)
@@ -161,14 +161,14 @@ function attestationSection(gas: (operation: string) => number, headsPerDay: num
     gas per day     = batches x attestSingle + holds and releases x attestEnforceOf1M
     cost on layer 2 = (gas x its gas price + bytes x price of a byte on layer 1) x 10^-9 x price of ether
 
-A batch costs ${grouped(gas("attestSingle"))} gas and has ${bytes.batch} bytes, for 1 to ${grouped(MAXIMUM_BATCH)} records. Each batch follows a final one: in the next
-interval of heads that has records, or at once after a batch of ${grouped(PAGE_RECORDS)} or more. The chain's longest time to finality therefore limits the records of the
-whole mesh. A member that misses its turn delays the batch until the next block is final, 384 s on Ethereum.
+Attestation records are logged on the ledger in batches. A batch costs ${grouped(gas("attestSingle"))} gas and has ${bytes.batch} bytes, for 1 to ${grouped(MAXIMUM_BATCH)} records. A batch can be sent only when the previous one is final. It is sent in the next
+interval of \`headSeconds\` in which records are waiting, or as soon as possible after a batch of ${grouped(PAGE_RECORDS)} or more. The chain's longest time to finality therefore limits how many records the
+whole mesh can log. A member that misses its turn delays the batch until finality next advances, which takes 384 s on Ethereum.
 
 ${table(["`--chain`", "finality, s", "batches a day", "records a day"], capacities)}
 A hold or release costs at most ${grouped(gas("attestEnforceOf1M"))} gas and ${grouped(bytes.hold)} bytes among a million devices, for up to 256
-neighbouring ones together. The table assumes Ethereum's number of batches, one record a day for each device, and ${ATTESTING.changesPerThousand} hold or release for each
-thousand. \`attest --watch\` makes at least two records a day, which halves the number of devices.
+devices in the same word of the revocation list. The table assumes Ethereum's number of batches, one record a day for each device, and ${ATTESTING.changesPerThousand} hold or release for each
+thousand devices. \`attest --watch\` makes at least two records a day, which halves the number of devices that a mesh can serve.
 
 A rollup charges for execution, and for the bytes that it publishes on layer 1: one unit of blob gas each (EIP-4844), before compression. The table
 assumes ${LAYER_2.gas} gwei for its gas and ${LAYER_2.byte} gwei for blob gas. These costs are computed, not measured on a rollup, which has to offer the precompiles

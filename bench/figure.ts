@@ -5,7 +5,7 @@
 
 export interface Figure {
   readonly operation: string;
-  /** Undefined if there is none. */
+  /** The limit that tests enforce, if any. */
   readonly goal: number | undefined;
   /** Whether the goal is a lower limit; by default it is an upper one. */
   readonly atLeast?: boolean;

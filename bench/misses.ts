@@ -3,7 +3,7 @@
 export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] = [
   [
     /^enrolOverHandshake$/,
-    "besides t handshakes, a device verifies the certificate and evidence of each validator and waits for its disk; on a shared machine the floor is `enrolWorkOverHandshake` divided by the cores",
+    "besides making t handshakes, a device verifies each validator's certificate and signed answer, and waits for disk writes. When all run on one machine, the lower bound is `enrolWorkOverHandshake` divided by the number of cores",
   ],
   [
     /^x509IssuedOverCfssl/,
@@ -11,47 +11,55 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
   ],
   [
     /^est(Busiest)?OverVault$/,
-    "the profile is flat: judging the request at t members 20 %, FROST 17, HTTP 20, TLS 11, records 8; Node 26 gives 0.90 and 0.30, an earlier start of V8's optimiser saves less than a tenth; the computed floor for all servers is 1.7",
+    "each of t members judges the request, computes a FROST share and writes a record, where Vault judges and signs once; no step takes more than a fifth of the time",
   ],
   [
     /^renewOverVault$/,
-    "a device makes t handshakes, and each member makes a BLS signature and a share of FROST; through one member it would stay below `estOverVault`",
+    "the first goal of 0.3 is missed too: a renewal takes the work of an EST request, and also the check of a client certificate and t BLS signatures, so it stays below `estOverVault`",
   ],
   [
     /^p256TwinOverPlain$/,
-    "a certificate without a twin is signed in one round and in batches, which the twin's threshold ECDSA is not; with warmer code, `estOverVault` over `estTwinOverVault` gives 1.8",
+    "a twin contains the signature of its original, and its nonce may not be dealt before that is known, so it adds two rounds and a verification at each signer; concurrent twins share requests, but this row has only one client for each validator",
+  ],
+  [
+    /^(agent|validator)InstalledMegabytes$/,
+    "there is one package for all roles, with the code of every part, its type declarations, the contracts' bindings and the manual",
   ],
   [
     /^overloadOverPeak$/,
-    "575 refusals each cost a handshake and the check of a proof, without which fleets could not take turns; that sets a floor near 0.9, and against the lower of the two peaks of that run it is 0.91",
+    "each refused request still costs a TLS handshake and authentication, because the queue must know the fleet to treat fleets fairly. This limits the ratio to about 0.9",
   ],
   [
     /^mutualTlsHandshakesOverPlain$/,
-    "on a Xeon it is 0.85 and its floor 0.91, for Node without any list; the lookup has to get each peer's certificate from Node, and `getPeerX509Certificate` is no faster; `serverOptions` and `clientOptions`, with which OpenSSL verifies the list, reached 0.59",
+    "the revocation check has to fetch each peer's certificate from Node. Even without a revocation check, Node's mutual TLS limits the ratio to about 0.91",
   ],
   [
     /^rebuildOverRoundTrip$/,
-    "on loopback the verification and opening of shards count fully, and so does a second holder on the same thread; the floor is 1",
+    "a loopback round trip is so short that verifying and decrypting the shards dominates, and the second holder runs on the same thread. The lower bound is 1",
   ],
   [
     /^explorerIndexOverGetLogs$/,
-    "the index needs each block and receipt too, and mostly waits for the node; batches of 256 instead of 64 give 29; the floor is `explorerWriteOverGetLogs`, with the node's answers in memory",
+    "the explorer also fetches every block and receipt, and mostly waits for the node. The lower bound is `explorerWriteOverGetLogs`, which excludes that wait",
   ],
   [
     /^validatorResidentMegabytes$/,
-    "the floor is 63 MB, for Node 22 and the parts of it that a validator uses; one minified bundle would save 7, and running without V8's compilers costs 15 % more processor time",
+    "Node 22 and the built-in modules that a validator uses take 63 MB before any of the validator's own code and data",
   ],
   [
     /^idleValidatorCpuPercent$/,
-    "a member sends and answers some 40 requests and synchronises nine files for each head, and no step takes a sixth of the time; the floor is `idleBareCpuPercent`",
+    "for each revocation head, a member sends and answers about 40 requests and flushes nine files to disk. The lower bound is `idleBareCpuPercent`",
   ],
   [
     /^idleValidatorCpuPercentPublic$/,
-    "most of it is for instance leases; one every 30 s would save two fifths, but detect a copied data folder later; the floor is `idleBareCpuPercentPublic`, itself above the goal",
+    "most of the time goes into renewing instance leases, which must be frequent to detect a running copy of a validator quickly. The lower bound, `idleBareCpuPercentPublic`, is itself above the goal",
+  ],
+  [
+    /^restartRequests5Years$/,
+    "the validator fetches the header of each of the 300 missed blocks, because only the header proves that the node has omitted none of the block's events",
   ],
   [
     /^custodySecp256k1SignOverFloor7of21$/,
-    "the 13 signers, each of which deals to all others, share one thread here, and this curve takes more processor time than P-256",
+    "each of the 13 signers computes shares for all the others, and the benchmark runs them on one thread. This curve also takes more processor time than P-256",
   ],
 ];
 

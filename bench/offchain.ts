@@ -20,6 +20,7 @@ import {
 } from "./offchain/explorerIndexOverGetLogs.js";
 import { explorerBlocksPerSecond, explorerEventsPerSecond } from "./offchain/explorerPerSecond.js";
 import { firstStartSeconds } from "./offchain/firstStartSeconds.js";
+import { fleetTraffic } from "./offchain/fleetTraffic.js";
 import { floodedValidatorCpuPercent } from "./offchain/floodedValidatorCpuPercent.js";
 import { frostSignMilliseconds5of7 } from "./offchain/frostSignMilliseconds5of7.js";
 import { agentInstalledMegabytes, validatorInstalledMegabytes } from "./offchain/installedMegabytes.js";
@@ -108,6 +109,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   agentInstalledMegabytes,
   validatorInstalledMegabytes,
   agentResidentMegabytes,
+  ...fleetTraffic,
   ...idleValidator,
   ...upIdle,
   ...recordsAt1M,

@@ -16,6 +16,8 @@ import { OFFCHAIN } from "./offchain.js";
 import { GAS_FILE, readRows, storeGas, storeOffchain } from "./results.js";
 
 const MEASURE = fileURLToPath(new URL("../dist/bench/measure.js", import.meta.url));
+/** Figures that start a Hardhat network load its configuration, which imports TypeScript. */
+const TYPESCRIPT = new URL("../scripts/tooling/typescript.mjs", import.meta.url).href;
 
 export async function bench({ names }: { names: string[] }): Promise<void> {
   const wanted = ({ operation }: Figure, kind: string): boolean =>
@@ -57,7 +59,9 @@ function isInstalled(program: string): boolean {
 }
 
 async function inItsOwnProcess({ operation }: Figure): ReturnType<OffchainFigure["measure"]> {
-  const { stdout } = await promisify(execFile)(process.execPath, [MEASURE, operation]);
+  const running = promisify(execFile)(process.execPath, ["--import", TYPESCRIPT, MEASURE, operation]);
+  running.child.stderr?.pipe(process.stderr);
+  const { stdout } = await running;
   return JSON.parse(stdout) as number | Record<string, number>;
 }
 

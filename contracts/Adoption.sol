@@ -3,10 +3,12 @@ pragma solidity ^0.8.37;
 
 import {SwarmGoverned} from "./SwarmStatements.sol";
 import {IAdoption} from "./interfaces/IAdoption.sol";
+import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 
 /// @title Base of contracts that copy the records of their predecessor when a mesh moves
 abstract contract Adoption is SwarmGoverned {
-    /// @dev Copying is possible from the time the predecessor names this deployment until it takes over the office.
+    /// @dev Reverts unless records may be copied: the predecessor has named this deployment as its successor, and the
+    /// move is not complete yet.
     function _requireAdopting() internal view {
         _requireSuccessor();
         if (_hasOffice()) revert IAdoption.MoveOver();
@@ -19,6 +21,11 @@ abstract contract Adoption is SwarmGoverned {
     /// @dev Registrars cannot write before the move: the copy could otherwise differ from the original.
     function _requireMoved() internal view {
         if (_predecessor != address(0) && !_hasOffice()) revert IAdoption.MovePending();
+    }
+
+    function _isOfSameKeys() internal view returns (bool) {
+        IGroupKeys predecessor = IGroupKeys(anchor.predecessor().groupKeys());
+        return keccak256(abi.encode(groupKeys.blsKey())) == keccak256(abi.encode(predecessor.blsKey()));
     }
 
     function _hasOffice() internal view returns (bool) {

@@ -14,7 +14,7 @@ contract AnonymousCredentials is IAnonymousCredentials, MeshCompanion {
     uint32 private constant MINIMUM_PERIOD = 60;
     uint32 private constant MAXIMUM_PERIOD = 1 days;
 
-    /// @dev Members prove these two slots by their position.
+    /// @dev Members read the next two variables through storage proofs, so their slots must not change.
     Newest private _newest;
     mapping(uint64 number => CredentialProof.Key) private _keys;
     /// @dev The last period of each replaced key.
@@ -81,8 +81,8 @@ contract AnonymousCredentials is IAnonymousCredentials, MeshCompanion {
         return _periodAt(block.timestamp) <= (number == _newest.number ? _lastPeriodOfNewest() : _lastPeriods[number]);
     }
 
-    /// @dev The last period for which the holders of the newest key may have issued credentials; 0 if their successors
-    /// have left office too, since the end of their term is then unknown.
+    /// @dev Returns the last period for which credentials may have been issued under the newest key. Returns 0 if the
+    /// committee has changed twice since that key was set, because the end of the key's epoch is then no longer stored.
     function _lastPeriodOfNewest() private view returns (uint64) {
         IGroupKeys groupKeys = _groupKeys();
         uint64 epoch = groupKeys.epoch();

@@ -15,7 +15,7 @@ import {RevocationEntries} from "./libraries/RevocationEntries.sol";
 
 /// @title Implements {IAttestationLog}
 contract AttestationLog is IAttestationLog, MeshCompanion {
-    /// @dev The device of a candidate, which had a good record in this term of its fleet's policy.
+    /// @dev Records that a candidate's device passed attestation during the given {FleetPolicy-term} of its fleet.
     struct Confirmation {
         uint64 index;
         uint64 fleetId;
@@ -92,7 +92,7 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
             if (due & ~previous != 0) RevocationEntries.append(holds, word, due & ~previous);
             if (previous & ~due != 0) RevocationEntries.append(releases, word, previous & ~due);
         }
-        // A transaction that repeats another one already fails when its gas is estimated.
+        // Revert if nothing changed, so that a duplicate transaction fails at gas estimation and is not sent.
         if (holds.length == 0 && releases.length == 0) revert NothingToEnforce();
         if (holds.length != 0) emit AttestationHeld(holds);
         if (releases.length != 0) emit AttestationReleased(releases);
@@ -101,15 +101,15 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
     /// @inheritdoc IAttestationLog
     function requireAttestedValidators(uint64 fleetId, uint64 expiry, BLS12381.G2Point calldata signature) external {
         if (fleetId != 0 && _policies[fleetId].term == 0) revert NoAppraisalPolicy(fleetId);
-        // Bound to its number: otherwise an older decision that nobody submitted could undo a later one.
+        // The statement includes a sequence number, so that an older, unsubmitted decision cannot undo a later one.
         uint64 decision = decisions + 1;
         _consumeStatement(AttestationStatements.attestedValidators(fleetId, decision, expiry), expiry, signature);
 
         (validatorFleet, decisions) = (fleetId, decision);
         emit ValidatorFleetChanged(fleetId);
 
-        // Earlier contracts cannot follow the log. They are recognised by a getter: if a failure of the call itself were
-        // tolerated, a sender could cause it with too little gas.
+        // Older versions of {Rotation} have no `followAttestations`. Detect them with a getter instead of ignoring a
+        // failed call, because a sender could make that call fail by supplying too little gas.
         IRotation rotation = IRotation(_currentAnchor().rotation());
         (bool canFollow, ) = address(rotation).staticcall(abi.encodeCall(IRotation.attestations, ()));
         if (canFollow) rotation.followAttestations(fleetId, decision, expiry, signature);
@@ -167,7 +167,7 @@ contract AttestationLog is IAttestationLog, MeshCompanion {
         return word <= type(uint32).max && (held[uint32(word)] >> (index % WORD_BITS)) & 1 == 1;
     }
 
-    /// @dev The devices of a word that have to be on hold now.
+    /// @dev Verifies the proof and returns a bitmap of its devices whose attestation deadline has passed.
     function _dueHolds(WordProof calldata proof) private view returns (uint256) {
         if (Deadlines.rootOf(proof) != deadlines) revert WrongDeadlines(proof.word, deadlines);
         bool isInForce = _policies[proof.fleetId].term == proof.term;

@@ -4,8 +4,8 @@ pragma solidity ^0.8.37;
 import {IAnonymousCredentials} from "./interfaces/IAnonymousCredentials.sol";
 
 /// @title Admits accounts of machines that satisfy an appraisal policy, without learning which machines (experimental)
-/// @notice Inherit from it and mark functions with {onlyAttested}. One machine can have any number of accounts admitted,
-/// so this is no basis for votes or quotas.
+/// @notice Inherit from it and mark functions with {onlyAttested}. One machine can have any number of accounts
+/// admitted, so this is no basis for votes or quotas.
 contract AttestedSessions {
     /// @notice The mesh's contract for anonymous credentials, which its mesh file names.
     IAnonymousCredentials public immutable credentials;
@@ -30,8 +30,8 @@ contract AttestedSessions {
         _;
     }
 
-    /// @notice Admits `sessionKey` until the end of the period. Anyone may call it, so that a relay can pay instead of an
-    /// account that identifies the machine. It needs no challenge, since a repetition changes nothing.
+    /// @notice Admits `sessionKey` until the end of the period. Anyone may call it, so that a relay can pay instead of
+    /// an account that identifies the machine. It needs no challenge, since a repetition changes nothing.
     function admit(address sessionKey, bytes calldata presentation) external {
         uint64 until = credentials.verify(policy, sessionKey, 0, presentation);
         admittedUntil[sessionKey] = until;

@@ -13,9 +13,9 @@ import {MeshContract} from "./MeshContract.sol";
 
 /// @title Invitations, replacements and seats of a key ceremony
 /// @notice Candidates are invited in this order:
-/// - key generation: the genesis list, at first without its reserves;
-/// - resharing: the permutation drawn for the turn, then the candidates without a weight;
-/// - key replacement: the members that {IGenerations} names, and nobody else.
+/// - key generation: the genesis list, at first without its reserve candidates;
+/// - resharing: the order drawn for this rotation, then the candidates without a weight;
+/// - key replacement: only the members that {IGenerations} names.
 ///
 /// Candidates that made an attempt fail are invited last in all later attempts.
 abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
@@ -26,8 +26,9 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
     /// above `status.seats` belong to a larger, earlier ceremony.
     struct Ceremony {
         Status status;
-        /// Candidates as bits, by rank (position in the order of invitation): those invited in this attempt, so that
-        /// nobody is invited twice while others wait; and those that made an earlier attempt fail.
+        /// Two bitmaps of candidates, indexed by rank (position in the invitation order). The first marks candidates
+        /// invited in this attempt, so that none is invited twice while others wait. The second marks candidates that
+        /// made an earlier attempt fail.
         uint256 invitedRanks;
         uint256 failedRanks;
         /// Dealers slashed for a missing dealing in this ceremony, as bits: by seat in a resharing, otherwise by rank.
@@ -35,20 +36,21 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
         /// The attempt (ceremony << 24 | attempt) in which candidates are invited for the second time.
         uint256 secondRound;
         mapping(uint256 seat => Receiver) receivers;
-        /// Hashes of receiving keys, by the place that was accepted.
+        /// Hashes of the one-time receiving keys, indexed by {Receiver-place}.
         mapping(uint256 place => bytes32 keyHash) receivingKeys;
     }
 
-    /// @dev `place` is the accepted place. It stays the same when seats are numbered.
+    /// @dev `place` is the position in the invitation list that the account accepted. It does not change when the final
+    /// seat numbers are assigned.
     struct Receiver {
         address account;
         uint8 rank;
         uint8 place;
     }
 
-    /// @dev Candidates that are considered: as many as a bitmap has bits.
+    /// @dev Only this many candidates can be invited, because their ranks are stored in 256-bit bitmaps.
     uint256 private constant MAXIMUM_CANDIDATES = 256;
-    /// @dev Factor by which each range of candidates is longer than the last.
+    /// @dev {_findEligible} reads candidates in ranges that grow by this factor.
     uint256 private constant RANGE_GROWTH = 8;
 
     /// @inheritdoc IKeyCeremony
@@ -60,8 +62,8 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
     /// @inheritdoc IKeyCeremony
     address public immutable generations;
 
-    /// @dev Members store shares under the ceremony's number. While a mesh moves, ceremonies continue at the
-    /// predecessor, so a successor starts counting this far above it.
+    /// @dev A successor starts its ceremony numbers this far above the predecessor's, where ceremonies continue during
+    /// a move. Numbers must not repeat, because members store their shares by ceremony number.
     uint24 private constant NUMBERS_SKIPPED = 10_000;
 
     /// @dev The last attempt that doubles the length of phases, to eight times that of the first attempt.
@@ -69,8 +71,8 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
 
     Ceremony internal _ceremony;
 
-    /// @dev Creates {Generations} as its first contract. Its address follows from this contract's, so the genesis need
-    /// not name it: see {FleetRegistry}.
+    /// @dev Deploys {Generations} first, so its address can be derived from this contract's address and the genesis
+    /// need not list it.
     constructor(
         ITrustAnchor anchor_,
         IGroupKeys groupKeys_,
@@ -120,7 +122,7 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
         return false;
     }
 
-    /// @dev Only the newest ceremony is stored; the events have earlier ones.
+    /// @dev Reverts unless `ceremony` is the newest ceremony. Earlier ceremonies are available only from events.
     function _requireNewest(uint64 ceremony) internal view returns (Ceremony storage) {
         uint64 newest = _ceremony.status.ceremony;
         if (ceremony != newest || ceremony == 0) revert WrongCeremony(ceremony, newest);
@@ -142,10 +144,10 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
         emit Invited(ceremony, attempt, _receiverAccounts(c), deadline);
     }
 
-    /// @dev Gives each seat without an acceptance to the next candidate, by rank: first those that made no attempt
-    /// fail, then the others.
-    /// @param isNew Whether the attempt begins: the seats then still have the holders of the last one.
-    /// @return invited Number of seats with a new holder.
+    /// @dev Invites the next candidates, by rank, to the seats that nobody has accepted. Candidates that made an
+    /// attempt fail come last.
+    /// @param isNew True at the start of an attempt, when the seats still contain the previous attempt's accounts.
+    /// @return invited Number of newly invited candidates.
     function _inviteNext(Ceremony storage c, bool isNew) internal returns (uint256 invited) {
         (uint256 invitedRanks, uint256 failedRanks) = (c.invitedRanks, c.failedRanks);
         uint256 seats = c.status.seats;
@@ -204,14 +206,15 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
         if (kind == Kind.Resharing) {
             range = rotation.drawn(rank, count);
             if (range.length != 0) return range;
-            // The permutation is followed by the candidates that it lacks, such as those admitted since the freeze: a
-            // mesh that lost most drawn candidates can still fill its seats.
+            // After the drawn candidates come the undrawn candidates, such as accounts admitted since the weights were
+            // frozen. A mesh that lost most drawn candidates can then still fill its seats.
             rank -= rotation.drawn(0, rank).length;
             range = rotation.undrawn(rank + count);
         } else {
             range = kind == Kind.KeyReplacement ? _replacementMembers() : registry.candidates();
         }
-        // Reserves are not invited before the members that the root CA listed first, however early they registered.
+        // At first only the first `committeeSize` genesis members are invited, even if reserve candidates registered
+        // earlier.
         uint256 length =
             kind == Kind.KeyGeneration && _mustReservesWait() ? anchor.parameters().committeeSize : range.length;
         if (rank > length) rank = length;
@@ -224,7 +227,7 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
         }
     }
 
-    /// @dev Whether the reserves of the genesis list still have to wait.
+    /// @dev Whether it is too early to invite the reserves: the genesis members after the first `committeeSize`.
     function _mustReservesWait() internal view returns (bool) {
         return block.timestamp <= anchor.start() + anchor.parameters().certificatePeriodSeconds;
     }
@@ -286,8 +289,8 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
         return IGenerations(generations).members();
     }
 
-    /// @dev Seats with a dealer. In a resharing, seats of the committee in office may be empty, which matters only if
-    /// dealings are missing.
+    /// @dev Returns the bitmap of occupied dealer seats. In a resharing the current committee may have empty seats,
+    /// which are looked up only if dealings are missing.
     function _dealerSeats(Status memory status) internal view returns (uint40 dealers) {
         uint40 all = Seats.firstOf(status.dealers);
         if (status.kind != Kind.Resharing || status.dealt == all) return all;

@@ -21,7 +21,8 @@ contract CustodyAccount is ICustodyAccount, Account, ERC7739, ERC7821, ERC721Hol
     /// @dev Bytes of a point of G2.
     uint256 private constant SIGNATURE_LENGTH = 256;
 
-    /// @dev The owner's key, in the code: an entry point permits no storage of others, and reading costs nothing.
+    /// @dev The owner's public key. Immutables are cheap to read and are not subject to the storage access rules of
+    /// ERC-4337.
     uint256 private immutable _xHi;
     uint256 private immutable _xLo;
     uint256 private immutable _yHi;
@@ -69,8 +70,8 @@ contract CustodyAccount is ICustodyAccount, Account, ERC7739, ERC7821, ERC721Hol
     function _rawSignatureValidation(bytes32 hash, bytes calldata signature) internal view override returns (bool) {
         if (signature.length != SIGNATURE_LENGTH) return false;
         BLS12381.G2Point memory point = abi.decode(signature, (BLS12381.G2Point));
-        // Wallets estimate gas with a stub of arbitrary bytes. It must be refused without a revert, and for the gas of a
-        // real signature, so another point is verified in its place.
+        // Wallets estimate gas with a dummy signature of arbitrary bytes. Rejecting it must not revert and must cost as
+        // much gas as a real signature, so the generator is verified in its place.
         bool isPoint = !BLS12381.isInfinity(point) && BLS12381.isOnCurve(point);
         if (!isPoint) point = BLS12381.generatorOfG2();
         return BLS12381.verify(owner(), hash, "BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_", point) && isPoint;

@@ -18,8 +18,8 @@ abstract contract Equivocations is SwarmGoverned, IEquivocations {
         uint64 epoch;
     }
 
-    /// @dev Kinds of ordered statements, numbered as in votes (docs/protocol.md, section 9). Order-free statements have
-    /// none, so that nobody is slashed for them.
+    /// @dev Kinds of ordered statements, numbered as in votes (docs/protocol/http.md, section 9). Statements without a
+    /// sequence number have no kind here, so signing them cannot be slashed.
     uint8 private constant DRL_HEAD = 1;
     uint8 private constant CHECKPOINT = 2;
     uint8 private constant ACTIVATION = 4;
@@ -36,8 +36,8 @@ abstract contract Equivocations is SwarmGoverned, IEquivocations {
         _replacements[tlsPin] = Replacement(uint64(block.timestamp), groupKeys.epoch());
     }
 
-    /// @dev Reverts unless the key signed both votes, they contradict each other about one place, and the evidence is
-    /// still valid.
+    /// @dev Reverts unless the key signed both votes, the votes are for different statements with the same `place` (see
+    /// {_read}), and the evidence has not expired.
     /// @return pin Pin of the TLS key that signed.
     function _judge(Equivocation calldata shown) internal returns (bytes32 pin) {
         (bytes32 first, bytes32 place, uint256 number) = _read(shown.kind, shown.first.fields);
@@ -84,9 +84,9 @@ abstract contract Equivocations is SwarmGoverned, IEquivocations {
         if (kind == BEACON) return (Statements.BEACON, 4, 1);
     }
 
-    /// @dev Evidence is valid while the stake is bonded: for a tick, until the stake of a member that left at that time
-    /// is released; for an epoch, until the end of the next one. Votes about the future, or from after the key was
-    /// replaced, prove nothing: otherwise a thief could make one stolen key contradict itself without limit.
+    /// @dev Reverts unless the evidence is within its validity period. Evidence about a tick expires one unbonding
+    /// period after that tick; evidence about an epoch expires with the next epoch. Votes dated in the future or after
+    /// the key's replacement are rejected: otherwise the thief of a key could fabricate evidence indefinitely.
     function _requireTimely(uint8 kind, uint256 number, Replacement memory replaced) private view {
         ITrustAnchor.Parameters memory parameters = anchor.parameters();
         if (replaced.time == 0) (replaced.time, replaced.epoch) = (type(uint64).max, type(uint64).max);
@@ -109,7 +109,8 @@ abstract contract Equivocations is SwarmGoverned, IEquivocations {
         if (block.timestamp > until) revert EvidenceExpired(until, block.timestamp);
     }
 
-    /// @dev The predecessor accepts the same heads and checkpoints, and judges those from before the move.
+    /// @dev Rejects evidence from before the move, which must be reported to the predecessor. Heads and checkpoints are
+    /// valid at both deployments, so their time decides which deployment punishes the offence.
     function _requireAfterMove(uint256 time) private view {
         if (_predecessor == address(0)) return;
         uint64 moved = groupKeys.move().time;

@@ -16,7 +16,7 @@ import {Statements} from "./libraries/Statements.sol";
 
 /// @title Implements {IFleetRegistry}
 contract FleetRegistry is IFleetRegistry, Adoption {
-    /// @dev Two slots: every registration reads and writes the first, and only compares the second.
+    /// @dev Occupies two storage slots. A registration updates the first slot and only reads the second.
     struct GrantRecord {
         address registrar;
         uint32 remaining;
@@ -26,31 +26,35 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         bytes32 scopesHash;
     }
 
-    /// @dev One slot. Finding two policies with the same 24 bytes of hash takes 2^96 hashes, and would only help a
-    /// registrar to deceive a validator whose node already lies about events.
+    /// @dev The policy hash is truncated to 24 bytes to fit one storage slot. A collision takes 2^96 hashes, and would
+    /// only let a registrar deceive a validator whose ledger node already forges events.
     struct FleetRecord {
         bytes24 policyHash;
         uint32 grantId;
         uint32 batches;
     }
 
-    /// @dev One slot.
+    /// @dev The transfer state of a fleet, in one storage slot.
     struct Handover {
         address offeredTo;
-        /// @dev Number of the swarm's last transfer of the fleet among all decisions, from 1.
+        /// @dev Position in `_decisions`, counted from 1, of the swarm's last transfer of this fleet.
         uint64 lastDecision;
     }
 
     uint256 private constant MAXIMUM_SCOPES = 8;
-    /// @dev Each batch leaves up to 255 indexes unused. This limits that loss to 1/256 of all indexes for each grant.
+    /// @dev Maximum batches per grant. Alignment wastes up to 255 indexes per batch, so one grant can waste at most
+    /// 1/256 of all indexes.
     uint256 private constant MAXIMUM_BATCHES = 16_384;
     uint256 private constant MINIMUM_LIFETIME = 60;
     uint256 private constant MAXIMUM_LIFETIME = 366 days;
+    /// @dev Time after a move in which no handover stops the copying of late changes. Without it, any tenant could
+    /// suppress the holds that other tenants placed just before the move.
+    uint256 private constant LATE_COPY_SECONDS = 1 days;
     uint256 private constant JOIN_METHODS = 15;
     /// @dev Devices in one word of the revocation list. No two batches share a word.
     uint256 private constant BATCH_ALIGNMENT = 256;
-    /// @dev Members sign no revocation list head with more words. Same as MAXIMUM_WORDS in
-    /// `src/ca/core/drl-tree.ts`.
+    /// @dev Device indexes are limited to 2^22 words, the largest revocation list that members sign (MAXIMUM_WORDS in
+    /// `src/ca/core/drl-tree.ts`).
     uint256 private constant INDEX_LIMIT = BATCH_ALIGNMENT << 22;
 
     /// @inheritdoc IFleetRegistry
@@ -74,9 +78,11 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     uint64 private _decisionsBeforeCopy;
     mapping(uint64 fleetId => Handover handover) private _handovers;
     Decision[] private _decisions;
+    /// @dev Whether a registrar has handed a fleet that was copied from the predecessor to another account.
+    bool private _isCopiedFleetHandedOver;
 
-    /// @dev Creates {ShardMap} as its first contract. Its address follows from this contract's, so the genesis need not
-    /// name, check and store it.
+    /// @dev Deploys {ShardMap} first, so its address can be derived from this contract's address and the genesis need
+    /// not list it.
     constructor(ITrustAnchor anchor_, IGroupKeys groupKeys_) SwarmGoverned(anchor_, groupKeys_) {
         shards = address(new ShardMap(anchor_, groupKeys_, this));
     }
@@ -125,7 +131,7 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     ) external {
         _consumeStatement(Statements.fleetTransfer(fleetId, grantId, decisions, expiry), expiry, signature);
         Handover storage handover = _handovers[fleetId];
-        // Otherwise an older transfer that nobody submitted could undo a later one.
+        // Reject a transfer proposed before the fleet's last transfer, which it would otherwise undo.
         if (handover.lastDecision > decisions) revert TransferOutdated(decisions, handover.lastDecision);
         _checkTransfer(fleetId, grantId, grantScopes, policy);
 
@@ -146,15 +152,16 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     /// @inheritdoc IFleetRegistry
     function takeFleet(uint64 fleetId, uint64 grantId, string[] calldata grantScopes, Policy calldata policy) external {
         _requireMoved();
-        // The copy of the fleet would return it to its former registrar.
+        // Reject handovers during a move: the successor's copy of the fleet would still belong to the former registrar.
         ITrustAnchor.Successor memory next = anchor.successor();
         if (next.chainId == block.chainid && next.meshId == _meshId) revert MeshMoving(next.anchor);
-        // Reverts if the fleet's grant was cancelled: the offer may be a thief's.
+        // Reverts if the fleet's grant was cancelled, because the offer may have been made with a stolen key.
         address registrar = _requireGrant(_requireFleet(fleetId).grantId).registrar;
         if (msg.sender != registrar && msg.sender != offerOf(fleetId)) revert NotOffered(fleetId, msg.sender);
         _requireRegistrar(grantId);
         _checkTransfer(fleetId, grantId, grantScopes, policy);
 
+        if (msg.sender != registrar && fleetId <= adoptedFleets) _isCopiedFleetHandedOver = true;
         _transfer(fleetId, grantId);
     }
 
@@ -215,8 +222,8 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         if (nextIndex < end || (end == 0 && next != 0)) revert AdoptionIncomplete(address(this), nextIndex, next);
 
         _adoptDecisions(predecessor);
-        // Batches registered at the predecessor since copying began are not copied, but devices may have certificates
-        // for their indexes: these are never allocated again.
+        // Skip the indexes of batches that the predecessor registered after copying began. Those batches are not
+        // copied, but their devices may already have certificates.
         (adoptedFleets, nextIndex, fleetCount) = (fleetCount, next, predecessor.fleetCount());
         emit AdoptionClosed(end, next, fleetCount);
     }
@@ -303,6 +310,12 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     }
 
     /// @inheritdoc IFleetRegistry
+    function trustsFormerRegistrars() external view returns (bool) {
+        if (_decisions.length != 0) return false;
+        return !_isCopiedFleetHandedOver || block.timestamp < groupKeys.move().time + LATE_COPY_SECONDS;
+    }
+
+    /// @inheritdoc IFleetRegistry
     function decisionAt(uint64 position) external view returns (Decision memory) {
         return _decisions[position];
     }
@@ -338,7 +351,8 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         emit GrantGiven(grantId, registrar, scopes, indexes, candidates, expiry);
     }
 
-    /// @dev All contracts find a fleet's registrar through its grant, so this ends its rights everywhere.
+    /// @dev Clears the grant's registrar. This removes the registrar's rights in all contracts, because they look up a
+    /// fleet's registrar through its grant.
     function _cancel(uint64 grantId) private {
         GrantRecord storage grant = _grants[grantId];
         emit GrantCancelled(grantId, grant.registrar);
@@ -414,7 +428,8 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         emit FleetAdopted(fleetId, grantId);
     }
 
-    /// @dev Repeats the predecessor's decisions since copying began. Only the swarm can add to them.
+    /// @dev Applies the grant cancellations and fleet transfers made at the predecessor since copying began. Only the
+    /// swarm can lengthen this loop.
     function _adoptDecisions(IFleetRegistry predecessor) private {
         uint64 end = _formerDecisions();
         for (uint64 position = _decisionsBeforeCopy; position < end; position++) {
@@ -427,8 +442,9 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         }
     }
 
-    /// @dev Contracts before release 3 have no decisions. A sender cannot fake that by giving too little gas: the
-    /// 64th that a failed call leaves does not pay for the rest of the transaction.
+    /// @dev Returns the predecessor's {decisionCount}, or 0 if the call fails, as it does before contract release 3. A
+    /// sender cannot force that failure with too little gas: the remaining 1/64 (EIP-150) would not complete the
+    /// transaction.
     function _formerDecisions() private view returns (uint64) {
         (bool success, bytes memory answer) = _predecessor.staticcall(abi.encodeCall(IFleetRegistry.decisionCount, ()));
         return success ? abi.decode(answer, (uint64)) : 0;

@@ -26,7 +26,8 @@ contract Generations is IGenerations, SwarmGoverned {
     /// @dev Whether the newest key replacement is a recovery, and the ceremony of the newest recovery.
     bool private _isRecovery;
     uint64 private _recoveryCeremony;
-    /// @dev Copied at the start: a later request of the root CA does not change a running ceremony.
+    /// @dev Members of the key replacement, copied at its start so that a later root CA request cannot change a running
+    /// ceremony.
     address[] private _members;
 
     /// @dev Creates {Recovery} as its first contract.
@@ -51,7 +52,7 @@ contract Generations is IGenerations, SwarmGoverned {
         if (current == 0 || generation != current + 1) revert WrongGeneration(generation, current);
         // A committee in probation may lose its office, and with it the right to sign the new keys.
         if (groupKeys.inProbation()) revert InProbation(groupKeys.epoch(), groupKeys.probation().head);
-        // Bound to the newest ceremony: after a later one, the swarm must decide again.
+        // The statement names the newest ceremony, so it becomes invalid as soon as another ceremony starts.
         _consumeStatement(Statements.rekeyAfter(generation, ceremony.current(), expiry), expiry, signature);
 
         (_isRecovery, _members) = (false, groupKeys.committee());

@@ -32,11 +32,11 @@ contract GroupKeys is IGroupKeys, MeshContract {
     /// @inheritdoc IGroupKeys
     uint64 public since;
     uint64 private _generation;
-    /// @dev The fields of {Probation}, packed into one slot with the above.
+    /// @dev The fields of {Probation}, packed into one storage slot with the preceding variables.
     uint64 private _probationHead;
     uint56 private _probationUntil;
 
-    /// @dev The keys of the generation, and the hash of both, which a handover must not change.
+    /// @dev The current group keys, and a hash of both that is used to check that a resharing leaves them unchanged.
     BLS12381.G1Point private _blsKey;
     /// @inheritdoc IGroupKeys
     bytes32 public edKey;
@@ -59,7 +59,8 @@ contract GroupKeys is IGroupKeys, MeshContract {
         if (isHandover) {
             if (keysHash != _keysHash) revert KeysOfGenerationChanged(next.generation);
         } else {
-            // A mesh that moves here brings its keys along. New generations can only follow them.
+            // A successor deployment must first take over the predecessor's keys; it cannot generate keys before the
+            // move.
             if (before == 0 && _predecessor != address(0)) revert IAdoption.MovePending();
             if (next.generation != current + 1) revert WrongGeneration(next.generation, current);
             if (!BLS12381.isValidPublicKey(next.blsKey) || next.edKey == 0) revert InvalidGroupKey();
@@ -105,11 +106,13 @@ contract GroupKeys is IGroupKeys, MeshContract {
         if (_term().epoch != 0) revert IAdoption.MoveOver();
         if (anchor.start() == 0) revert ITrustAnchor.GenesisMissing();
         Office memory last = IGroupKeys(_predecessor).office();
-        // No transaction can compare all records, so the caller chooses a time at which the copy is current.
+        // One transaction cannot verify that all copied records are up to date, so only the deployer and members may
+        // choose when the move completes.
         if (msg.sender != _deployer && IGroupKeys(_predecessor).seatOf(msg.sender) == 0) {
             revert NotDeployerOrMember(msg.sender, _deployer);
         }
-        // A reversion at the predecessor would come too late: the failed committee would already be in office here.
+        // Wait for the end of probation: if the committee failed it after the move, the predecessor's rollback would
+        // have no effect here.
         if (IGroupKeys(_predecessor).inProbation()) revert PredecessorBusy(0);
         _requireIdleCeremony(anchor.predecessor().ceremony());
         _requireStaked(last.committee);
@@ -130,7 +133,7 @@ contract GroupKeys is IGroupKeys, MeshContract {
 
     /// @inheritdoc IGroupKeys
     function verify(bytes32 digest, BLS12381.G2Point calldata signature) external view returns (bool) {
-        // Before the first committee the key is infinity, which verifies nothing.
+        // Before the first committee the key is the point at infinity, for which every signature is rejected.
         return BLS12381.verify(_blsKey, digest, bytes(Statements.DST_SIGNATURE), signature);
     }
 
@@ -235,9 +238,9 @@ contract GroupKeys is IGroupKeys, MeshContract {
         );
     }
 
-    /// @dev Reverts while a ceremony at the predecessor could still slash members that move here. Until enough
-    /// candidates have accepted it slashes nobody, and a ceremony whose attempts all fail returns to that state: it
-    /// cannot prevent the move for ever.
+    /// @dev Reverts while a ceremony at the predecessor could still slash members that move here. A ceremony slashes
+    /// nobody until enough candidates have accepted, and each failed attempt returns to that state, so a failing
+    /// ceremony cannot block the move forever.
     function _requireIdleCeremony(address formerCeremony) private view {
         IKeyCeremony former = IKeyCeremony(formerCeremony);
         uint64 newest = former.current();
@@ -253,7 +256,7 @@ contract GroupKeys is IGroupKeys, MeshContract {
         if (!isWaiting) revert PredecessorBusy(newest);
     }
 
-    /// @dev Reverts unless enough members to sign have a stake here.
+    /// @dev Reverts unless a signing threshold of the members is staked and eligible in this deployment.
     function _requireStaked(address[] memory committee_) private view {
         uint256 eligible = 0;
         uint256 rest = IValidatorRegistry(anchor.registry()).eligibleAmong(committee_);
@@ -262,7 +265,8 @@ contract GroupKeys is IGroupKeys, MeshContract {
         if (eligible < needed) revert TooFewStaked(eligible, needed);
     }
 
-    /// @dev An invited account may still accept after its exit.
+    /// @dev Whether the running ceremony has invited `account`. An invited account can still accept after it has
+    /// exited.
     function _isInvited(IKeyCeremony ceremony, address account) private view returns (bool) {
         uint64 current = ceremony.current();
         if (current == 0 || ceremony.statusOf(current).phase != IKeyCeremony.Phase.Accept) return false;
@@ -278,13 +282,14 @@ contract GroupKeys is IGroupKeys, MeshContract {
         return 0;
     }
 
-    /// @dev The previous committee holds shares of the same keys and could sign heads too. Its honest members do not
-    /// sign for ticks at which it is out of office, and its f faulty ones are too few.
+    /// @dev Sets the head that the new committee must post, and the deadline. The previous committee has shares of the
+    /// same keys but cannot produce that head: its honest members do not sign for ticks after their epoch, and f faulty
+    /// members are below the threshold.
     function _beginProbation(uint64 epoch_) private {
         ITrustAnchor.Parameters memory parameters = anchor.parameters();
         if (parameters.probationHeads == 0) return _endProbation();
-        // Counted by time, not from the newest posted head: heads of earlier ticks may exist that nobody has posted
-        // yet.
+        // Compute the required head from the clock, not from the newest posted head: earlier heads may be signed but
+        // not posted yet.
         uint64 scheduled =
             (uint64(block.timestamp) - anchor.start()) / parameters.headSeconds + parameters.probationHeads;
         uint64 head = scheduled * (parameters.headSeconds / parameters.tickSeconds);

@@ -24,11 +24,11 @@ contract KeyCeremony is CeremonyInvitations {
     /// @dev Mask of the count in {_firstOutcome}.
     uint256 private constant MAXIMUM_COUNT = 0xff;
 
-    /// @dev {Dealing-record} of each dealing, by the hash of its one-time key: one word shows that the key is used, by
-    /// whom, and what was dealt.
+    /// @dev {Dealing-record} of each dealing, indexed by the hash of its one-time key. A single storage word prevents
+    /// reuse of the key and commits to the dealer and the contents.
     mapping(bytes32 ephemeralHash => bytes32 record) private _dealings;
-    /// @dev The outcome that was acknowledged first since the last disqualification, which is that of all honest
-    /// members: the upper 248 bits of its key, and the number of its acknowledgements in the lower 8. Overwriting this
+    /// @dev Counts acknowledgements of the first outcome acknowledged since the last disqualification, normally the
+    /// only outcome. The upper 248 bits are from its {_acknowledgementKey}, and the lower 8 are the count. Reusing this
     /// slot costs a quarter of new storage.
     uint256 private _firstOutcome;
     /// @dev Acknowledgements of all other outcomes.
@@ -79,7 +79,7 @@ contract KeyCeremony is CeremonyInvitations {
         if (_isUnderWay(status.phase)) revert CeremonyRunning(status.ceremony);
 
         ceremony = ++status.ceremony;
-        // Later attempts of the last ceremony lengthened the phases.
+        // Reset the phase length, which is unset or was doubled by retries of the previous ceremony.
         if (status.attempt != 1) status.phaseSeconds = anchor.parameters().phaseSeconds;
         (status.attempt, c.failedRanks, c.slashedDealers) = (0, 0, 0);
         (status.kind, status.seats) = (kind, seats);
@@ -113,7 +113,7 @@ contract KeyCeremony is CeremonyInvitations {
     ) external {
         Ceremony storage c = _requireRunning(ceremony, attempt, Phase.Deal);
         Status storage status = c.status;
-        // Cached: after an external call each would be read from storage again.
+        // Cache these fields, which the compiler would otherwise reload from storage after each external call.
         (uint256 seats, uint256 threshold, uint256 dealers, bool isResharing) = (
             status.seats,
             status.threshold,
@@ -122,7 +122,8 @@ contract KeyCeremony is CeremonyInvitations {
         );
         if (_dealerAt(c, isResharing, seat) != msg.sender) revert NotSeated(msg.sender, seat);
         if (status.dealt.has(seat)) revert AlreadyDone(seat);
-        // The dealing is not stored: members read it from the transaction's input.
+        // Require a direct call: the dealing is not stored, so members must be able to read it from the transaction's
+        // input.
         if (msg.sender != tx.origin || msg.sender.code.length != 0) revert IndirectCall(msg.sender);
 
         Dealing.Digest memory digest = Dealing.check(
@@ -284,7 +285,7 @@ contract KeyCeremony is CeremonyInvitations {
         uint256 accepted = status.accepted.count();
         if (accepted < status.seats) {
             _requirePhaseOver(status);
-            // Empty seats would last as long as the committee, so it is better to wait for the reserves.
+            // An empty seat stays empty for the whole epoch, so wait until the reserve candidates may be invited.
             bool mustReservesWait =
                 status.kind == Kind.KeyGeneration && registry.candidateCount() > status.seats && _mustReservesWait();
             bool isEnough = !mustReservesWait && accepted >= Quorum.acknowledgements(status.seats);
@@ -364,9 +365,9 @@ contract KeyCeremony is CeremonyInvitations {
         _failAttempt(c, ceremony, status, status.accepted.without(status.acknowledged), 0);
     }
 
-    /// @dev Ends a failed attempt. A key replacement is abandoned, so that it does not delay a handover. Other
-    /// ceremonies start the next attempt, in which the candidates at fault are invited last. In a resharing the dealers
-    /// are members in office, whom nobody invites.
+    /// @dev Ends a failed attempt. A key replacement is abandoned, so that it does not delay a rotation. Other
+    /// ceremonies start the next attempt, in which the candidates at fault are invited last. This does not apply to the
+    /// dealers of a resharing, who are current members and need no invitation.
     /// @param receivers Seats of receivers at fault.
     /// @param dealers Seats of dealers at fault.
     function _failAttempt(
@@ -421,7 +422,8 @@ contract KeyCeremony is CeremonyInvitations {
         }
     }
 
-    /// @dev The recorded data of a dealing for the judge. Reverts unless the dealing is good so far.
+    /// @dev Collects the stored data that {CeremonyJudge} needs about a dealing. Reverts if the dealing is missing or
+    /// disqualified.
     function _caseOf(
         Ceremony storage c,
         uint64 ceremony,

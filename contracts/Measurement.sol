@@ -38,7 +38,7 @@ contract Measurement is IMeasurement, MeshContract {
     mapping(uint256 seat => Report) private _reports;
     mapping(uint64 epoch => bytes32 hash) private _committeeHash;
     mapping(uint64 epoch => uint128 classes) private _participation;
-    /// @dev Classes by rank, 64 in a word.
+    /// @dev Quality class (0 to 15) of each candidate, by position in the registry, packed 64 to a word.
     mapping(uint256 word => uint256 classes) private _qualities;
 
     constructor(
@@ -89,7 +89,8 @@ contract Measurement is IMeasurement, MeshContract {
 
         Round storage r = _rounds[epoch];
         uint40 reported = r.reports;
-        // Absent members count as faulty: with fewer reports, dishonest members could have sent half of them.
+        // Require n - f reports. With fewer, dishonest members could have sent half of the reports and control the
+        // median.
         bool isMeasured = reported.count() >= Quorum.acknowledgements(committee.length);
         (r.settled, r.isMeasured) = (true, isMeasured);
         uint256 qualities = 0;
@@ -184,7 +185,8 @@ contract Measurement is IMeasurement, MeshContract {
         }
     }
 
-    /// @dev Moves the class of each candidate towards the median of all reports except its own.
+    /// @dev Moves each sampled candidate's quality class towards the reported median, excluding the candidate's own
+    /// report.
     function _updateQualities(
         uint256 first,
         uint256 sampled,
@@ -196,35 +198,35 @@ contract Measurement is IMeasurement, MeshContract {
         uint16[] memory ranks = new uint16[](sampled);
         for (uint256 i = 0; i < sampled; i++) ranks[i] = uint16(first + i);
         address[] memory accounts = registry.candidatesAt(ranks);
+        // Looked up once, because the search below runs for every candidate.
+        address[] memory reporters = new address[](seats.length);
+        for (uint256 i = 0; i < seats.length; i++) reporters[i] = committee[seats[i] - 1];
         for (uint256 i = 0; i < sampled; i++) {
-            uint256 own = _indexOf(accounts[i], committee, seats);
+            uint256 own = _indexOf(accounts[i], reporters);
             qualities = qualities.with(i, qualities.classAt(i).moved(Classes.median(views, i, own)));
         }
         _qualities[first / Classes.IN_WORD] = qualities;
     }
 
-    /// @dev The median for each seat, over all reports except its own.
+    /// @dev Returns the packed median participation of each seat, excluding that seat's own report.
     function _participationOf(
         uint256[] memory seats,
         uint256[] memory parts,
         uint256 size
     ) private pure returns (uint128) {
         uint256 packed = 0;
-        for (uint256 seat = 1; seat <= size; seat++) {
-            uint256 own = 0;
-            while (own < seats.length && seats[own] != seat) own++;
-            packed = packed.with(seat - 1, Classes.median(parts, seat - 1, own));
+        // `seats` is in ascending order, so one pass finds each seat's own report.
+        uint256 next = 0;
+        for (uint256 i = 0; i < size; i++) {
+            uint256 own = next < seats.length && seats[next] == i + 1 ? next++ : seats.length;
+            packed = packed.with(i, Classes.median(parts, i, own));
         }
         return uint128(packed);
     }
 
     /// @dev Position of the report by `account`; the number of reports if there is none.
-    function _indexOf(
-        address account,
-        address[] calldata committee,
-        uint256[] memory seats
-    ) private pure returns (uint256 index) {
-        for (; index < seats.length; index++) if (committee[seats[index] - 1] == account) return index;
+    function _indexOf(address account, address[] memory reporters) private pure returns (uint256 index) {
+        for (; index < reporters.length; index++) if (reporters[index] == account) return index;
     }
 
     function _requireSeat(uint64 epoch) private view returns (uint8 seat) {

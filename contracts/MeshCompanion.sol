@@ -7,16 +7,16 @@ import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {Successors} from "./libraries/Successors.sol";
 
-/// @title Base of contracts that are deployed beside those of a mesh
-/// @notice They belong to the first anchor of a mesh and outlast its moves: other contracts of the mesh are always the
-/// current ones.
+/// @title Base of optional contracts that are deployed separately from a mesh's core contracts
+/// @notice A companion is bound to the mesh's first anchor and stays in use when the mesh moves: it follows the
+/// successors to find the current core contracts.
 abstract contract MeshCompanion is SwarmStatements {
-    /// @dev The anchor in office at the deployment. Anchors before release 4 do not keep the root CA's signature, so
-    /// the deployer has to check the moves up to this one.
+    /// @dev The anchor that was current when this contract was deployed. Anchors before release 4 do not store the root
+    /// CA's signature, so the deployer must verify the moves up to this anchor.
     ITrustAnchor private immutable _deployedUnder;
 
     constructor(ITrustAnchor anchor_) MeshContract(anchor_, anchor_.meshId(), ITrustAnchor(address(0))) {
-        // Estimates of the deployment's cost give an anchor without a genesis.
+        // Gas estimation for the deployment passes an anchor that has no genesis yet.
         _deployedUnder = anchor_.start() == 0 ? anchor_ : _follow(anchor_, false);
     }
 

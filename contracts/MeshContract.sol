@@ -16,9 +16,9 @@ abstract contract MeshContract is IMeshContract {
     /// @inheritdoc IMeshContract
     ITrustAnchor public immutable anchor;
 
-    /// @dev The contract with the same function before the mesh moved here; zero if the mesh began here or
-    /// {_counterpart} returns zero. It has no getter: it follows from the anchor's predecessor, and the key ceremony
-    /// has no room for one.
+    /// @dev The corresponding contract of the deployment that the mesh moved from; zero if there is none or
+    /// {_counterpart} returns zero. There is no getter, because the address can be found through the anchor and
+    /// {KeyCeremony} is near the code size limit.
     address internal immutable _predecessor;
     bytes32 internal immutable _meshId;
     uint256 internal immutable _deploymentChainId;
@@ -83,14 +83,14 @@ abstract contract MeshContract is IMeshContract {
         );
     }
 
-    /// @dev The contract with the same function under another anchor of the mesh; zero if this contract does not need
-    /// it. Called by the constructor.
+    /// @dev Returns the corresponding contract under another anchor of the mesh; zero if this contract needs no
+    /// predecessor. Called by the constructor.
     function _counterpart(ITrustAnchor) internal view virtual returns (address) {
         return address(0);
     }
 
-    /// @dev Whether the domain outlasts the contract, because devices and members know it: after a move it remains that
-    /// of the first contract with this function.
+    /// @dev Whether this contract keeps its predecessor's EIP-712 domain after a move, because devices and members have
+    /// stored that domain.
     function _hasLastingDomain() internal pure virtual returns (bool) {
         return false;
     }

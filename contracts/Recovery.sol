@@ -27,6 +27,8 @@ contract Recovery is IRecovery, SwarmGoverned {
 
     Standing private _standing;
     ITrustAnchor.Member[] private _members;
+    /// @dev Number of the root key that signed the newest request.
+    uint64 private _rootNumber;
 
     constructor(
         ITrustAnchor anchor_,
@@ -47,7 +49,7 @@ contract Recovery is IRecovery, SwarmGoverned {
         _checkMembers(asked.members);
         bytes32 membersHash = keccak256(abi.encode(asked.members));
         bytes32 digest = _digest(Statements.recovery(asked.number, asked.generation, membersHash, asked.isCompromised));
-        (bytes32 x, bytes32 y) = anchor.rootKey();
+        (bytes32 x, bytes32 y, uint64 rootNumber) = anchor.currentRoot();
         if (!P256Signature.verify(digest, r, s, x, y)) revert InvalidRootSignature(digest);
 
         uint64 until = asked.isCompromised ? 0 : uint64(block.timestamp) + anchor.parameters().recoverySeconds;
@@ -58,6 +60,7 @@ contract Recovery is IRecovery, SwarmGoverned {
             isCompromised: asked.isCompromised,
             stage: Stage.Requested
         });
+        _rootNumber = rootNumber;
         delete _members;
         for (uint256 i = 0; i < asked.members.length; i++) _members.push(asked.members[i]);
         emit RecoveryRequested(asked.number, asked.generation, asked.isCompromised, until, asked.members);
@@ -118,8 +121,9 @@ contract Recovery is IRecovery, SwarmGoverned {
     }
 
     /// @inheritdoc IRecovery
-    function standing() external view returns (Standing memory) {
-        return _standing;
+    function standing() external view returns (Standing memory newest) {
+        newest = _standing;
+        newest.stage = _stage();
     }
 
     /// @inheritdoc IRecovery
@@ -133,9 +137,18 @@ contract Recovery is IRecovery, SwarmGoverned {
         return _standing.stage == Stage.Begun && _standing.generation == groupKeys.generation();
     }
 
+    /// @dev Returns the request's stage. A pending request is treated as cancelled once the root key that signed it is
+    /// replaced. The root key cannot be replaced while a recovery is under way.
+    function _stage() private view returns (Stage) {
+        if (_standing.stage != Stage.Requested) return _standing.stage;
+        (, , uint64 rootNumber) = anchor.currentRoot();
+        return rootNumber == _rootNumber ? Stage.Requested : Stage.Cancelled;
+    }
+
     function _requireStage(uint64 number, Stage expected) private view {
         if (number == 0 || number != _standing.number) revert WrongRequest(number, _standing.number);
-        if (_standing.stage != expected) revert WrongStage(_standing.stage, expected);
+        Stage stage = _stage();
+        if (stage != expected) revert WrongStage(stage, expected);
         uint64 current = groupKeys.generation();
         if (_standing.generation != current) revert WrongGeneration(_standing.generation, current);
     }

@@ -20,7 +20,8 @@ contract RevocationList is IRevocationList, Adoption {
     /// @dev Bit c for each CRLReason c of a final revocation. {hold} is for certificateHold (6).
     uint256 private constant FINAL_REASONS =
         (1 << 0) | (1 << 1) | (1 << 3) | (1 << 4) | (1 << 5) | (1 << 9) | (1 << 10);
-    /// @dev Words of uncopied devices that the transaction of the move revokes, for some 25,000 gas each.
+    /// @dev The move transaction itself revokes at most this many words of {uncopied} devices, at about 25,000 gas
+    /// each.
     uint256 private constant WORDS_AT_MOVE = 64;
 
     /// @inheritdoc IRevocationList
@@ -34,7 +35,8 @@ contract RevocationList is IRevocationList, Adoption {
     Checkpoint private _checkpoint;
     /// @dev All words below this one were copied.
     uint32 private _adoptedWords;
-    /// @dev Words of uncopied devices that were revoked, and the predecessor's next index at the move.
+    /// @dev The number of {uncopied} words revoked so far, and the predecessor's next device index at the time of the
+    /// move.
     uint32 private _uncopiedWords;
     uint64 private _uncopiedEnd;
     /// @inheritdoc IRevocationList
@@ -60,8 +62,8 @@ contract RevocationList is IRevocationList, Adoption {
         uint64 next = fleets.nextIndex();
         if (RevocationEntries.highestIndex(words, masks) >= next)
             revert IndexNotAllocated(words[words.length - 1], next);
-        // Devices that revoke themselves combine the signature, in the domain that they know. Using the statement at
-        // the predecessor does not use it up here.
+        // Use the mesh's original EIP-712 domain, because a device that revokes itself combines the signature and knows
+        // only that domain. A statement that was used at the predecessor can still be used here.
         bytes32 digest = _digest(Statements.revocation(RevocationEntries.hash(words, masks), reason, expiry));
         _consumeDigest(digest, expiry, signature);
 
@@ -69,18 +71,17 @@ contract RevocationList is IRevocationList, Adoption {
     }
 
     /// @inheritdoc IRevocationList
-    /// @dev Copies no holds once the swarm has cancelled a grant or transferred a fleet here: the former registrar keeps
-    /// its rights at the predecessor.
+    /// @dev Copies no holds once {IFleetRegistry-trustsFormerRegistrars} is false.
     function adopt(uint32 first, uint32 count) external {
         _requireSuccessor();
         uint256 last = Math.min(uint256(first) + count, _wordsToAdopt());
         if (first >= last) return;
         IRevocationList predecessor = IRevocationList(_predecessor);
         uint256[] memory bits = predecessor.effectiveRange(first, uint32(last - first));
-        // Keys that were replaced since the move remain in office at the predecessor: a thief could revoke every device
-        // there.
+        // Stop copying once the group keys differ. The predecessor still accepts retired keys, so a thief of those keys
+        // could revoke every device there.
         if (_hasOffice() && !_isOfSameKeys()) revert MoveOver();
-        bool copiesHolds = fleets.decisionCount() == 0;
+        bool copiesHolds = fleets.trustsFormerRegistrars();
         bytes memory revocations = RevocationEntries.reserve(bits.length);
         bytes memory holds = RevocationEntries.reserve(bits.length);
 
@@ -93,7 +94,7 @@ contract RevocationList is IRevocationList, Adoption {
                 RevocationEntries.append(revocations, word, added);
             }
             if (!copiesHolds) continue;
-            // Each hold is copied once: after the move registrars release devices here.
+            // Copy each hold only once, so that a later copy does not undo a release by the registrar here.
             added = predecessor.held(word) & ~adoptedHolds[word];
             if (added != 0) {
                 adoptedHolds[word] |= added;
@@ -172,7 +173,7 @@ contract RevocationList is IRevocationList, Adoption {
     /// @inheritdoc IRevocationList
     function uncopied() public view returns (uint64 next, uint64 end) {
         uint256 copied = _wordsToAdopt();
-        // Until the first batch is known, any batch may still be copied.
+        // Until batch copying has begun, no device is known to be left behind.
         if (copied == 0) return (0, 0);
         end = _hasOffice() ? _uncopiedEnd : IRevocationList(_predecessor).fleets().nextIndex();
         next = uint64(Math.min((copied + _uncopiedWords) * WORD_BITS, end));
@@ -219,7 +220,8 @@ contract RevocationList is IRevocationList, Adoption {
         return otherAnchor.revocations();
     }
 
-    /// @dev A word is done with one write, since the next batch at the predecessor begins in another.
+    /// @dev Revokes up to `most` words of {uncopied} devices. No word needs a second visit, because the predecessor's
+    /// next batch always begins in a new word.
     function _revokeUncopied(uint256 most) private {
         (uint256 next, uint256 end) = uncopied();
         uint256 count = Math.min(most, Math.ceilDiv(end - next, WORD_BITS));
@@ -236,11 +238,6 @@ contract RevocationList is IRevocationList, Adoption {
         emit Revoked(0, 0, entries);
     }
 
-    function _isOfSameKeys() private view returns (bool) {
-        IGroupKeys predecessor = IGroupKeys(anchor.predecessor().groupKeys());
-        return keccak256(abi.encode(groupKeys.blsKey())) == keccak256(abi.encode(predecessor.blsKey()));
-    }
-
     /// @dev Words of the devices whose batches are copied. Later words of the predecessor belong to devices that are
     /// unknown here.
     function _wordsToAdopt() private view returns (uint256) {
@@ -248,8 +245,8 @@ contract RevocationList is IRevocationList, Adoption {
         return (indexes + WORD_BITS - 1) / WORD_BITS;
     }
 
-    /// @dev Reverts unless the number is above the last one and its tick has come. Otherwise a thief of replaced keys
-    /// could have signed a number that no honest head ever exceeds, and no later committee would pass its probation.
+    /// @dev Reverts unless `number` is above `last` and its tick is not in the future. Otherwise a thief of the group
+    /// keys could post a number that no honest head ever exceeds, and no later committee could pass its probation.
     function _requireNewer(uint64 number, uint64 last) private view {
         if (number <= last) revert NotNewer(number, last);
         uint256 comes = anchor.tickTime(number);

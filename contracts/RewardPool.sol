@@ -53,7 +53,7 @@ contract RewardPool is IRewardPool, MeshContract {
         if (keccak256(abi.encode(committee)) != committeeHash) revert WrongCommittee(epoch, committeeHash);
 
         uint256 budget = (unallotted * bps) / BASIS_POINTS;
-        // The epoch stays unpaid, since a payment may still arrive.
+        // Do not mark the epoch as paid, because funds may still arrive.
         if (budget == 0) return;
         uint256 allotted = 0;
         for (uint256 i = 0; i < committee.length; i++) {

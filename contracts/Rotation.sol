@@ -39,7 +39,7 @@ contract Rotation is IRotation, SwarmGoverned {
     IReputation public immutable reputation;
     /// @inheritdoc IRotation
     IRewardPool public immutable rewards;
-    /// @dev Zero for the size set by the genesis.
+    /// @dev Committee size set by {resize}; zero if the size from the genesis applies.
     uint8 private _seats;
     /// @dev Number of leaves of the tree, and of those with a weight.
     uint16 private _leaves;
@@ -51,7 +51,8 @@ contract Rotation is IRotation, SwarmGoverned {
     SumTree.Tree private _tree;
     IAttestationLog private _attestations;
 
-    /// @dev Creates {Measurement}, {Reputation} and {RewardPool}, in this order, from which their addresses follow.
+    /// @dev Deploys {Measurement}, {Reputation} and {RewardPool}. The order matters, because their addresses are
+    /// derived from it.
     constructor(
         ITrustAnchor anchor_,
         IGroupKeys groupKeys_,
@@ -81,7 +82,7 @@ contract Rotation is IRotation, SwarmGoverned {
             if (weight == 0) _weighted--;
             emit WeightChanged(ranks[i], account, weight);
         }
-        // A transaction that repeats another one already fails when its gas is estimated.
+        // Revert if nothing changed, so that a duplicate transaction fails at gas estimation and is not sent.
         if (!isChanged) revert NothingStale();
     }
 
@@ -129,7 +130,7 @@ contract Rotation is IRotation, SwarmGoverned {
     /// @inheritdoc IRotation
     function resize(uint8 seats_, uint64 expiry, BLS12381.G2Point calldata signature) external {
         if (!Quorum.isSizeFor(anchor.parameters().admission, seats_)) revert InvalidSeats(seats_);
-        // Bound to its number: otherwise an older decision that nobody submitted could undo a later one.
+        // The statement includes a sequence number, so that an older, unsubmitted decision cannot undo a later one.
         uint64 decision = decisions + 1;
         _consumeStatement(Statements.committeeResize(seats_, decision, expiry), expiry, signature);
 
@@ -144,7 +145,8 @@ contract Rotation is IRotation, SwarmGoverned {
         uint64 expiry,
         BLS12381.G2Point calldata signature
     ) external {
-        // The swarm signs in the domain of the mesh's log, which identifies the caller.
+        // The swarm signs in the attestation log's EIP-712 domain, so a valid signature proves that the caller is that
+        // log.
         bytes32 statement = AttestationStatements.attestedValidators(fleetId, decision, expiry);
         _consumeDigest(MessageHashUtils.toTypedDataHash(_separatorOfCaller(), statement), expiry, signature);
 
@@ -181,7 +183,7 @@ contract Rotation is IRotation, SwarmGoverned {
     /// @inheritdoc IRotation
     function attestations() public view returns (address) {
         if (address(_attestations) != address(0) || _predecessor == address(0)) return address(_attestations);
-        // Earlier contracts have no such function.
+        // The call fails if the predecessor is an older version without this function.
         (bool success, bytes memory answer) = _predecessor.staticcall(abi.encodeCall(IRotation.attestations, ()));
         return success ? abi.decode(answer, (address)) : address(0);
     }
@@ -233,7 +235,8 @@ contract Rotation is IRotation, SwarmGoverned {
         return otherAnchor.rotation();
     }
 
-    /// @dev The EIP-712 domain of the caller, as a contract of this mesh. Never asked of the caller, which could lie.
+    /// @dev Returns the caller's EIP-712 domain separator in this mesh. It is computed here, because the caller could
+    /// report a false value.
     function _separatorOfCaller() private view returns (bytes32) {
         (bytes1 fields, string memory name, string memory version, , , , ) = this.eip712Domain();
         return MessageHashUtils.toDomainSeparator(fields, name, version, block.chainid, msg.sender, _meshId);
@@ -245,7 +248,8 @@ contract Rotation is IRotation, SwarmGoverned {
         if (address(log) != address(0) && !log.requiresAttestedValidators()) log = IAttestationLog(address(0));
     }
 
-    /// @dev The log outlasts registries, so the account must still be the candidate of its device.
+    /// @dev The attestation log survives moves, so also check that the current registry lists the account as the
+    /// attested device's candidate.
     function _isAttested(IAttestationLog log, address account) private view returns (bool) {
         bytes32 operator = log.attestedOperatorOf(account);
         return operator != 0 && registry.candidateOf(operator) == account;
@@ -272,7 +276,7 @@ contract Rotation is IRotation, SwarmGoverned {
         weight = CandidateWeight.weightOf(stake, minimum, measurement.qualityOf(rank), reputation.scoreOf(account));
     }
 
-    /// @dev The turn that leads to `epoch`. Reverts unless it is under way.
+    /// @dev Returns the rotation that selects the committee of `epoch`. Reverts unless that rotation is in progress.
     function _requireTurn(uint64 epoch) private view returns (Turn storage turn_) {
         turn_ = _turn;
         if (turn_.epoch != epoch || !isFrozen()) revert WrongTurn(epoch, isFrozen() ? turn_.epoch : 0);

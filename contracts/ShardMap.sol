@@ -14,7 +14,7 @@ import {Statements} from "./libraries/Statements.sol";
 
 /// @title Implements {IShardMap}
 contract ShardMap is IShardMap, Adoption {
-    /// @dev Three slots: all fields except the two hashes share one.
+    /// @dev Occupies three storage slots: one for each hash, and one for all other fields.
     struct Record {
         Map map;
         bytes32 holdersHash;
@@ -120,7 +120,7 @@ contract ShardMap is IShardMap, Adoption {
         _requireRegistrar(fleetId, false);
         Scope.requireValid(scope);
         bytes32 scopeHash = keccak256(bytes(scope));
-        _requireSooner(until, scopeLimit(fleetId, scopeHash));
+        _requireSooner(until, _scopeLimit[fleetId][scopeHash]);
 
         _scopeLimit[fleetId][scopeHash] = until;
         emit ScopeLimited(fleetId, scope, until);
@@ -130,7 +130,7 @@ contract ShardMap is IShardMap, Adoption {
     function limitDevice(IFleetRegistry.Batch calldata batch, uint64 index, uint48 until) external {
         _requireRegistrar(batch.fleetId, false);
         _requireInBatch(batch, index);
-        _requireSooner(until, deviceLimit(batch.fleetId, index));
+        _requireSooner(until, _deviceLimit[batch.fleetId][index]);
 
         _deviceLimit[batch.fleetId][index] = until;
         emit DeviceLimited(batch.fleetId, index, until);
@@ -159,13 +159,15 @@ contract ShardMap is IShardMap, Adoption {
     }
 
     /// @inheritdoc IShardMap
-    /// @dev Has no effect once the swarm has cancelled a grant or transferred a fleet here: the former registrar keeps
-    /// its rights at the predecessor.
+    /// @dev Has no effect once {IFleetRegistry-trustsFormerRegistrars} is false.
     function adopt(uint64 fleetId, uint64[] calldata subjects) external {
         _requireSuccessor();
         _registrarOf(fleetId);
-        if (fleets.decisionCount() != 0) return;
+        if (!fleets.trustsFormerRegistrars()) return;
         bool isMoved = _hasOffice();
+        // Stop copying once the group keys differ. Retired group keys, or keys from a recovery by a replaced root key,
+        // can take over any fleet at the predecessor.
+        if (isMoved && !_isOfSameKeys()) return;
         for (uint256 i = 0; i < subjects.length; i++) {
             if (isMoved) _adoptRestrictions(fleetId, subjects[i]);
             else _adoptVersions(fleetId, subjects[i]);
@@ -175,18 +177,18 @@ contract ShardMap is IShardMap, Adoption {
     /// @inheritdoc IShardMap
     function latestVersion(uint64 fleetId, uint64 subject) public view returns (uint32 version) {
         version = _latestVersion[fleetId][subject];
-        // Devices refuse older versions, so numbers continue even if the map was not copied.
+        // Devices reject older versions, so continue the predecessor's numbering even if the map was not copied.
         if (version == 0 && _isAdopted(fleetId)) return IShardMap(_predecessor).latestVersion(fleetId, subject);
     }
 
     /// @inheritdoc IShardMap
-    function scopeLimit(uint64 fleetId, bytes32 scopeHash) public view returns (uint48 until) {
+    function scopeLimit(uint64 fleetId, bytes32 scopeHash) external view returns (uint48 until) {
         until = _scopeLimit[fleetId][scopeHash];
         if (until == 0 && _isAdopted(fleetId)) return IShardMap(_predecessor).scopeLimit(fleetId, scopeHash);
     }
 
     /// @inheritdoc IShardMap
-    function deviceLimit(uint64 fleetId, uint64 index) public view returns (uint48 until) {
+    function deviceLimit(uint64 fleetId, uint64 index) external view returns (uint48 until) {
         until = _deviceLimit[fleetId][index];
         if (until == 0 && _isAdopted(fleetId)) return IShardMap(_predecessor).deviceLimit(fleetId, index);
     }
@@ -226,10 +228,14 @@ contract ShardMap is IShardMap, Adoption {
     function _adoptVersions(uint64 fleetId, uint64 subject) private {
         uint32 latest = IShardMap(_predecessor).latestVersion(fleetId, subject);
         if (latest == 0) revert NoSuchVersion(fleetId, subject, latest);
+        // A number without a map comes from an even earlier deployment, where a former registrar may have raised it.
+        (Map memory newest, , ) = _formerMap(fleetId, subject, latest);
+        if (newest.version == 0) return;
         uint32 copied = adoptedVersion[fleetId][subject];
         uint32 oldest = _oldestCopied(latest);
 
-        // Versions of an earlier copy end here once they are not among the newest two: they are not followed any more.
+        // Invalidate previously copied versions that are no longer among the newest two, because later restrictions of
+        // them would not be copied.
         for (uint32 version = _oldestCopied(copied); version <= copied && version < oldest; version++) {
             _invalidate(fleetId, subject, version);
         }
@@ -243,8 +249,8 @@ contract ShardMap is IShardMap, Adoption {
         emit MapAdopted(fleetId, subject, latest);
     }
 
-    /// @dev Only copied versions: a later number means different versions here and at the predecessor. Emits the events
-    /// of the changes, since readers ignore the predecessor's after the move.
+    /// @dev Copies shortenings and invalidations, but only of copied versions: higher numbers denote unrelated versions
+    /// in the two contracts. Emits events again, because readers ignore the predecessor's events after the move.
     function _adoptRestrictions(uint64 fleetId, uint64 subject) private {
         uint32 copied = adoptedVersion[fleetId][subject];
         for (uint32 version = _oldestCopied(copied); version <= copied; version++) {
@@ -259,7 +265,8 @@ contract ShardMap is IShardMap, Adoption {
         }
     }
 
-    /// @dev The previous version may be in its grace period, or serve until the newest begins.
+    /// @dev The version before the newest is copied too: it may be in its grace period, or active until the newest
+    /// begins.
     function _oldestCopied(uint32 newest) private pure returns (uint32) {
         return newest > 1 ? newest - 1 : 1;
     }
@@ -279,12 +286,17 @@ contract ShardMap is IShardMap, Adoption {
 
     function _postVersion(uint64 fleetId, uint64 subject, Map calldata map, bytes calldata holders) private {
         uint32 expected = latestVersion(fleetId, subject) + 1;
-        if (map.version != expected) revert WrongVersion(map.version, expected);
+        if (map.version != expected) {
+            // A former registrar can raise the predecessor's version at any time. The first version here may therefore
+            // have a lower number, so that a number stays valid while its shards are generated.
+            bool isFirstHere = _latestVersion[fleetId][subject] == 0;
+            if (!isFirstHere || map.version == 0 || map.version > expected) revert WrongVersion(map.version, expected);
+        }
         _checkMap(map);
         _checkHolders(holders);
 
-        _latestVersion[fleetId][subject] = expected;
-        _records[fleetId][subject][expected] = Record({map: map, holdersHash: keccak256(holders)});
+        _latestVersion[fleetId][subject] = map.version;
+        _records[fleetId][subject][map.version] = Record({map: map, holdersHash: keccak256(holders)});
         emit MapRotated(fleetId, subject, map, holders);
     }
 
@@ -344,8 +356,10 @@ contract ShardMap is IShardMap, Adoption {
         }
     }
 
+    /// @param limit The limit that was set at this contract. The predecessor's limit must not be used, because a former
+    /// registrar could set it to block limits here. Event readers keep enforcing a limit from before the move.
     function _requireSooner(uint48 until, uint48 limit) private view {
-        // A limit in the past does not affect versions that began after it, so a new one may follow.
+        // A limit that has passed does not affect versions that began after it, so a later limit may then be set.
         if (until == 0 || (limit > block.timestamp && until >= limit)) revert NotSooner(limit);
     }
 }

@@ -25,8 +25,8 @@ abstract contract SwarmStatements is MeshContract, ISwarmStatements {
         if (!_groupKeys().verify(digest, signature)) revert InvalidSwarmSignature(digest);
     }
 
-    /// @dev Verifies an order-free statement in this contract's own domain, and marks it as used. In a domain shared
-    /// with a predecessor, anyone could use it up there.
+    /// @dev Verifies a single-use statement without a sequence number, and marks it as used. The statement is signed in
+    /// this contract's own domain: in a domain shared with a predecessor, anyone could submit it there.
     function _consumeStatement(
         bytes32 structHash,
         uint64 expiry,
@@ -36,7 +36,8 @@ abstract contract SwarmStatements is MeshContract, ISwarmStatements {
         _consumeDigest(digest, expiry, signature);
     }
 
-    /// @dev As {_consumeStatement}, for the digest of a statement in any domain.
+    /// @dev Checks the expiry and the swarm's signature of a statement digest in any domain, and marks the digest as
+    /// used.
     function _consumeDigest(bytes32 digest, uint64 expiry, BLS12381.G2Point calldata signature) internal {
         if (block.timestamp > expiry) revert StatementExpired(expiry, block.timestamp);
         if (!_groupKeys().verify(digest, signature)) revert InvalidSwarmSignature(digest);

@@ -7,33 +7,42 @@ import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 import {MeshContract} from "./MeshContract.sol";
 import {SwarmStatements} from "./SwarmStatements.sol";
 import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
+import {IGenerations} from "./interfaces/IGenerations.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
+import {IKeyCeremony} from "./interfaces/IKeyCeremony.sol";
+import {IRootSuccession} from "./interfaces/IRootSuccession.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
 import {GenesisRules} from "./libraries/GenesisRules.sol";
 import {P256Signature} from "./libraries/P256Signature.sol";
+import {RootStatements} from "./libraries/RootStatements.sol";
 import {Statements} from "./libraries/Statements.sol";
 import {Successors} from "./libraries/Successors.sol";
 
 /// @title Implements {ITrustAnchor}
 contract TrustAnchor is ITrustAnchor, SwarmStatements {
-    /// @dev Limits within which these contracts can take over. Predecessors before release 4 record neither the
-    /// generation nor the time of a naming, so the successor enforces both.
+    /// @dev The key generation and the deadline within which the mesh can move here. The successor enforces both,
+    /// because predecessors before release 4 do not record when or by which generation a successor was named.
     struct Window {
         uint64 generation;
         uint64 until;
-        /// @dev Whether {renewNaming} has replaced the expiry that the predecessor has.
+        /// @dev Whether {renewNaming} has overridden the expiry stored at the predecessor.
         bool isRenewed;
     }
 
-    /// @dev Longest time from a naming to the move. Registrars wait meanwhile.
+    /// @dev Maximum time between naming a successor and completing the move. Registrars have to wait during this time.
     uint256 private constant NAMING_LIFETIME = 7 days;
     /// @dev Longest time from the deployment to the move.
     uint256 private constant DEPLOYMENT_LIFETIME = 30 days;
+    uint256 private constant MAXIMUM_CERTIFICATE_LENGTH = 4096;
 
     bytes32 private immutable _rootX;
     bytes32 private immutable _rootY;
+    /// @dev The root key in force at the deployment. If the predecessor replaces it later, the mesh cannot move here.
+    bytes32 private immutable _inheritedX;
+    bytes32 private immutable _inheritedY;
+    uint64 private immutable _inheritedNumber;
 
     /// @inheritdoc ITrustAnchor
     bytes32 public immutable nonce;
@@ -44,11 +53,15 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     Contracts private _contracts;
     Parameters private _parameters;
     Successor private _successor;
-    /// @dev Programs recognise a later release by these slots and those of `_contracts`: they must not move.
+    /// @dev Clients read these storage slots and those of `_contracts` to recognise newer contract releases, so the
+    /// layout must not change.
     SignedGenesis private _signedGenesis;
     Window private _window;
     /// @dev Generation of the keys that named `_successor`.
     uint64 private _namingGeneration;
+    /// @dev Root keys that were installed at this anchor, oldest first.
+    RootLink[] private _rootLinks;
+    WaitingRoot private _waitingRoot;
 
     constructor(
         bytes32 rootX,
@@ -67,7 +80,11 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         _rootX = rootX;
         _rootY = rootY;
         nonce = nonce_;
-        // A naming of this address before the deployment may be that of any earlier generation.
+        (_inheritedX, _inheritedY, _inheritedNumber) = address(predecessor_) == address(0)
+            ? (rootX, rootY, 0)
+            : Successors.rootOf(predecessor_);
+        // Leave the window closed if this address was named as successor before its deployment: any earlier key
+        // generation may have named it.
         if (address(predecessor_) == address(0) || predecessor_.successor().anchor == address(this)) return;
         _window.generation = IGroupKeys(predecessor_.groupKeys()).generation();
         _window.until = uint64(block.timestamp + DEPLOYMENT_LIFETIME);
@@ -85,16 +102,21 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
             r: r,
             s: s
         });
-        _requireRoot(
-            Statements.genesis(
-                genesis.meshId,
-                signed.contractsHash,
-                signed.parametersHash,
-                keccak256(abi.encode(genesis.members)),
-                keccak256(abi.encode(genesis.registrars))
+        // The root cannot be replaced here before the genesis.
+        _requireSignature(
+            _ownDigest(
+                Statements.genesis(
+                    genesis.meshId,
+                    signed.contractsHash,
+                    signed.parametersHash,
+                    keccak256(abi.encode(genesis.members)),
+                    keccak256(abi.encode(genesis.registrars))
+                )
             ),
             r,
-            s
+            s,
+            _inheritedX,
+            _inheritedY
         );
 
         if (_predecessor != address(0)) _signedGenesis = signed;
@@ -113,12 +135,65 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         uint64 last = _groupKeys().generation();
         if (generation == 0 || generation > last) revert UnknownGeneration(generation, last);
         bytes32 hash = keccak256(certificate);
-        bytes32 digest = _requireRoot(Statements.keyCertification(generation, hash), r, s);
-        if (statementUsed[digest]) revert StatementUsed(digest);
+        _consumeRootStatement(Statements.keyCertification(generation, hash), r, s);
 
-        statementUsed[digest] = true;
         _certificateHash[generation] = hash;
         emit KeysCertified(generation, hash, certificate);
+    }
+
+    /// @inheritdoc IRootSuccession
+    function renewRoot(bytes calldata certificate, bytes32 r, bytes32 s) external {
+        _requireOffice();
+        uint64 number = _consumeRootStatement(RootStatements.renewal(_hashOf(certificate)), r, s);
+
+        emit RootRenewed(number, certificate);
+    }
+
+    /// @inheritdoc IRootSuccession
+    function replaceRoot(
+        RootLink memory link,
+        bytes calldata certificate,
+        uint64 overlapUntil,
+        uint64 expiry,
+        bytes32 r,
+        bytes32 s,
+        BLS12381.G2Point calldata signature
+    ) external {
+        _requireReplaceable(link, certificate);
+        uint64 number = _requireNamed(link);
+        bytes32 request = _consumeStatement(
+            RootStatements.replacement(number, link, overlapUntil, expiry),
+            expiry,
+            signature
+        );
+        // Require the new key's signature too. The link of a cancelled request is public, so a thief of the group keys
+        // could otherwise reuse it to install a root key that has been lost.
+        _requireSignature(request, r, s, link.x, link.y);
+
+        if (!link.isSpare) return _putInForce(link, certificate, overlapUntil);
+        uint64 until = uint64(block.timestamp) + _parameters.recoverySeconds;
+        _waitingRoot = WaitingRoot(request, _groupKeys().generation(), until, overlapUntil, link);
+        emit RootReplacementRequested(number, request, link.certificateHash, until);
+    }
+
+    /// @inheritdoc IRootSuccession
+    function completeRootReplacement(bytes calldata certificate) external {
+        WaitingRoot memory waiting = waitingRoot();
+        if (waiting.request == 0) revert NoWaitingRoot();
+        if (block.timestamp <= waiting.until) revert RootStillWaiting(waiting.until, block.timestamp);
+        _requireReplaceable(waiting.link, certificate);
+
+        _putInForce(waiting.link, certificate, waiting.overlapUntil);
+    }
+
+    /// @inheritdoc IRootSuccession
+    function cancelRootReplacement(uint64 expiry, BLS12381.G2Point calldata signature) external {
+        bytes32 request = waitingRoot().request;
+        if (request == 0) revert NoWaitingRoot();
+        _consumeStatement(RootStatements.cancellation(request, expiry), expiry, signature);
+
+        _waitingRoot.request = 0;
+        emit RootReplacementCancelled(request);
     }
 
     /// @inheritdoc ITrustAnchor
@@ -146,7 +221,7 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
             revert NamingNotRenewable();
         }
         if (block.timestamp > expiry) revert StatementExpired(expiry, block.timestamp);
-        // An anchor of release 1 is the first of its mesh, so its domain is the lasting one.
+        // A release 1 anchor is always the mesh's first anchor, so it has the domain that {_digest} uses.
         bytes32 digest = _digest(Statements.successor(block.chainid, address(this), _meshId, expiry));
         IGroupKeys keys = _formerKeys();
         if (!keys.verify(digest, signature)) revert InvalidSwarmSignature(digest);
@@ -169,6 +244,26 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     /// @inheritdoc ITrustAnchor
     function rootKey() external view returns (bytes32 x, bytes32 y) {
         return (_rootX, _rootY);
+    }
+
+    /// @inheritdoc IRootSuccession
+    function currentRoot() public view returns (bytes32 x, bytes32 y, uint64 number) {
+        uint256 count = _rootLinks.length;
+        if (count == 0) return (_inheritedX, _inheritedY, _inheritedNumber);
+        RootLink storage link = _rootLinks[count - 1];
+        return (link.x, link.y, _inheritedNumber + uint64(count));
+    }
+
+    /// @inheritdoc IRootSuccession
+    function rootLink(uint64 number) public view returns (RootLink memory none) {
+        if (number == 0 || number > _inheritedNumber + _rootLinks.length) return none;
+        if (number <= _inheritedNumber) return ITrustAnchor(_predecessor).rootLink(number);
+        return _rootLinks[number - _inheritedNumber - 1];
+    }
+
+    /// @inheritdoc IRootSuccession
+    function waitingRoot() public view returns (WaitingRoot memory none) {
+        if (_waitingRoot.request != 0 && _waitingRoot.generation == _groupKeys().generation()) return _waitingRoot;
     }
 
     /// @inheritdoc ITrustAnchor
@@ -298,11 +393,64 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         return IGroupKeys(ITrustAnchor(_predecessor).groupKeys());
     }
 
-    /// @dev Verifies the root CA's signature in this contract's own domain: in the lasting domain, a statement for
-    /// another anchor of the mesh would be valid here too.
-    function _requireRoot(bytes32 structHash, bytes32 r, bytes32 s) private view returns (bytes32 digest) {
-        digest = _ownDigest(structHash);
-        if (!P256Signature.verify(digest, r, s, _rootX, _rootY)) revert InvalidRootSignature(digest);
+    /// @dev Verifies the root CA's signature and marks the statement as used. It is signed in this contract's own
+    /// domain: in the domain that all anchors of the mesh share, it could be replayed at another anchor.
+    /// @return The number of the root key.
+    function _consumeRootStatement(bytes32 structHash, bytes32 r, bytes32 s) private returns (uint64) {
+        bytes32 digest = _ownDigest(structHash);
+        (bytes32 x, bytes32 y, uint64 number) = currentRoot();
+        _requireSignature(digest, r, s, x, y);
+        if (statementUsed[digest]) revert StatementUsed(digest);
+
+        statementUsed[digest] = true;
+        return number;
+    }
+
+    function _requireSignature(bytes32 digest, bytes32 r, bytes32 s, bytes32 x, bytes32 y) private view {
+        if (!P256Signature.verify(digest, r, s, x, y)) revert InvalidRootSignature(digest);
+    }
+
+    /// @dev Returns the sequence number of the new root key. Reverts if the key was used before, or the current root
+    /// key has not signed `link`.
+    function _requireNamed(RootLink memory link) private view returns (uint64) {
+        (bytes32 x, bytes32 y, uint64 last) = currentRoot();
+        // Comparing x is enough: the private keys of two points with the same x are equal or negations of each other.
+        for (uint64 i = 0; i <= last; i++) {
+            if (link.x == (i == 0 ? _rootX : rootLink(i).x)) revert RootKeyUsed(link.x);
+        }
+        _requireSignature(_digest(RootStatements.succession(last + 1, link)), link.r, link.s, x, y);
+        return last + 1;
+    }
+
+    /// @dev Reverts unless this is the mesh's current anchor. Changing the root key after a move would make
+    /// {hasMovedOn} false again.
+    function _requireOffice() private view {
+        if (_groupKeys().epoch() == 0 || hasMovedOn()) revert AnchorNotInOffice();
+    }
+
+    /// @dev The root cannot be replaced during a recovery, because the group keys that approve the replacement may be
+    /// stolen.
+    function _requireReplaceable(RootLink memory link, bytes calldata certificate) private view {
+        _requireOffice();
+        IGenerations generations = IGenerations(IKeyCeremony(_contracts.ceremony).generations());
+        if (generations.recovery().isUnderWay()) revert RootNeededForRecovery();
+        bytes32 hash = _hashOf(certificate);
+        if (hash != link.certificateHash) revert WrongRootCertificate(hash);
+    }
+
+    function _putInForce(RootLink memory link, bytes calldata certificate, uint64 overlapUntil) private {
+        _rootLinks.push(link);
+        _waitingRoot.request = 0;
+        // Cancel a pending move, whose genesis the old root key signed. The entry must be deleted, because members read
+        // it directly from storage.
+        if (_isMove(_successor)) delete _successor;
+        uint64 number = _inheritedNumber + uint64(_rootLinks.length);
+        emit RootReplaced(number, certificate, link.isSpare, link.r, link.s, overlapUntil);
+    }
+
+    function _hashOf(bytes calldata certificate) private pure returns (bytes32 hash) {
+        hash = keccak256(certificate);
+        if (certificate.length > MAXIMUM_CERTIFICATE_LENGTH) revert WrongRootCertificate(hash);
     }
 
     /// @dev Returns `predecessorAnchor`. Reverts unless it is zero or an anchor of this mesh with an accepted genesis.

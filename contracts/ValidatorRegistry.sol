@@ -39,18 +39,19 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     mapping(bytes32 operator => address account) public candidateOf;
 
     mapping(address account => Validator validator) private _validators;
-    /// @dev One slot for both, since slashing moves wei from one to the other within the gas budget of a complaint. All
-    /// existing wei fit into 96 bits.
+    /// @dev Both totals share a storage slot, so that slashing fits into a complaint's gas budget. The entire ether
+    /// supply fits into 96 bits.
     uint128 private _totalStake;
     uint128 private _totalBurnt;
     mapping(bytes32 keyHash => bool taken) private _blsKeyTaken;
     mapping(bytes32 tlsPin => address account) private _tlsPinOwner;
     address[] private _candidates;
-    /// @dev Number of the predecessor's candidates that were processed, and of those that it had when copying began.
+    /// @dev How many of the predecessor's candidates were processed, and how many existed when copying began.
     uint64 private _adopted;
     uint64 private _adoptionEnd;
-    /// @dev End of the term for an offence that was judged here, if there is a predecessor. A copied term must not
-    /// protect the stake here: an offender could buy one with the rest of its former stake.
+    /// @dev End of a jail term imposed by this registry; used only if there is a predecessor. A jailed account is not
+    /// slashed again, but a copied term must not give that protection: an offender could get itself jailed cheaply at
+    /// the predecessor.
     mapping(address account => uint64 until) private _sentencedUntil;
 
     constructor(ITrustAnchor anchor_, IGroupKeys groupKeys_) SwarmGoverned(anchor_, groupKeys_) {}
@@ -123,7 +124,8 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         if (account == address(0) || candidateOf[operator] != account) revert NotCandidate(account);
 
         delete candidateOf[operator];
-        // A later withdrawal must not free the operator of the replacement.
+        // Clear the operator, so that this account's later withdrawal does not delete the replacement's `candidateOf`
+        // entry.
         removed.operator = 0;
         if (removed.state == State.Active) _exit(account);
         else if (removed.state == State.Admitted) removed.state = State.Exited;
@@ -138,8 +140,8 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         uint64 expiry,
         BLS12381.G2Point calldata signature
     ) external {
-        // Devices combine the signature, in the domain that they know. Only the account itself can use it, in any
-        // deployment.
+        // Use the mesh's original EIP-712 domain, because the device combines the signature and knows only that domain.
+        // The statement is valid in every deployment, but only for the account that it names.
         _consumeDigest(_digest(Statements.deviceAdmission(msg.sender, index, expiry)), expiry, signature);
         IFleetRegistry(anchor.fleets()).takeCandidate(batch, index);
 
@@ -214,7 +216,8 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     function withdraw() external nonReentrant {
         Validator storage self = _requireState(State.Exiting);
         if (groupKeys.isBound(msg.sender)) revert InOffice(msg.sender);
-        // Evidence about its last acts while bound remains valid for at most one unbonding time from now.
+        // The account still had a seat when it exited. Start unbonding now, because evidence against it stays valid for
+        // up to one unbonding period.
         if (self.withdrawable == 0) return _startUnbonding(msg.sender);
         if (block.timestamp < self.withdrawable) revert StillBonded(self.withdrawable, block.timestamp);
 
@@ -247,9 +250,10 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         if (_predecessor != address(0)) _sentencedUntil[account] = until;
         _jail(account, until);
 
-        // Paid at the base fee, which the chain burns: nobody recovers stake by reporting itself. Gas estimation runs
-        // with a base fee of 0 and must take the same steps, hence the minimum of 1. Contracts are not paid for
-        // calldata: they call from memory, where a byte costs almost nothing, and may report often in one transaction.
+        // Refund the reporter's gas at the base fee, which the chain burns, so that an offender gains nothing by
+        // reporting itself. The minimum of 1 makes gas estimation, where the base fee is 0, take the same path.
+        // Contracts get no refund for calldata: it costs them almost nothing, and they can report many times in one
+        // transaction.
         uint256 gasSpent = gasBefore - gasleft();
         if (msg.sender == tx.origin && msg.sender.code.length == 0) {
             gasSpent += TRANSACTION_GAS + DATA_GAS * Math.min(msg.data.length, MAXIMUM_EVIDENCE);
@@ -333,19 +337,20 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         return otherAnchor.registry();
     }
 
-    /// @dev Copies a candidate that is unknown here, or else a later jail term.
-    /// @param isListed Whether the caller has the account from the predecessor, and not from the sender.
+    /// @dev Copies a candidate from the predecessor. For a candidate that is already known here, copies only a longer
+    /// jail term.
+    /// @param isListed True if the account was read from the predecessor, not supplied by the sender.
     function _adoptCandidate(address account, bool isListed) private {
         Validator memory known = IValidatorRegistry(_predecessor).validator(account);
         if (_validators[account].state != State.None) {
-            // A term that is over may have ended here by {unjail}.
+            // Skip expired jail terms: the account may already have called {unjail} here.
             if (known.jailedUntil > block.timestamp && _isFromBeforeMove(known.jailedUntil)) {
                 _jail(account, known.jailedUntil);
             }
             return;
         }
         bool isStaying = known.state == State.Admitted || known.state == State.Active;
-        // An exiting member stays in office, and the move may need it.
+        // Copy committee members even if they are exiting, because the move may need their stake.
         bool isCopied = (isListed && isStaying) || _isInFormerOffice(account);
         // A removed member has no operator.
         if (!isCopied || known.operator == 0 || candidateOf[known.operator] != address(0)) return;
@@ -354,22 +359,22 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         _jail(account, known.jailedUntil);
     }
 
-    /// @dev After the move, ceremonies at the predecessor admit nobody here. The caller {closeAdoption} is still part
-    /// of the move.
+    /// @dev Whether `account` is in the committee that moves here. Later committees of the predecessor are ignored:
+    /// once a committee is in office here, only the accounts that {closeAdoption} passes during the move qualify.
     function _isInFormerOffice(address account) private view returns (bool) {
         if (_hasOffice()) return msg.sender == address(groupKeys) && account != address(0);
         return IGroupKeys(anchor.predecessor().groupKeys()).seatOf(account) != 0;
     }
 
-    /// @dev Whether a term at the predecessor can be for an offence before the move: its evidence counts for one
-    /// unbonding time, and the term lasts another. The predecessor does not know of TLS keys that were replaced here,
-    /// so a thief of one could otherwise keep its owner in jail.
+    /// @dev Whether a jail term at the predecessor may be for an offence before the move: evidence is valid for one
+    /// unbonding period, and the term lasts another. Later terms are ignored, because the predecessor still accepts TLS
+    /// keys that were replaced here, so a stolen key could keep its owner jailed.
     function _isFromBeforeMove(uint64 until) private view returns (bool) {
         uint256 moved = groupKeys.move().time;
         return moved == 0 || until <= moved + 2 * uint256(anchor.predecessor().parameters().unbondingSeconds);
     }
 
-    /// @dev Never shortens a term.
+    /// @dev Jails `account` until `until`, unless it is already jailed for longer.
     function _jail(address account, uint64 until) private {
         if (until <= _validators[account].jailedUntil) return;
         _validators[account].jailedUntil = until;
@@ -382,8 +387,7 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         else _startUnbonding(account);
     }
 
-    /// @dev Starts unbonding of an account that no seat binds. None can bind it again, since exiting accounts get no
-    /// seat.
+    /// @dev Starts the unbonding period of an account that has no seat. An exiting account cannot get a seat again.
     function _startUnbonding(address account) private {
         uint64 withdrawable = uint64(block.timestamp) + anchor.parameters().unbondingSeconds;
         _validators[account].withdrawable = withdrawable;
@@ -456,7 +460,8 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         _blsKeyTaken[keyHash] = true;
     }
 
-    /// @dev The statement names the account, and its domain names this mesh and registry: a copied proof is worthless.
+    /// @dev Verifies the BLS proof of possession. The signed statement names the account, mesh and registry, so another
+    /// account cannot replay it.
     function _provesPossession(
         bytes32 keyHash,
         BLS12381.G1Point calldata key,
@@ -474,7 +479,8 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         _tlsPinOwner[tlsPin] = msg.sender;
     }
 
-    /// @dev Like the proof for the BLS key, a copied signature is worthless to another account.
+    /// @dev Verifies the TLS key's proof of possession. The signed statement names the account, so another account
+    /// cannot replay it.
     function _provesTlsPossession(bytes32 tlsPin, TlsKey calldata key) internal view virtual returns (bool) {
         return key.signed(_digest(Statements.tlsPossession(msg.sender, tlsPin)));
     }

@@ -1,6 +1,6 @@
 /*
  * The record and handshake layer of a DTLS 1.2 server with pre-shared keys (RFC 6347, RFC 7925), on mbed TLS 2.28 or 3.
- * It has no socket, file or timer: src/ca/coap/dtls/server.ts owns them, and decides which sessions exist.
+ * It has no socket, file or timer: src/coap/dtls/server.ts owns them, and decides which sessions exist.
  *
  * Commands arrive on the standard input, events leave on the standard output, both as
  *
@@ -24,7 +24,7 @@
 #include <psa/crypto.h>
 #endif
 
-/* These numbers are also in src/ca/coap/dtls/engine.ts. */
+/* These numbers are also in src/coap/dtls/engine.ts. */
 enum { VERSION = 1, SLOTS = 2048, KEY_LENGTH = 32, PEER_LENGTH = 64 };
 enum { BEGIN, RECEIVE, SEND, CLOSE, DROP };
 enum { READY, DATAGRAM, ACCEPTED, IDENTITY, OPEN, DATA, CLOSED };

@@ -1,5 +1,6 @@
 /** The exports of the package are complete: a program can name each type that it gets from them or gives to them. */
-import { readFileSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
@@ -17,7 +18,30 @@ import { codeOfCall } from "./errors.js";
 const inProject = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url));
 
 describe("the exports of the package", () => {
-  it("include each type that their declarations name; src/api/named is the place for others", async () => {
+  it("are listed by name, so that a new helper does not become public by accident", () => {
+    // A namespace may only be that of another list in this folder.
+    const wholeModule = /^export (type )?\*|^import (type )?\* as \w+ from "(?!\.\/)/m;
+    const files = readdirSync(inProject("src/api"), { recursive: true, encoding: "utf8" }).filter((name) =>
+      name.endsWith(".ts"),
+    );
+    expect(files).to.include("verify.ts");
+    expect(files.filter((name) => wholeModule.test(readFileSync(inProject(`src/api/${name}`), "utf8")))).to.deep.equal(
+      [],
+    );
+  });
+
+  it("still have the types of all released versions; test/cli/surface.test.ts checks the values", () => {
+    const released = readFileSync(inProject("test/released-types.txt"), "utf8").trim().split(/\r?\n/);
+    const lost = released.filter((line) => {
+      const [entry, name] = line.split(" ");
+      return !new RegExp(`^export [^;]*\\b${name}(,| })`, "m").test(
+        readFileSync(inProject(`src/api/${entry}.ts`), "utf8"),
+      );
+    });
+    expect(lost).to.deep.equal([]);
+  });
+
+  it("include each type that their declarations name", async () => {
     const { exports } = JSON.parse(readFileSync(inProject("package.json"), "utf8")) as {
       exports: Record<string, { types?: string }>;
     };
@@ -31,6 +55,24 @@ describe("the exports of the package", () => {
     );
     expect(files).to.have.length.of.at.least(6);
     expect(files.flatMap((file, i) => missing[i]!.map((type) => `${file} lacks ${type}`))).to.deep.equal([]);
+  });
+
+  it("have declarations that do not need valibot, which an installation lacks", () => {
+    const reached = new Set(
+      readdirSync(inProject("src/api"))
+        .filter((name) => name.endsWith(".ts"))
+        .map((name) => inProject(`dist/src/api/${name.replace(/ts$/, "d.ts")}`)),
+    );
+    // The loop also visits the entries that it adds.
+    for (const file of reached) {
+      for (const [, path = ""] of readFileSync(file, "utf8").matchAll(/(?:from |import\()"(\.[^"]*|valibot)"/g)) {
+        expect(path, `${file} exports a schema, or a type that is inferred from one`).not.to.match(
+          /valibot|encoding\/schema/,
+        );
+        reached.add(join(dirname(file), path.replace(/js$/, "d.ts")));
+      }
+    }
+    expect(reached.size).to.be.above(100);
   });
 
   it("have the base class of their errors, and the constants of their options, as values", () => {

@@ -4,12 +4,31 @@ import { posix, sep } from "node:path";
 
 import { expect } from "chai";
 
+/** The folders of `src`, lowest layer first. A folder imports only itself and folders of lower layers. */
+const LAYERS = [
+  ["base"],
+  ["committee"],
+  ["ca"],
+  ["est", "acme"],
+  ["coap", "fleet"],
+  ["operator"],
+  ["shards", "custody", "attestation"],
+  ["sealing"],
+  ["device", "chain"],
+  ["daemon", "explorer", "terminal"],
+  ["commands"],
+  ["local", "testing"],
+  ["api"],
+  ["demo"],
+  ["cli"],
+];
 /** Every validator runs these two, and the other parts build on them. */
 const REQUIRED_PARTS = ["committee", "ca"];
 const OPTIONAL_PARTS = ["shards", "sealing", "custody", "attestation"];
-const PARTS = [...REQUIRED_PARTS, ...OPTIONAL_PARTS];
-/** Folders that combine parts. */
-const PROGRAMS = ["daemon", "device", "local", "explorer", "cli", "demo", "testing", "api"];
+/** The enrolment protocols that a validator's CA serves. */
+const PROTOCOLS = ["est", "acme"];
+/** Folders that are divided into sides, such as `core` and `node`. */
+const PARTS = [...REQUIRED_PARTS, ...PROTOCOLS, ...OPTIONAL_PARTS];
 const PURE_BASE = ["statements", "crypto", "encoding", "collections"];
 
 interface Source {
@@ -81,13 +100,20 @@ function cyclesIn(targets: ReadonlyMap<string, Iterable<string>>): string[] {
 
 describe("architecture", () => {
   it("has a place for every folder of src, and a page for every part", () => {
-    expect(readdirSync("src")).to.have.members(["base", ...PARTS, ...PROGRAMS]);
+    expect(readdirSync("src")).to.have.members(LAYERS.flat());
     expect(PARTS.filter((part) => !existsSync(`src/${part}/README.md`))).to.deep.equal([]);
     expect(imports.filter(({ to }) => to !== undefined)).to.have.length.above(sources.size);
   });
 
-  it("has no part in base", () => {
-    expect(violations((from, to) => from.top === "base" && to.top !== "base")).to.deep.equal([]);
+  it("has imports that point only to lower layers", () => {
+    const layerOf = ({ top }: Source): number => LAYERS.findIndex((layer) => layer.includes(top));
+    expect(violations((from, to) => from.top !== to.top && layerOf(to) >= layerOf(from))).to.deep.equal([]);
+  });
+
+  it("has these layers in docs/architecture.md", () => {
+    const rows = [...readFileSync("docs/architecture.md", "utf8").matchAll(/^\| (\d+) \| [[`](\w+)/gm)];
+    const expected = LAYERS.flatMap((layer, at) => layer.map((folder) => `${at + 1} ${folder}`));
+    expect(rows.map(([, layer, folder]) => `${layer} ${folder}`)).to.deep.equal(expected);
   });
 
   it("has pure cores: no Node API, no chain library, and nothing that uses one", () => {
@@ -99,49 +125,21 @@ describe("architecture", () => {
 
   it("keeps the daemon side of a part from clients, and from other parts except for its published file", () => {
     const mayUse = (from: Source, to: Source): boolean => {
-      if (!isPart(from)) return ["daemon", "cli", "local", "demo"].includes(from.top);
-      if (from.top === to.top) return from.side === "node" || from.side === "cli";
+      if (!isPart(from)) return ["daemon", "commands", "local", "demo"].includes(from.top);
+      if (from.top === to.top || (PROTOCOLS.includes(from.top) && to.top === "ca")) return from.side === "node";
       return from.side === "node" && to.path === `${to.top}/node/published.ts` && REQUIRED_PARTS.includes(to.top);
     };
     expect(violations((from, to) => isSide(to, "node") && !mayUse(from, to))).to.deep.equal([]);
   });
 
-  it("has a committee that needs the CA only in its operators' tools", () => {
-    const isTool = ({ side }: Source): boolean => side === "client" || side === "cli";
-    const inDaemon = [...sources.values()].filter((source) => source.top === "committee" && !isTool(source));
-    const used = new Set(inDaemon.flatMap(({ path }) => [...loadedWith(path)]));
-    expect([...used].filter((path) => path.startsWith("ca/"))).to.deep.equal([]);
-    expect(violations((from, to) => inDaemon.includes(from) && to.top === "ca")).to.deep.equal([]);
-  });
-
-  it("lets only the commands of a part use commands and programs", () => {
-    const isAbove = (to: Source): boolean => PROGRAMS.includes(to.top) || isSide(to, "cli");
-    expect(violations((from, to) => isPart(from) && from.side !== "cli" && isAbove(to))).to.deep.equal([]);
-  });
-
-  it("lets only commands use an optional part from another part, except that sealing builds on shards", () => {
-    const isForeign = (from: Source, to: Source): boolean =>
-      OPTIONAL_PARTS.includes(to.top) && from.top !== to.top && !(from.top === "sealing" && to.top === "shards");
-    expect(violations((from, to) => isPart(from) && from.side !== "cli" && isForeign(from, to))).to.deep.equal([]);
-  });
-
-  it("has no cycle between parts, except through the commands of required parts and the committee's tools", () => {
-    const isExempt = (from: Source, to: Source): boolean =>
-      (REQUIRED_PARTS.includes(from.top) && from.side === "cli") ||
-      (from.top === "committee" && from.side === "client" && to.top === "ca");
-    const used = new Map(PARTS.map((part) => [part, new Set<string>()]));
-    for (const { from, to } of imports) {
-      if (to && isPart(to) && from.top !== to.top && !isExempt(from, to)) used.get(from.top)?.add(to.top);
-    }
-    expect(used.get("sealing")).to.include("shards");
-    expect(cyclesIn(used)).to.deep.equal([]);
+  it("builds sealing on shards, and on no other optional part", () => {
+    expect(
+      violations((from, to) => from.top === "sealing" && ["custody", "attestation"].includes(to.top)),
+    ).to.deep.equal([]);
   });
 
   it("keeps the demonstration and the package's exports out of what operators run", () => {
-    expect(violations((from, to) => to.top === "api" && from.top !== "demo" && from.top !== "api")).to.deep.equal([]);
-    expect(violations((from, to) => to.top === "demo" && from.top !== "demo")).to.deep.equal([
-      "cli/program.ts -> demo/start.ts",
-    ]);
+    expect(violations((from, to) => from.top === "cli" && to.top === "api")).to.deep.equal([]);
     expect([...loadedWith("cli/program.ts")].filter((path) => path.startsWith("demo/"))).to.deep.equal([]);
   });
 

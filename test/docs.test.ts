@@ -1,22 +1,17 @@
 /** Compares the documentation with the code. */
-import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { dirname, join, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
+import { generatedPages } from "../scripts/tooling/docs/generated.js";
 import { CLAIM, COSE_ALG, COSE_TYP, JOIN_METHOD, REVOCATION_REASON } from "../src/base/statements/cose.js";
 import { X509_OID } from "../src/base/statements/x509.js";
 import { DOMAIN_TYPE, STATEMENTS } from "../src/base/statements/eip712.js";
 import { quorumOf } from "../src/base/statements/quorum.js";
 import { DST, TAG } from "../src/base/statements/tags.js";
-import { scratchFolder } from "./base/runtime/scratch.js";
 import { releasedRoutes } from "./docs/released-routes.js";
-import { commandsPage } from "./docs/commands-page.js";
-import { errorsPage } from "./docs/errors-page.js";
-import { libraryPages } from "./docs/reference/library-pages.js";
-import { routesPage } from "./docs/reference/routes-page.js";
-import { settingsPage } from "./docs/reference/settings-files.js";
 import { run } from "./tools.js";
 
 const project = join(dirname(fileURLToPath(import.meta.url)), "..");
@@ -156,23 +151,11 @@ describe("docs/protocol", () => {
   });
 });
 
-describe("generated pages (UPDATE_DOCS=1 updates them)", () => {
-  const made: Readonly<Record<string, () => Promise<string> | string>> = {
-    "docs/commands.md": commandsPage,
-    "docs/errors.md": () => errorsPage(join(project, "src")),
-    "docs/reference/routes.md": routesPage,
-    "docs/reference/settings.md": settingsPage,
-  };
-  const compare = (page: string, text: string): void => {
-    if (process.env["UPDATE_DOCS"] !== undefined) writeFileSync(join(project, page), text);
-    expect(read(page), page).to.equal(text);
-  };
-  for (const [page, make] of Object.entries(made)) {
-    it(page, async () => compare(page, await make()));
-  }
-
-  it("docs/reference/library.md and its pages", async () => {
-    for (const [name, text] of libraryPages(project, await scratchFolder())) compare(`docs/reference/${name}`, text);
+describe("generated pages", () => {
+  it("match the sources", async () => {
+    const made = await generatedPages(project);
+    expect([...made.keys()]).to.include.members(["docs/commands.md", "docs/reference/library/verify.md"]);
+    for (const [page, text] of made) expect(read(page), `${page} is stale: run \`npm run docs\``).to.equal(text);
   });
 });
 
@@ -192,7 +175,8 @@ describe("pages for contributors", () => {
       .filter((name) => !name.includes("node_modules"))
       .map((name) => `/${top}/${name.replaceAll(sep, "/")}`),
   );
-  for (const page of ["CONTRIBUTING.md", join("docs", "architecture.md"), ...ofParts]) {
+  const internals = readdirSync(join(project, "docs", "internals")).map((name) => join("docs", "internals", name));
+  for (const page of ["CONTRIBUTING.md", join("docs", "architecture.md"), ...internals, ...ofParts]) {
     it(`${page} names only folders and source files that exist, also by the end of their paths`, () => {
       // The table of published vectors names folders outside the project.
       const text = read(page).replace(/^\| folder \| source \|\n(?:\|.*\n)+/m, "");

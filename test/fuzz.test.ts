@@ -6,6 +6,7 @@ import { expect } from "chai";
 
 import { SwarmkeepError } from "../src/base/statements/errors.js";
 import { attestationTargets } from "./attestation/evidence/fuzz-targets.js";
+import { bridgeTargets } from "./chain/bridge/fuzz-targets.js";
 import { certificateTargets } from "./ca/core/fuzz-targets.js";
 import { credentialTargets } from "./attestation/anonymous/fuzz-targets.js";
 import { custodyTargets } from "./custody/core/fuzz-targets.js";
@@ -48,7 +49,7 @@ const ATTACKED_ELSEWHERE: Readonly<Record<string, string>> = {
 function exportedDecoders(): string[] {
   const source = join(root, "src");
   return readdirSync(source, { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".ts") && !/(^|\/)(cli|demo|local)[/.]/.test(name))
+    .filter((name) => name.endsWith(".ts") && !/(^|\/)(cli|commands|terminal|demo|local)[/.]/.test(name))
     .flatMap((name) => [
       ...readFileSync(join(source, name), "utf8").matchAll(
         /^export (?:async )?(?:function|const) ((?:decode|parse)\w*)/gm,
@@ -81,6 +82,7 @@ describe("decoders with hostile inputs", () => {
     targets = [
       ...(await certificateTargets()),
       ...protocolTargets,
+      ...bridgeTargets,
       ...fleetIssuerTargets,
       ...replicationTargets,
       ...issuerKeyTargets,

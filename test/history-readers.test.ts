@@ -12,6 +12,8 @@ const sources = readdirSync("src", { recursive: true, encoding: "utf8" })
 const READERS: Readonly<Record<string, string>> = {
   "attestation/ledger/attestation-log.ts": "since a trusted head or a record's time; the block of a policy",
   "base/ledger/added-log.ts": "those of a log that was added after a snapshot",
+  "base/ledger/chain-trial.ts": "one recent block",
+  "base/ledger/checked-history.ts": "those of its caller, and on to the final block",
   "base/ledger/endpoint.ts": "those of its caller",
   "base/ledger/late-records.ts": "the newest 8,192",
   "base/ledger/mesh-history.ts": "those of its caller",
@@ -19,8 +21,8 @@ const READERS: Readonly<Record<string, string>> = {
   "base/ledger/node-history.ts": "samples",
   "base/ledger/source.ts": "those of its caller",
   "base/ledger/state-follower.ts": "since a snapshot; all if there is none",
-  "committee/client/mesh/mesh-state.ts": "since a snapshot; all if the mesh is young or there is none",
-  "committee/client/proposals/kinds/grant.ts": "that of its own transaction",
+  "committee/client/mesh-state.ts": "since a snapshot; all if the mesh is young or there is none",
+  "operator/proposals/kinds/grant.ts": "that of its own transaction",
   "custody/client/directory-updates.ts": "backwards, as far as the node has them",
   "demo/rotation-story.ts": "those of a mesh of minutes",
   "explorer/chain.ts": "those of its caller",
@@ -33,7 +35,7 @@ const READS_EVENTS = /\bqueryFilter\(|\.getLogs\(|send\("eth_getLogs"|\blogsOf\(
 describe("readers of history", () => {
   it("are only the known ones", () => {
     const readers = sources.filter(({ text }) => READS_EVENTS.test(text)).map(({ path }) => path);
-    expect(readers).to.include("committee/client/mesh/mesh-state.ts");
+    expect(readers).to.include("committee/client/mesh-state.ts");
     expect(readers.filter((path) => !(path in READERS))).to.deep.equal([]);
   });
 
@@ -45,10 +47,10 @@ describe("readers of history", () => {
   it("replay everything only for commands that show the past", () => {
     const callers = sources.filter(({ text }) => /\b(readWholeHistory|readRotationHistory)\(/.test(text));
     expect(callers.map(({ path }) => path)).to.have.members([
-      "committee/cli/beacon.ts",
-      "committee/cli/validator/rewards.ts",
-      "committee/client/mesh/mesh-state.ts",
-      "committee/client/mesh/rotation-history.ts",
+      "commands/committee/beacon.ts",
+      "commands/validator/rewards.ts",
+      "committee/client/mesh-state.ts",
+      "operator/mesh/rotation-history.ts",
     ]);
   });
 });

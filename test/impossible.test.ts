@@ -99,7 +99,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     ],
     "ca/core/issuance-rules.test.ts": ["is refused for a revoked device, enrolling or renewing"],
     "e2e/outages.test.ts": [
-      "a revocation hidden by a validator's only node does not lead to a signature: the state is proven",
+      "a validator whose only node hides a revocation stops signing, with a message, until it has read it",
     ],
   },
   "a stale head passes as fresh": {
@@ -175,7 +175,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     ],
   },
   "a coordinator of custodians learns a secret, forges a result, or replays an order": {
-    "custody/client/ordering.test.ts": [
+    "custody/client/delegated-operations.test.ts": [
       "does not learn the secret that decrypts",
       "is followed by the next one if it is away or forges a result, and leaves out custodians that lie",
       "gets nothing from the others but what was ordered, as often as the client permits",
@@ -213,9 +213,10 @@ const LINES: Readonly<Record<string, Tries>> = {
     ],
   },
   "f members make a record of a machine that did not ask, or a false verdict": {
-    "attestation/client/attestation.test.ts": [
+    "device/attestation/attestation.test.ts": [
       "succeeds with f members that sign something else or nothing, and not with more",
-      "with evidence or a policy that the device did not sign",
+      "with a policy that the device did not sign",
+      "with evidence that the device did not sign",
     ],
   },
   "evidence of a machine counts for another subject, key, mesh or time": {
@@ -223,7 +224,7 @@ const LINES: Readonly<Record<string, Tries>> = {
       "is about evidence for one subject, key, mesh, policy and revocation head",
     ],
     "attestation/evidence/policy.test.ts": ["does not judge evidence that is bound to something else"],
-    "attestation/client/attestation.test.ts": ["is refused with evidence for another nonce, before anything is sent"],
+    "device/attestation/attestation.test.ts": ["is refused with evidence for another nonce, before anything is sent"],
   },
   "expired collateral or a debug build passes a policy that does not allow it": {
     "attestation/evidence/kinds.test.ts": ["is refused if its certificates are not valid at the time"],
@@ -240,9 +241,9 @@ const LINES: Readonly<Record<string, Tries>> = {
   },
   "a share or key is written unencrypted or logged": {
     "custody/client/custody-keys.test.ts": ["have no unencrypted share on a disk"],
-    "custody/cli/import.test.ts": ["writes the key to no file, and prints it nowhere"],
+    "commands/custody/import.test.ts": ["writes the key to no file, and prints it nowhere"],
     "base/runtime/sealed-file.test.ts": ["never contain the secret, and cannot be read once the sealing key is erased"],
-    "ca/client/device/keystore.test.ts": ["contains no unencrypted key"],
+    "ca/client/provisioning/keystore.test.ts": ["contains no unencrypted key"],
     "base/runtime/log.test.ts": ["contain no field with the name of a secret, at any depth"],
     "base/ledger/endpoint.test.ts": ["sends user and password in a header, and contains them in no error"],
   },
@@ -276,7 +277,7 @@ const LINES: Readonly<Record<string, Tries>> = {
       "allow one for each kind and number, the same again, and no other after a restart",
       "contain no vote that could not be stored, also when it is repeated",
     ],
-    "ca/client/device/keystore.test.ts": ["returns identity and further keys after a restart"],
+    "ca/client/provisioning/keystore.test.ts": ["returns identity and further keys after a restart"],
   },
   "a nonce of the P-256 issuer signs twice, or an owner's split view or substitution reveals the key": {
     "base/crypto/ecdsa/impossible.test.ts": [
@@ -304,7 +305,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     "ca/node/callers.test.ts": [
       "A P-256 leaf without a valid twin renews or revokes anything: impossible on a validator's port",
     ],
-    "ca/node/acme/server-revocation.test.ts": [
+    "acme/node/server-revocation.test.ts": [
       "A P-256 leaf without a valid twin renews or revokes anything: impossible by ACME",
     ],
   },

@@ -46,6 +46,13 @@ const RULES: readonly Rule[] = [
     allowed: { "base/runtime/retry.ts": "the mechanism" },
   },
   {
+    name: "count of equal answers",
+    use: "agreedByMoreThan",
+    pattern: /\.(find|filter)\(\s*\([^\n]*=> \w+\.filter\([^\n]*\)\.length > (\w+\.)*f\b/,
+    examples: ["heard.find((one) => heard.filter((other) => other === one).length > f)"],
+    allowed: {},
+  },
+  {
     name: "delay",
     use: "pause or Clock.sleep",
     pattern: /await new Promise\(\(resolve\) => setTimeout\(|\bsetTimeout\b[^}\n]*\} from "node:timers\/promises"/,
@@ -60,7 +67,7 @@ const RULES: readonly Rule[] = [
     use: "during",
     pattern: /\\r\\u001b\[|\.(clearLine|cursorTo)\(/,
     examples: [String.raw`stderr.write("\r\u001b[K")`],
-    allowed: { "cli/shared/status-line.ts": "the mechanism" },
+    allowed: { "terminal/status-line.ts": "the mechanism" },
   },
   {
     name: "queue",
@@ -96,8 +103,38 @@ const RULES: readonly Rule[] = [
     },
   },
   {
+    name: "reader of JSON",
+    use: "readJson, tryJson or readEdited with a schema",
+    pattern: /\bJSON\.parse\b|\.json\(\)/,
+    examples: ["JSON.parse(text) as State", "await response.json()"],
+    allowed: {
+      "base/encoding/schema.ts": "the mechanism",
+      "base/statements/json.ts": "decodes the escapes of one string",
+      "explorer/views/contracts/types.ts": "checks the syntax of a form's field in a browser",
+      "explorer/views/api/page.tsx": "shows any answer as text",
+      "explorer/web/data.ts": "the page and its server are one build, and share their types",
+    },
+  },
+  {
+    name: "way to give an answer a type",
+    use: "readAnswer with a schema",
+    pattern: /\.send\(.*\)\) as |\b(answer|fields|body)( \?\? \{\}\))? as (\{|Record<|unknown as \w+Settings)/,
+    examples: ['(await endpoint.send("eth_accounts")) as string[]', "(answer ?? {}) as { id: number }"],
+    allowed: { "explorer/web/data.ts": "the page and its server are one build, and share their types" },
+  },
+  {
+    name: "import of the schema library",
+    use: "base/encoding/schema.ts",
+    pattern: /from "valibot"|\/valibot\.js"/,
+    examples: ['import * as v from "valibot";'],
+    allowed: {
+      "base/encoding/valibot.ts": "the bundled entry; an installation lacks the package",
+      "base/encoding/schema.ts": "the mechanism",
+    },
+  },
+  {
     name: "check for a JSON object",
-    use: "isJsonObject or JsonFields",
+    use: "isJsonObject or a schema",
     pattern: /typeof (\w+) [!=]== "object" (&&|\|\|) \1 [!=]== null (&&|\|\|) !?Array\.isArray\(\1\)/,
     examples: ['typeof value === "object" && value !== null && !Array.isArray(value)'],
     allowed: { "base/statements/json.ts": "the mechanism" },

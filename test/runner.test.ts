@@ -72,6 +72,22 @@ describe("the pool of jobs", () => {
     for (const name of ["second", "third"]) await startedAfter(name);
     expect(await results).to.deep.equal(["one", "other", "alone", "compiler", "contracts", "first", "second", "third"]);
   });
+
+  it("runs an exclusive job beside no other, as soon as the job that it needs has ended", async () => {
+    const events: string[] = [];
+    const job = (name: string, more = {}) => ({
+      ...more,
+      run: async () => {
+        events.push(name);
+        await setImmediate();
+        events.push(`${name} ends`);
+      },
+    });
+    const bundler = job("bundler");
+    const jobs = [job("other"), bundler, job("campaign", { isExclusive: true, after: bundler })];
+    await runJobs(jobs, { all: 3, scenarios: 2 }, () => undefined);
+    expect(events).to.deep.equal(["bundler", "bundler ends", "campaign", "campaign ends", "other", "other ends"]);
+  });
 });
 
 describe("the plan of a run", () => {

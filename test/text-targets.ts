@@ -1,37 +1,39 @@
 /** Decoders of text files and settings that people and other programs write (see fuzz-target.ts). */
-import { decodeProvisioning, encodeProvisioning } from "../src/ca/client/device/provisioning.js";
+import { decodeProvisioning, encodeProvisioning } from "../src/ca/client/provisioning/provisioning.js";
+import { SERVER_LIMIT_RANGES } from "../src/base/net/server-limits.js";
+import { parseLimits } from "../src/base/net/limit-settings.js";
 import { parseAddress } from "../src/base/ledger/address.js";
 import { parseBase64Body, parseBasicCredentials } from "../src/base/net/est-body.js";
 import { decodeError, encodeError } from "../src/base/net/error-body.js";
 import { formatEndpoint, parseEndpoint, parseListen } from "../src/base/net/endpoint.js";
-import { parseInterfaces } from "../src/ca/nearby/mdns/links.js";
-import { decodeRecord } from "../src/ca/client/registrar/batch-folder.js";
-import { ADMISSION } from "../src/committee/client/proposals/kinds/admission.js";
-import { parseMember, parseRegistrar } from "../src/committee/client/mesh/genesis.js";
-import { GRANT } from "../src/committee/client/proposals/kinds/grant.js";
-import { CANCELLATION } from "../src/committee/client/proposals/kinds/cancellation.js";
-import { parseProposal } from "../src/committee/client/proposals/kinds.js";
-import { REKEY } from "../src/committee/client/proposals/kinds/rekey.js";
-import { RESIZE } from "../src/committee/client/proposals/kinds/resize.js";
-import { SUCCESSOR } from "../src/committee/client/proposals/kinds/successor.js";
-import { LOCAL_PARAMETERS, formatParameters, parseParameters } from "../src/committee/client/mesh/parameters.js";
+import { parseInterfaces } from "../src/base/net/mdns/links.js";
+import { decodeRecord } from "../src/fleet/batch-folder.js";
+import { ADMISSION } from "../src/operator/proposals/kinds/admission.js";
+import { parseMember, parseRegistrar } from "../src/operator/mesh/genesis.js";
+import { GRANT } from "../src/operator/proposals/kinds/grant.js";
+import { CANCELLATION } from "../src/operator/proposals/kinds/cancellation.js";
+import { parseProposal } from "../src/operator/proposals/kinds.js";
+import { REKEY } from "../src/operator/proposals/kinds/rekey.js";
+import { RESIZE } from "../src/operator/proposals/kinds/resize.js";
+import { SUCCESSOR } from "../src/operator/proposals/kinds/successor.js";
+import { LOCAL_PARAMETERS, formatParameters, parseParameters } from "../src/committee/client/parameters.js";
 import { parseCustodian, parseTarget } from "../src/custody/client/new-key.js";
 import { parseUser } from "../src/custody/core/users.js";
 import { formatTokenFile, parseTokenFile } from "../src/committee/client/token-file.js";
 import { parseHours } from "../src/custody/core/hours.js";
-import { parseCount, parseDuration } from "../src/base/runtime/option-values.js";
+import { parseCount, parseDuration, parseFleet } from "../src/base/runtime/option-values.js";
 import { parseEther } from "../src/base/statements/ether.js";
 import { formatNetworkKey, parseNetworkKey } from "../src/shards/store/ipfs-node.js";
 import { SwarmkeepError } from "../src/base/statements/errors.js";
 import { parseJsonObject } from "../src/base/statements/json.js";
 import { decodeText } from "../src/base/statements/text.js";
-import { parseNetwork } from "../src/ca/node/acme/addresses.js";
-import { parseJson, parseJws } from "../src/ca/node/acme/jws.js";
-import { parseAcmeSettings } from "../src/ca/node/acme/settings.js";
+import { parseNetwork } from "../src/acme/node/addresses.js";
+import { parseJson, parseJws } from "../src/acme/node/jws.js";
+import { parseAcmeSettings } from "../src/acme/node/settings.js";
 import { keySecret } from "./device/device-fixture.js";
 import { TestMesh } from "./device/mesh-fixture.js";
 import { type FuzzTarget, fuzzTarget } from "./fuzz-target.js";
-import { AcmeClient } from "./ca/node/acme/acme-client.js";
+import { AcmeClient } from "./acme/node/acme-client.js";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -74,10 +76,12 @@ export async function textTargets(): Promise<readonly FuzzTarget[]> {
     textTarget("parseUser", "device:258", parseUser),
     textTarget("parseEther", "0.5 ETH", parseEther),
     textTarget("parseAddress", account, (text) => parseAddress(text, "--to")),
+    textTarget("parseFleet", "16", parseFleet),
     textTarget("parseCount", "16", (text) => parseCount(text, "--count", 1_000)),
     textTarget("parseHours", "mon-fri 08:00-18:00", parseHours),
     textTarget("parseDuration", "90m", (text) => parseDuration(text, "--for")),
     textTarget("parseInterfaces", "eth0,192.0.2.1", parseInterfaces),
+    textTarget("parseLimits", "connections=9000", (text) => parseLimits([text], SERVER_LIMIT_RANGES)),
     textTarget("parseListen", "127.0.0.1:0", parseListen),
     textTarget("parseNetwork", "10.20.0.0/16", parseNetwork),
     textTarget("parseAcmeSettings", "192.0.2.53:53", (text) => parseAcmeSettings({ acmeResolvers: [text] })),

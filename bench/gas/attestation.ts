@@ -14,7 +14,7 @@ import { gasOf } from "../../test/contracts/mesh.js";
 import { tableOfMillion } from "../attestation-costs.js";
 import type { GasFigure } from "../figure.js";
 
-/** Gas of a batch after the first one, which pays for storage. */
+/** Returns the gas of a later batch. The first batch costs more, because it initialises storage. */
 async function gasOfBatch(records: bigint): Promise<number> {
   const { mesh, log } = await withLog(await network.create());
   const root = sha256("0x00");

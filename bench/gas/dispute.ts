@@ -22,7 +22,7 @@ async function gasOfDispute(half: GroupName): Promise<number> {
   return Number(gasUsed);
 }
 
-/** For the BLS12-381 share. */
+/** A dispute about the BLS12-381 share. */
 export const dispute17: GasFigure = {
   operation: "dispute17",
   goal: 320_000,
@@ -31,7 +31,7 @@ export const dispute17: GasFigure = {
   measure: () => gasOfDispute("g1"),
 };
 
-/** For the Ed25519 share, for which there is no precompile. */
+/** A dispute about the Ed25519 share, for which there is no precompile. */
 export const disputeEd25519: GasFigure = {
   operation: "disputeEd25519",
   goal: 320_000,

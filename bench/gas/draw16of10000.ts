@@ -3,7 +3,9 @@ import { keccak256, toUtf8Bytes } from "ethers";
 import { deploySortition, weightsOf } from "../../test/contracts/sortition-fixture.js";
 import type { GasFigure } from "../figure.js";
 
-/** With distinct weights; includes storing the committee, but not verifying the beacon. */
+/**
+ * Draws 16 of 10,000 candidates with distinct weights. Includes storing the committee, but not verifying the beacon.
+ */
 export const draw16of10000: GasFigure = {
   operation: "draw16of10000",
   goal: 300_000,

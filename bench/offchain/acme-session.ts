@@ -6,11 +6,11 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { makeCertificateRequest } from "../../src/ca/core/x509/csr-proofs.js";
-import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
-import type { AcmeCredential } from "../../src/ca/client/registrar/acme-credential.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/provisioning/identity.js";
+import type { AcmeCredential } from "../../src/fleet/acme-credential.js";
 import { systemCode } from "../../src/base/runtime/errors.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
-import { AcmeClient } from "../../test/ca/node/acme/acme-client.js";
+import { AcmeClient } from "../../test/acme/node/acme-client.js";
 
 /** Attempts of a request that is answered with Retry-After or `badNonce`, or whose connection is closed. */
 const ATTEMPTS = 20;
@@ -37,7 +37,7 @@ interface OrderState {
 }
 
 export class AcmeSession {
-  /** Requests that it had to repeat. */
+  /** The number of requests that this client retried. */
   repeated = 0;
   readonly #client = new AcmeClient();
   readonly #agent: Agent;

@@ -6,7 +6,7 @@ import { meshLabel, scopeDomain } from "../../src/base/encoding/x509/x509-names.
 import { pem } from "../../src/base/encoding/pem.js";
 import { DEVICE_SCOPE } from "../../src/demo/fleet-story.js";
 import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
-import { makeAcmeCredential } from "../../src/ca/client/registrar/acme-credential.js";
+import { makeAcmeCredential } from "../../src/fleet/acme-credential.js";
 import { type NameServer, startNameServer } from "../../test/e2e/name-server.js";
 import { eventually } from "../../test/e2e/waiting.js";
 import type { OffchainFigure } from "../figure.js";

@@ -8,7 +8,7 @@ import { p256 } from "@noble/curves/nist.js";
 import { getBytes, toBeHex, toQuantity } from "ethers";
 import { network } from "hardhat";
 
-import { AttestationBook } from "../../src/attestation/ledger/attestation-book.js";
+import { AttestationLogState } from "../../src/attestation/ledger/attestation-log-state.js";
 import { hashHeader } from "../../src/base/ledger/block-header.js";
 import { Endpoint } from "../../src/base/ledger/endpoint.js";
 import { placesOf } from "../../src/base/ledger/places.js";
@@ -31,7 +31,7 @@ import { type TlsIdentity, tlsIdentity } from "../../src/base/net/tls-identity.j
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { silentLogger } from "../../src/base/runtime/log.js";
 import type { MeshFile } from "../../src/base/runtime/mesh-file.js";
-import { ShardBook } from "../../src/shards/ledger/shard-book.js";
+import { ShardMapState } from "../../src/shards/ledger/shard-map-state.js";
 import { BLOCK_SECONDS, DAY_BLOCKS, applyMadeUp, madeUpDay } from "../../test/base/ledger/support/made-up-history.js";
 import { serve } from "../../test/base/ledger/support/serve.js";
 import { TEST_MESH } from "../../test/base/runtime/test-mesh-file.js";
@@ -72,7 +72,7 @@ export async function agedMesh(days: number): Promise<AgedMesh> {
   const endpoint = new Endpoint({ url: real.url, chainId: mesh.chainId });
   const source = new LedgerSource({ endpoints: [endpoint], ownNode: true, finalityBlocks: 0 });
   const places = await placesOf(anchor, endpoint.provider);
-  const projection = new Projection().register(MeshRecords).register(ShardBook).register(AttestationBook);
+  const projection = new Projection().register(MeshRecords).register(ShardMapState).register(AttestationLogState);
   const { finalised } = await readState({ source, places, mesh: named, projection });
   source.close();
   await real.close();
@@ -97,11 +97,18 @@ export async function agedMesh(days: number): Promise<AgedMesh> {
 
   const model = (await on.provider.request({ method: "eth_getBlockByNumber", params: ["latest", false] })) as object;
   const timeOf = (number: number): number => rates.start + BLOCK_SECONDS * number;
-  const headerOf = (number: number) => {
-    const fields = { ...model, number: toQuantity(number), timestamp: toQuantity(timeOf(number)) };
-    return { ...fields, hash: hashHeader(fields, "") };
-  };
   const number = Math.ceil(((days + 1) * DAY_BLOCKS) / SNAPSHOT_BLOCKS) * SNAPSHOT_BLOCKS;
+  const headers = new Map<number, { readonly hash: string }>();
+  const headerOf = (at: number): { readonly hash: string } => {
+    const known = headers.get(at);
+    if (known !== undefined) return known;
+    // Readers verify that the blocks after the snapshot are linked.
+    const link = at > number && { parentHash: headerOf(at - 1).hash };
+    const fields = { ...model, ...link, number: toQuantity(at), timestamp: toQuantity(timeOf(at)) };
+    const header = { ...fields, hash: hashHeader(fields, "") };
+    headers.set(at, header);
+    return header;
+  };
   const scope = { chainId: mesh.chainId, meshId: mesh.meshId, anchor, attestationLog: undefined };
   const archive = { block: (at: number) => Promise.resolve({ timestamp: timeOf(at) }) } as LedgerSource;
   const block = { number, hash: headerOf(number).hash, timestamp: timeOf(number) };

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
-import { createSealedKeystore } from "../../src/ca/client/device/keystore.js";
-import { createDeviceStore } from "../../src/ca/client/device/store.js";
+import { createSealedKeystore } from "../../src/ca/client/provisioning/keystore.js";
+import { createDeviceStore } from "../../src/device/store.js";
 import { PASSPHRASE, keySecret, openTestDevice } from "../../test/device/device-fixture.js";
 import { TestMesh } from "../../test/device/mesh-fixture.js";
 import type { OffchainFigure } from "../figure.js";

@@ -8,7 +8,7 @@ import {
   encodeAttestationRecord,
 } from "../../src/ca/core/attestation-record.js";
 import { toBytes } from "../../src/base/crypto/bytes.js";
-import { type LogPlace, readBatches } from "../../src/attestation/ledger/attestation-log.js";
+import { type LogLocation, readBatches } from "../../src/attestation/ledger/attestation-log.js";
 import { INTERFACES } from "../../src/base/ledger/contracts.js";
 import { Endpoint } from "../../src/base/ledger/endpoint.js";
 import { LedgerSource } from "../../src/base/ledger/source.js";
@@ -94,7 +94,7 @@ export const attestationCatchUpSeconds: OffchainFigure = {
       finalityBlocks: 1,
     });
     const blockNumber = BATCHES * BLOCKS;
-    const place: LogPlace = {
+    const place: LogLocation = {
       address: ADDRESS,
       separator,
       source: {

@@ -54,7 +54,7 @@ async function exchange(): Promise<void> {
     });
   }
   for (let i = 0; i < Number(statements); i++) blstBls.verify(PUBLIC_KEY, MESSAGE, blstBls.sign(SECRET, MESSAGE));
-  // Its own lease, and those of the others.
+  // Two writes: this member's own lease, and the other members' leases.
   for (let i = 0; i < 2; i++) await writeAtomically(file, MESSAGE);
 }
 

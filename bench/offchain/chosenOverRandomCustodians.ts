@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 import { createKey } from "../../src/custody/client/custody-keys.js";
 import { CustodianClient } from "../../src/custody/client/custodian-client.js";
-import { TrustBook } from "../../src/custody/client/trust-book.js";
+import { ReputationStore } from "../../src/custody/client/reputation-store.js";
 import { systemClock } from "../../src/base/runtime/clock.js";
 import type { ShareOperations } from "../../src/custody/node/share-operations.js";
 import { keysClient, newKey, startCustodians } from "../../test/custody/client/custodian-servers.js";
@@ -27,9 +27,9 @@ export const chosenOverRandomCustodians: OffchainFigure = {
   measure,
 };
 
-/** Knows nothing, so that a set is drawn for each operation, and waited for. */
-class RandomOrder extends TrustBook {
-  override async standings(custodians: readonly Uint8Array[]): ReturnType<TrustBook["standings"]> {
+/** Reports equal trust and random latencies, so that each operation picks random custodians and waits for them. */
+class RandomOrder extends ReputationStore {
+  override async standings(custodians: readonly Uint8Array[]): ReturnType<ReputationStore["standings"]> {
     return custodians.map(() => ({ trust: 1, latency: 1_000 + Math.random(), deviation: 0 }));
   }
 }

@@ -12,9 +12,9 @@ export interface StartRequest {
   readonly client: string;
 }
 
-/** Gives each custodian the share of its place. */
+/** Gives each custodian the key share for its position. */
 export interface KeepRequest {
-  /** In hexadecimal. */
+  /** The encoded key record, in hex. */
   readonly record: string;
 }
 
@@ -46,7 +46,7 @@ async function keep(record: KeyRecord): Promise<null> {
   return null;
 }
 
-// Only as a child process.
+// Messages arrive only when this file runs as a child process.
 process.on("message", (request: StartRequest | KeepRequest) => {
   const work = "record" in request ? keep(decodeRecord(Buffer.from(request.record, "hex"))) : start(request);
   void work.then((answer) => process.send?.(answer ?? "kept"));

@@ -54,7 +54,7 @@ const OPERATIONS: Record<
     kind: "p256",
     prepare: async (client, record) => () => client.signEcdsa(record, { message: randomBytes(32) }),
   },
-  // As for Ethereum, whose digests OpenSSL cannot verify through Node.
+  // Signs a raw digest, as Ethereum does. Node's OpenSSL API cannot verify such signatures.
   Secp256k1Sign: {
     kind: "secp256k1",
     prepare: async (client, record) => () => client.signEcdsa(record, { digest: randomBytes(32) }),
@@ -74,7 +74,7 @@ interface Setting {
   readonly records: ReadonlyMap<Operation, KeyRecord>;
   /** A bare request to the slowest of the fastest custodians that an operation needs. */
   request(): Promise<unknown>;
-  /** Of the client and all custodians, in milliseconds. */
+  /** Returns the CPU time of the client and all custodians, in milliseconds. */
   processorTime(): Promise<number>;
 }
 

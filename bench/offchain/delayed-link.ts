@@ -1,10 +1,10 @@
-/** Connections with the latency of a long way, on this machine. */
+/** A local TCP proxy that adds the latency of a long-distance link. */
 import { type AddressInfo, type Server, type Socket, connect, createServer } from "node:net";
 
 import { type Endpoint, formatEndpoint } from "../../src/base/net/endpoint.js";
 
 export interface Link {
-  /** Its local end. */
+  /** The address on which the proxy listens. */
   readonly endpoint: string;
   close(): void;
 }

@@ -1,14 +1,15 @@
 /** Seven validators over TLS behind slow links, and devices that know only their addresses. */
 import { type Agent, createAgent } from "../../src/device/agent.js";
-import { openSealedKeystore } from "../../src/ca/client/device/keystore.js";
+import { openSealedKeystore } from "../../src/ca/client/provisioning/keystore.js";
 import { tlsTransport } from "../../src/device/open.js";
-import { openDeviceStore } from "../../src/ca/client/device/store.js";
+import { openDeviceStore } from "../../src/device/store.js";
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { PASSPHRASE, makeDevice } from "../../test/device/device-fixture.js";
 import { checks } from "../../test/device/mesh-fixture.js";
 import { startTlsMesh } from "../../test/device/tls-mesh.js";
 import { removeScratchFolders } from "../../test/base/runtime/scratch.js";
 import { type Link, openLink } from "./delayed-link.js";
+import { addCoordinators } from "../../test/device/coordinators.js";
 
 const VALIDATORS = 7;
 
@@ -22,6 +23,7 @@ export interface DelayedMesh {
 /** @param roundTrip milliseconds between a device and each validator. */
 export async function withDelayedMesh<T>(roundTrip: number, work: (mesh: DelayedMesh) => Promise<T>): Promise<T> {
   const { mesh, close } = await startTlsMesh(VALIDATORS);
+  const members = await addCoordinators(mesh);
   const silent = new Set<string>();
   const links = await Promise.all(
     mesh.validators.map(({ endpoint }) => openLink(parseEndpoint(endpoint), roundTrip, () => silent.has(endpoint))),
@@ -54,6 +56,7 @@ export async function withDelayedMesh<T>(roundTrip: number, work: (mesh: Delayed
     for (const agent of agents) await agent.close();
     for (const link of links) link.close();
     await close();
+    for (const { issued } of members) await issued.close();
     await removeScratchFolders();
   }
 }

@@ -9,7 +9,7 @@ import { type SecureContext, createSecureContext } from "node:tls";
 
 import { enrolmentAttribute, makeCertificateRequest } from "../../src/ca/core/x509/csr-proofs.js";
 import { pem } from "../../src/base/encoding/pem.js";
-import { softwareIdentity } from "../../src/ca/client/device/identity.js";
+import { softwareIdentity } from "../../src/ca/client/provisioning/identity.js";
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import { HttpError, RemoteError } from "../../src/base/net/error-body.js";
 import { retry } from "../../src/base/runtime/retry.js";
@@ -20,7 +20,7 @@ import type { ProvisionedDevice } from "./provisioned-devices.js";
 import { scatteredDevices } from "./scattered-devices.js";
 
 export interface EstPort {
-  /** The field with its address in a validator's first line. */
+  /** The field in a validator's ready message that contains this port's address. */
   readonly name: "est" | "estP256";
   /** Trusts the root of its issuer. */
   readonly secureContext: SecureContext;

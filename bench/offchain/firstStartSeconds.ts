@@ -1,4 +1,4 @@
-/** What a newcomer waits for after `npm ci`: time from `npm start` to the first device with a certificate. */
+/** A newcomer's wait after `npm ci`: time from `npm start` to the first device with a certificate. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -31,7 +31,7 @@ export const firstStartSeconds: OffchainFigure = {
       throw new Error("it ended before a device had a certificate");
     } finally {
       child.kill("SIGINT");
-      // Until then the mesh writes into its folder.
+      // Wait for the mesh to exit before deleting its folder.
       child.stdout.resume();
       await ended;
       await rm(folder, { recursive: true, force: true });

@@ -1,5 +1,5 @@
 /**
- * What a validator costs under a flood of multicast questions on loopback, with all its other work: the highest of three
+ * A validator's load under a flood of multicast questions on loopback, with all its other work: the highest of three
  * kinds of flood. The kernel's delivery of a datagram counts for the sender there.
  */
 import { createSocket } from "node:dgram";
@@ -9,9 +9,9 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 import { encode } from "dns-packet";
 
 import type { LocalMesh } from "../../src/local/local-mesh.js";
-import { lookUp } from "../../src/ca/nearby/lookups.js";
-import { GROUP } from "../../src/ca/nearby/mdns/channel.js";
-import { SERVICE_TYPE } from "../../src/ca/nearby/mdns/service.js";
+import { lookUp } from "../../src/device/nearby/lookups.js";
+import { GROUP } from "../../src/base/net/mdns/channel.js";
+import { SERVICE_TYPE } from "../../src/base/net/mdns/service.js";
 import type { OffchainFigure } from "../figure.js";
 import { median } from "../ratio.js";
 import { withMesh } from "./local-mesh.js";

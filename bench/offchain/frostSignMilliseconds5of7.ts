@@ -1,4 +1,4 @@
-/** See frost-signer.ts. */
+/** Measures the time of one 5-of-7 FROST signature (see frost-signer.ts). */
 import type { OffchainFigure } from "../figure.js";
 import { frostSigner } from "./frost-signer.js";
 

@@ -1,5 +1,5 @@
 /**
- * What a validator costs while no device and no operator asks for anything: a committee of seven, each member in its
+ * A validator's load while no device and no operator asks for anything: a committee of seven, each member in its
  * own process, some time after it took office.
  */
 import { fork } from "node:child_process";
@@ -7,13 +7,13 @@ import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { LocalMesh } from "../../src/local/local-mesh.js";
-import { PUBLIC_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
+import { PUBLIC_PARAMETERS } from "../../src/committee/client/parameters.js";
 import type { OffchainFigure } from "../figure.js";
 import { median } from "../ratio.js";
 import { withMesh } from "./local-mesh.js";
 import { processorTime } from "./processor-time.js";
 
-/** Until the start's memory is released and most code is compiled. */
+/** Warm-up time, in which startup memory is released and most code is compiled. */
 const SETTLED_MILLISECONDS = 60_000;
 const MEASURED_MILLISECONDS = 60_000;
 const BLOCK_SECONDS = 12;
@@ -50,7 +50,7 @@ async function megabytes({ running }: LocalMesh, field: "VmRSS" | "RssAnon"): Pr
 
 function measureLocal(): Promise<Record<string, number>> {
   return withMesh({}, async (local) => {
-    // Head, committee list and checkpoint.
+    // A member signs three statements per interval: head, committee list and checkpoint.
     const { validator, bare } = await idlePercent(local, 3);
     return {
       idleValidatorCpuPercent: validator,

@@ -20,9 +20,9 @@ import { Endpoint } from "../../src/base/ledger/endpoint.js";
 import { LOCAL_CHAIN_ID, startLocalNode } from "../../src/base/ledger/local-node.js";
 import { hexNumber } from "../../src/base/ledger/source.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
-import { foundMesh } from "../../src/committee/client/mesh/founding.js";
-import { createOperatorFolder } from "../../src/committee/client/mesh/operator-folder.js";
-import { LOCAL_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
+import { foundMesh } from "../../src/operator/mesh/founding.js";
+import { createOperatorFolder } from "../../src/operator/mesh/operator-folder.js";
+import { LOCAL_PARAMETERS } from "../../src/committee/client/parameters.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { seconds } from "../ratio.js";
 

@@ -24,7 +24,7 @@ export const validatorInstalledMegabytes = installed("validatorInstalledMegabyte
 async function measure(options: readonly string[]): Promise<number> {
   const folder = await mkdtemp(join(tmpdir(), "swarmkeep-bench-"));
   try {
-    // What is built in the checkout has the contracts of tests as well.
+    // Package a fresh clone, because the checkout's build also contains the test contracts.
     const source = join(folder, "source");
     await run("git", ["clone", "--quiet", PROJECT, source]);
     await symlink(join(PROJECT, "node_modules"), join(source, "node_modules"));

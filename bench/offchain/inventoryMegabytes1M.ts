@@ -11,8 +11,8 @@ import { promisify } from "node:util";
 import { normalizeZ } from "@noble/curves/abstract/curve.js";
 import { p256 } from "@noble/curves/nist.js";
 
-import { openInventory } from "../../src/ca/client/registrar/inventory/inventory.js";
-import { createRegistrarFolder } from "../../src/ca/client/registrar/registrar-folder.js";
+import { openInventory } from "../../src/fleet/inventory/inventory.js";
+import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
 import type { OffchainFigure } from "../figure.js";
 import { withMesh } from "./local-mesh.js";
 

@@ -24,8 +24,7 @@ import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
 import { COSE_ALG, JOIN_METHOD } from "../../src/base/statements/cose.js";
 import { quorumOf } from "../../src/base/statements/quorum.js";
 import { IssuanceQueue } from "../../src/ca/node/issuing/queue.js";
-import { IssuedBook } from "../../src/ca/node/issuing/issued-book.js";
-import { type IssuingOptions, issue } from "../../src/ca/node/issuing/issuing.js";
+import { IssuedStore } from "../../src/ca/node/issuing/issued-store.js";
 import { meshContext } from "../../src/committee/node/mesh-context.js";
 import { Signer } from "../../src/committee/node/signing/signer.js";
 import { type FinalisedBlock, SigningStatus } from "../../src/committee/node/signing-status.js";
@@ -33,6 +32,8 @@ import { WordProver } from "../../src/ca/node/issuing/word-prover.js";
 import { type Holder, NOW, chainId, ed25519Holder, meshId, seed } from "../../test/ca/core/fixtures.js";
 import { type SharedKeys, sharedKeys } from "../../test/custody/core/shared-key-fixture.js";
 import { withoutHandover } from "../../test/ca/node/replication/without-handover.js";
+import { issue } from "../../src/ca/node/issuing/agent-requests.js";
+import type { IssuingOptions } from "../../src/ca/node/issuing/issuing.js";
 
 /** Devices of the batch; requests come in random order. */
 const FLEET = 65_536;
@@ -103,10 +104,10 @@ export async function openIssuingValidator(requests: number, x509Names?: readonl
     identity: await tlsIdentity(pkcs8),
     bls: blstBls,
     nowMilliseconds: () => performance.now(),
-    expectSpeaking: () => undefined,
+    assertCanSign: () => undefined,
   });
   const folder = await mkdtemp(join(tmpdir(), "swarmkeep-bench-"));
-  const issued = await IssuedBook.open(join(folder, "issued"));
+  const issued = await IssuedStore.open(join(folder, "issued"));
   const options: IssuingOptions = {
     context,
     signingStatus,

@@ -3,12 +3,19 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import type { Progress } from "../../src/cli/shared/progress.js";
+import type { Progress } from "../../src/terminal/progress.js";
 import { type Fleet, bringFleet } from "../../src/demo/fleet-story.js";
-import { type LocalMesh, type LocalMeshOptions, ROTATING, type Running, bringUp } from "../../src/local/local-mesh.js";
+import {
+  type LocalMesh,
+  type LocalMeshOptions,
+  ROTATING,
+  type Running,
+  bringUp,
+  nothingRunning,
+} from "../../src/local/local-mesh.js";
 import { stopAll } from "../../src/local/session.js";
 import { openWorkspace } from "../../src/local/workspace.js";
-import type { MeshParameters } from "../../src/committee/client/mesh/parameters.js";
+import type { MeshParameters } from "../../src/committee/client/parameters.js";
 
 const VALIDATORS = 7;
 
@@ -36,7 +43,7 @@ export async function withMesh<T>(
   const folder = await mkdtemp(join(tmpdir(), "swarmkeep-bench-"));
   const options = { role: "local-mesh", persist: false, fresh: true, validators };
   const workspace = await openWorkspace(join(folder, "mesh"), options);
-  const running: Running = { node: undefined, validators: [], closers: [], stop: new AbortController() };
+  const running: Running = nothingRunning();
   try {
     return await work(await bringUp(workspace, running, silent, { parameters, ...more }));
   } finally {

@@ -13,8 +13,8 @@ import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
 import { deviceCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
 import { pem } from "../../src/base/encoding/pem.js";
 import type { Agent } from "../../src/device/agent.js";
-import { softwareIdentity } from "../../src/ca/client/device/identity.js";
-import { DeviceTls } from "../../src/device/tls.js";
+import { softwareIdentity } from "../../src/ca/client/provisioning/identity.js";
+import { DeviceTls } from "../../src/device/tls/tls.js";
 import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js";
 import {
   certificateFields,

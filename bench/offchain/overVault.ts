@@ -4,7 +4,7 @@
  * have machines of their own, and are not counted. Rounds alternate between the servers, and the median counts.
  */
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
-import { range } from "../../src/ca/client/registrar/factory.js";
+import { range } from "../../src/fleet/factory.js";
 import { type LocalMesh, patiently } from "../../src/local/local-mesh.js";
 import type { OffchainFigure } from "../figure.js";
 import { installAgent } from "./agents.js";
@@ -16,7 +16,7 @@ import { scatteredDevices } from "./scattered-devices.js";
 import { type Vault, withVault } from "./vault.js";
 
 const CLIENTS = 10;
-/** Counted rounds. Another one comes first. */
+/** The number of measured rounds, after one that is discarded. */
 const ROUNDS = 3;
 /** Certificates by EST in a round, by the number of validators. Fewer leave more of V8's compiling in the figure. */
 const ROUND = { 4: 150, 7: 100, 16: 50 } as const;
@@ -83,6 +83,7 @@ async function compare(local: LocalMesh, vault: Vault, round: number): Promise<R
     renew: await renewals(local, devices.slice(byEst), byEst),
     twin: est(twins, few),
   };
+  for (let turn = 0; turn < WARM_UP; turn++) await ofSwarm(loads.renew);
   const costs: Record<string, Cost>[] = [];
   for (let turn = 0; turn < turns; turn++) {
     const own: Record<string, Cost> = {};

@@ -26,7 +26,7 @@ const LONGEST_MILLISECONDS = 3_600_000;
 const CLIENTS_AT_PEAK = 32;
 /** EST clients that connect in one turn of the event loop. Thousands would block it beyond the time limit of a handshake. */
 const BEGUN_AT_ONCE = 32;
-/** Share of a crowd after which fewer are left than the validators could serve. */
+/** Once this fraction of devices is served, too few remain to saturate the validators. */
 const CROWDED = 0.9;
 
 /**
@@ -35,7 +35,9 @@ const CROWDED = 0.9;
  */
 const agentsAtOnce = (count: number): number => Math.min(96, Math.ceil(count / 20));
 
-/** Returns the clock of an agent that runs only while it has a place, and functions that take and leave one. */
+/**
+ * Returns an agent clock that releases the agent's concurrency slot while it sleeps, and functions to manage the slot.
+ */
 function takingTurns(places: WorkQueue): { clock: Clock; take(): Promise<void>; leave(): void } {
   let leave = (): void => undefined;
   const take = (): Promise<void> =>
@@ -60,7 +62,7 @@ function takingTurns(places: WorkQueue): { clock: Clock; take(): Promise<void>; 
 /** Failed attempts of EST clients. */
 const failures: Failures = new Map();
 
-/** Prints the failures. @throws RangeError if the validators have put nobody off, so that there was no overload */
+/** Prints the failures. @throws RangeError if no request got status 503, which means that there was no overload */
 function expectOverload(): void {
   console.error(`failed attempts by status: ${JSON.stringify(Object.fromEntries(failures))}`);
   const wasOverloaded = failures.has(503);

@@ -57,7 +57,7 @@ export async function eachServersTime(
     const took = await seconds(async () => void (await work()));
     return { used: (await now()).map((time, i) => time - (before[i] as number)), took };
   };
-  // The least of three, since a server may still be busy with its start.
+  // Use the lowest of three idle samples, since a server may still be starting.
   let idle = pids.map(() => Infinity);
   for (let turn = 0; turn < 3; turn++) {
     const { used, took } = await during(() => sleep(IDLE_SECONDS * 1_000));

@@ -2,21 +2,16 @@
 import type { KeyObject } from "node:crypto";
 import { join } from "node:path";
 
-import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
-import type { Provisioning } from "../../src/ca/client/device/provisioning.js";
-import { readProvisioning } from "../../src/ca/client/device/store.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/provisioning/identity.js";
+import type { Provisioning } from "../../src/ca/client/provisioning/provisioning.js";
+import { readProvisioning } from "../../src/device/store.js";
 import { DEVICE_SCOPE, FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
 import { grantRegistrar } from "../../src/local/registrar.js";
-import type { BatchFolder } from "../../src/ca/client/registrar/batch-folder.js";
-import {
-  type ProvisioningContext,
-  provisionBatch,
-  range,
-  writeProvisioning,
-} from "../../src/ca/client/registrar/factory.js";
-import { nextBase, registerFleet } from "../../src/ca/client/registrar/registrar.js";
-import { type RegistrarFolder, batchesFolder } from "../../src/ca/client/registrar/registrar-folder.js";
+import type { BatchFolder } from "../../src/fleet/batch-folder.js";
+import { type ProvisioningContext, provisionBatch, range, writeProvisioning } from "../../src/fleet/factory.js";
+import { nextBase, registerFleet } from "../../src/fleet/registrar.js";
+import { type RegistrarFolder, batchesFolder } from "../../src/fleet/registrar-folder.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";

@@ -7,7 +7,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { provisionBatch } from "../../src/ca/client/registrar/factory.js";
+import { provisionBatch } from "../../src/fleet/factory.js";
 import type { MeshFile } from "../../src/base/runtime/mesh-file.js";
 import { openSealer } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";

@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 
-import { combinedFetch } from "../../src/shards/client/device/combined-fetch.js";
+import { combinedFetch } from "../../src/device/shards/combined-fetch.js";
 import { type Client, createClient } from "../../src/base/net/client.js";
 import { type RunningServer, startServer } from "../../src/base/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js";

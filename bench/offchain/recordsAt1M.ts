@@ -1,9 +1,8 @@
 /**
- * Four validators, each in its own process, that have the records of a million devices for a day. The records are
- * written into their databases, since signing them would take that day. One device in a hundred is revoked, and the
- * committee rotates. One member has no records, like a new one, and takes over all; another hashes its health statement.
- * Meanwhile devices of the million get certificates by EST, and agents of some behind it, whose claims are
- * the last to be taken over.
+ * Benchmarks four validator processes that store a day's records for a million devices. The records are inserted
+ * directly, since signing them would take a day. One percent of the devices is revoked, and the committee rotates. One
+ * member starts without records and must copy them all; another hashes its health statement. Meanwhile devices enrol by
+ * EST, and agents with the highest indexes, whose claims are copied last, request certificates.
  */
 import { copyFile, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { retry } from "../../src/base/runtime/retry.js";
 import { SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/base/ledger/snapshot.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
-import { IssuedBook } from "../../src/ca/node/issuing/issued-book.js";
+import { IssuedStore } from "../../src/ca/node/issuing/issued-store.js";
 import { FLEET_POLICY } from "../../src/demo/fleet-story.js";
 import type { Agent } from "../../src/device/agent.js";
 import { provideIssuer } from "../../src/local/local-issuer.js";
@@ -28,7 +27,7 @@ import { provisionFleet } from "./provisioned-devices.js";
 import { REVOKED_EVERY, explorerFigures, fetched, peakMegabytes, revokeOnePercent } from "./revoked-million.js";
 import { scatteredDevices } from "./scattered-devices.js";
 
-/** The rest of a million is the batch of the devices that ask. */
+/** Together with the batch of `ASKING` devices, this makes a million. */
 const DEVICES = 999_936;
 const ASKING = 64;
 /** Certificates of 12 hours are renewed three times a day; every second device has both forms. */
@@ -39,7 +38,7 @@ const QUOTA = 4;
 const BETWEEN_MILLISECONDS = 500;
 /** The handover goes on for longer, with pages of the same size. */
 const WATCHED_MILLISECONDS = 120_000;
-/** From the start of the rotation on. The million renews 35 times a second, which overloads two cores (docs/capacity.md). */
+/** The request load during the rotation. The real 35 renewals a second would overload two cores (docs/capacity.md). */
 const LOAD = { perSecond: 10, seconds: 150 } as const;
 const MAXIMUM_SECONDS = 1_800;
 const PARAMETERS = {
@@ -80,7 +79,7 @@ async function registerAsking(local: LocalMesh): Promise<Agent[]> {
 
 /** Writes 4.5 million claims and 3 million certificates. */
 async function fill(folder: string, devices: number, period: number): Promise<void> {
-  const book = await IssuedBook.open(folder);
+  const book = await IssuedStore.open(folder);
   const { store } = book;
   const numbers = "WITH RECURSIVE n(i) AS (SELECT CAST(?1 AS INTEGER) UNION ALL SELECT i + 1 FROM n WHERE i + 1 < ?2)";
   // Two devices have nine claims: six of the first, in both forms, and three of the second.
@@ -107,8 +106,8 @@ async function restartWithRecords(local: LocalMesh, devices: number, period: num
   for (const number of [2, 3])
     await copyFile(join(issuedOf(local, 1), "issued.sqlite"), join(issuedOf(local, number), "issued.sqlite"));
   for (const number of [1, 2, 3, 4]) {
-    // As after a term of a day: its certificates are requested at the next handover.
-    const book = await IssuedBook.open(issuedOf(local, number));
+    // Simulate a day in office, so that the next handover requests that day's certificates.
+    const book = await IssuedStore.open(issuedOf(local, number));
     await book.remember({ through: (period - 1) * DAY });
     await book.close();
   }
@@ -137,7 +136,7 @@ const note = (text: string): void => console.error(`${Date.now()} ${text}`);
 const peaksOf = ({ running }: LocalMesh): Promise<number[]> =>
   Promise.all(running.validators.map(({ pid }) => peakMegabytes(pid)));
 
-/** Lets one committee follow the other. */
+/** Runs one committee rotation. */
 async function rotate({ running, ledger }: LocalMesh): Promise<void> {
   const { groupKeys, rotation } = ledger.contracts;
   const epoch = await groupKeys.epoch();
@@ -262,7 +261,7 @@ const measure = (devices = DEVICES): Promise<Record<string, number>> =>
 const ROWS: readonly (readonly [operation: string, unit: string, goal?: number])[] = [
   [
     "validatorMegabytesAt1M",
-    "MB, the highest peak of four validators with a day's records of a million devices (4.5 million claims and 3 million certificates, written into their databases), during the revocation of 1 %, a rotation, a health statement, a snapshot and at least 2 minutes of the handover; from the rotation on, 10 devices a second ask by EST for 150 s and up to 2 by the agent, not 35",
+    "MB, the highest peak of four validators with a day's records of a million devices (4.5 million claims and 3 million certificates, written into their databases), during the revocation of 1 %, a rotation, a health statement, a snapshot and at least 2 minutes of the handover; from the rotation on, 10 devices a second ask by EST for 150 s and up to 2 by the agent, which is less than such a fleet's 35 a second",
     300,
   ],
   [
@@ -276,10 +275,13 @@ const ROWS: readonly (readonly [operation: string, unit: string, goal?: number])
   ],
   [
     "loopPauseMillisecondsAt1M",
-    "ms of its thread's processor time, the longest pause of a validator's event loop in that run, from its first certificate on",
+    "ms of its thread's processor time, the longest pause of a validator's event loop in the scenario of `validatorMegabytesAt1M`, from its first certificate on",
     100,
   ],
-  ["proofSeconds1M1pct", "s in that run from the last of 10,000 revocations to a compact proof that shows it"],
+  [
+    "proofSeconds1M1pct",
+    "s, in the scenario of `validatorMegabytesAt1M`, from the last of 10,000 revocations to a compact proof that shows it",
+  ],
   ["crlSeconds1M1pct", "s to a signed CRL that has it, with a quota of 4"],
   ["crlTwinSeconds1M1pct", "s to the P-256 twin of that CRL"],
   ["bundleBytes1M1pct", "bytes of the trust bundle of those four validators"],

@@ -8,9 +8,9 @@ import { Refusal } from "../../src/base/encoding/refusal.js";
 import type { Fleet } from "../../src/demo/fleet-story.js";
 import { type LocalMesh, until } from "../../src/local/local-mesh.js";
 import { withSender } from "../../src/committee/client/ledger.js";
-import { LOCAL_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
-import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
-import type { Validators } from "../../src/committee/client/swarm-signature.js";
+import { LOCAL_PARAMETERS } from "../../src/committee/client/parameters.js";
+import { revokeDevices } from "../../src/fleet/revocation.js";
+import type { Validators } from "../../src/ca/client/swarm-signature.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
@@ -32,7 +32,7 @@ export const revocationSeconds: OffchainFigure = {
   measure: () =>
     withLocalMesh(async (local, { registrar }) => {
       const times: number[] = [];
-      // Devices that are not enrolled: the first three are.
+      // Revoke devices that the demo has not enrolled; it uses the first three.
       for (let index = 10; index < 10 + TURNS; index++) {
         times.push(await seconds(() => revokeUntilRefused(local, registrar, index)));
       }

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 
 import { httpRequest } from "../../src/base/net/http-request.js";
 import { REVOCATION_REASON } from "../../src/base/statements/cose.js";
-import { partsToRevoke, revokeDevices } from "../../src/ca/client/registrar/revocation.js";
+import { partsToRevoke, revokeDevices } from "../../src/fleet/revocation.js";
 import { decodeDrlProof, drlPosition, isListed } from "../../src/ca/core/drl.js";
 import { decodeCrlTwin } from "../../src/ca/core/issuer/crl-twin.js";
 import { TWIN_PATH } from "../../src/ca/core/issuer/twin-api.js";
@@ -45,25 +45,35 @@ export async function fetched(
   return retry(ask, { milliseconds: 1000 * MAXIMUM_SECONDS, delayAfter: () => 1_000 });
 }
 
+export async function revokeAll(local: LocalMesh, indexes: readonly number[]): Promise<void> {
+  const { ledger } = local;
+  const registrar = await grantRegistrar(local, [], silent);
+  const { wallet } = registrar;
+  await withSender(ledger.endpoint, wallet, async (sender) => {
+    for (const part of partsToRevoke(indexes)) {
+      const request = { indexes: part, reason: REVOCATION_REASON.keyCompromise };
+      await patiently(async () => revokeDevices(ledger, await local.validators(), sender, wallet, request));
+    }
+  }).finally(() => registrar.close());
+}
+
+/** Returns a function that searches a list for a device's first serial of a period. */
+export function listsDevice({ mesh }: LocalMesh, index: number, period: number): (list?: Uint8Array) => boolean {
+  // Skip the first bytes, because a DER INTEGER omits leading zeros.
+  const serial = certificateSerial({ meshId: mesh.meshId, index, period, k: 0 }).subarray(2);
+  return (list = new Uint8Array()) => Buffer.from(list).includes(Buffer.from(serial));
+}
+
 /** Returns the last revoked device, and the figures of the lists. */
 export async function revokeOnePercent(
   local: LocalMesh,
   devices: number,
   period: number,
 ): Promise<{ last: number; figures: Record<string, number> }> {
-  const { ledger, mesh } = local;
   const indexes = Array.from({ length: Math.ceil(devices / REVOKED_EVERY) }, (_, i) => i * REVOKED_EVERY);
-  const { wallet } = await grantRegistrar(local, [], silent);
-  await withSender(ledger.endpoint, wallet, async (sender) => {
-    for (const part of partsToRevoke(indexes)) {
-      const request = { indexes: part, reason: REVOCATION_REASON.keyCompromise };
-      await patiently(async () => revokeDevices(ledger, await local.validators(), sender, wallet, request));
-    }
-  });
+  await revokeAll(local, indexes);
   const last = indexes.at(-1) as number;
-  // An INTEGER lacks leading zeros.
-  const serial = certificateSerial({ meshId: mesh.meshId, index: last, period, k: 0 }).subarray(2);
-  const hasLast = (list: Uint8Array = new Uint8Array()): boolean => Buffer.from(list).includes(Buffer.from(serial));
+  const hasLast = listsDevice(local, last, period);
   const begun = performance.now();
   const secondsUntil = (path: string, isWanted: (body: Uint8Array) => boolean): Promise<number> =>
     fetched(local, path, isWanted).then(() => (performance.now() - begun) / 1000);

@@ -38,7 +38,7 @@ export const enrolOverRoundTrip: OffchainFigure = {
 export const renewOverRoundTrip: OffchainFigure = {
   ...common,
   operation: "renewOverRoundTrip",
-  unit: "round trips from no connection to the next certificate in both forms, seven validators",
+  unit: "round trips from no connection to the next certificate in both forms, seven validators; round trips between validators are not counted",
   goal: 3,
   measure: roundTrips(async (agent) => {
     await agent.enrol();

@@ -5,10 +5,10 @@ import { treeKeccak } from "../../src/base/crypto/keccak.js";
 import { PackedTree } from "../../src/base/crypto/packed-tree.js";
 import { fromHex0x } from "../../src/base/encoding/hex.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
-import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
-import { range } from "../../src/ca/client/registrar/factory.js";
-import { grantOf } from "../../src/ca/client/registrar/grants.js";
-import { nextBase } from "../../src/ca/client/registrar/registrar.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/provisioning/identity.js";
+import { range } from "../../src/fleet/factory.js";
+import { grantOf } from "../../src/fleet/grants.js";
+import { nextBase } from "../../src/fleet/registrar.js";
 import { manifestLeaf } from "../../src/ca/core/manifest.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { DEVICE_SCOPE, FLEET_POLICY } from "../../src/demo/fleet-story.js";
@@ -21,7 +21,7 @@ import { type ProvisionedDevice, contextOf } from "./provisioned-devices.js";
 const STEP = 618_031;
 
 interface ScatteredBatch {
-  /** About a million. */
+  /** The number of devices, about a million. */
   readonly count: number;
   readonly policy: typeof FLEET_POLICY;
 }

@@ -14,7 +14,7 @@ const context = { domain: "bench", epoch: 1, associatedData: new Uint8Array() };
 const TURNS = 151;
 const COUNT = 8;
 
-/** Microseconds of this process, which other programs affect less than the time that passes. */
+/** Returns the CPU time of `work` in microseconds, which other programs affect less than wall-clock time. */
 async function processorTimeOf(work: () => Promise<void>): Promise<number> {
   const before = process.cpuUsage();
   await work();

@@ -4,7 +4,7 @@
  * has the code and the ledger's state of a validator, but no share and no servers (`started-reader.ts`).
  */
 import { execFile } from "node:child_process";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -23,6 +23,7 @@ async function start(mesh: AgedMesh, origin: "file" | "swarm"): Promise<{ calls:
   try {
     await writeMeshFile(join(folder, "mesh.json"), mesh.file);
     if (origin === "file") await writeSnapshotFile(join(folder, SNAPSHOT_FILE), mesh.snapshot);
+    if (origin === "file") await writeFile(join(folder, `${SNAPSHOT_FILE}.checked`), mesh.snapshot.hash);
     mesh.calls = 0;
     const { stdout } = await promisify(execFile)(process.execPath, [READER, join(folder, "mesh.json"), folder]);
     const facts = JSON.parse(stdout) as { origin: string; block: number; resident: number };

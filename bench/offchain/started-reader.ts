@@ -6,7 +6,7 @@
 import { join } from "node:path";
 
 import "../../src/daemon/daemon.js";
-import { AttestationBook } from "../../src/attestation/ledger/attestation-book.js";
+import { AttestationLogState } from "../../src/attestation/ledger/attestation-log-state.js";
 import { blockTime } from "../../src/base/ledger/block-time.js";
 import { MeshRecords } from "../../src/base/ledger/mesh-records.js";
 import { Projection } from "../../src/base/ledger/projection.js";
@@ -18,8 +18,9 @@ import { silentLogger as log } from "../../src/base/runtime/log.js";
 import { collectGarbage, limitHeapGrowth, limitYoungGeneration } from "../../src/base/runtime/memory.js";
 import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
 import { HistoryMark } from "../../src/committee/node/chain/history-mark.js";
-import { openEndpoints, openFollowedMesh } from "../../src/committee/node/chain/mesh-source.js";
-import { ShardBook } from "../../src/shards/ledger/shard-book.js";
+import { openFollowedMesh } from "../../src/committee/node/chain/mesh-source.js";
+import { ShardMapState } from "../../src/shards/ledger/shard-map-state.js";
+import { openEndpoints, sameAddress } from "../../src/base/ledger/endpoints/group.js";
 
 limitYoungGeneration();
 limitHeapGrowth();
@@ -27,8 +28,11 @@ const [meshFile = "", folder = ""] = process.argv.slice(2);
 const mesh = await readMeshFile(meshFile);
 const { signal } = new AbortController();
 const mark = new HistoryMark(join(folder, "finalised.json"));
-const { source, places } = await openFollowedMesh(mesh, openEndpoints(mesh), mark, { signal, log });
-const projection = new Projection().register(MeshRecords).register(ShardBook).register(AttestationBook);
+const { source, places } = await openFollowedMesh(mesh, [openEndpoints(mesh, { webSocketOf: sameAddress })], mark, {
+  signal,
+  log,
+});
+const projection = new Projection().register(MeshRecords).register(ShardMapState).register(AttestationLogState);
 let snapshot: EncodedSnapshot | undefined;
 const follower = new StateFollower({
   source,
@@ -53,7 +57,7 @@ for await (const { upToDate, through } of follower) {
   break;
 }
 source.close();
-// As a validator does after its start. Threads return the memory to the system.
+// Collect garbage as a validator does after startup, and wait for background threads to release the memory.
 collectGarbage();
 await new Promise((resolve) => setTimeout(resolve, 3_000));
 const facts = { origin: follower.start?.origin, block: snapshot?.block, bytes: snapshot?.content.length };

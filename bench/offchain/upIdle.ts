@@ -12,7 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import { openSqlite } from "../../src/base/runtime/sqlite.js";
-import { LOCAL_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
+import { LOCAL_PARAMETERS } from "../../src/committee/client/parameters.js";
 import { VOTE_SEGMENT_BYTES } from "../../src/committee/node/index.js";
 import { ChainStore, PARTS, SEGMENT } from "../../src/local/chain/chain-store.js";
 import { RETENTION } from "../../src/local/chain/kept-chain.js";
@@ -93,7 +93,7 @@ async function lastingRate(path: string, seconds: number): Promise<number> {
 function growthOf(name: string, rate: number): number {
   const { whole, saveEvery, states } = RETENTION;
   if (name.startsWith("chain/")) return rate * (whole + saveEvery + states + SEGMENT);
-  // An eighth more, until the next trim.
+  // The index exceeds its limit by up to an eighth between trims.
   if (name === "explorer/index.sqlite") return rate * RETAINED * LOCAL_PARAMETERS.headSeconds * (9 / 8);
   if (name.startsWith("logs/")) return Math.min(rate * MONTH, 2 * MAXIMUM_LOG_BYTES);
   if (name.includes("/votes/")) return Math.min(rate * MONTH, 2 * VOTE_SEGMENT_BYTES);
@@ -122,7 +122,7 @@ export const upIdle: readonly OffchainFigure[] = [
         for (const [name, size] of stopped) {
           parts.set(name, size + growthOf(name, Math.max(0, size - (before.get(name) ?? 0)) / seconds));
         }
-        // SQLite uses its logs again from 4 MB on, the index's from each trim on.
+        // SQLite reuses a write-ahead log once it reaches 4 MB; the index's log is reused after each trim.
         for (const [name, size] of running) if (name.endsWith("-wal")) parts.set(name, Math.max(size, 4.2e6));
         for (const [name, size] of parts) if (size > 1e6) console.error(`${(size / 1e6).toFixed(1)} MB ${name}`);
         return [...parts.values()].reduce((sum, size) => sum + size) / 1e6;

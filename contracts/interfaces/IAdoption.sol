@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.37;
 
-/// @title Functions of contracts that copy records of their predecessor when a mesh moves (docs/protocol.md, section
-/// 3.9)
+/// @title Functions of contracts that copy records of their predecessor when a mesh moves (docs/protocol/ledger.md,
+/// section 3.9)
 /// @notice Copying starts once the swarm has named this deployment as the successor, and ends when it takes over the
 /// office ({IGroupKeys-takeOver}). Any account may copy, in parts that fit into a transaction. The first part fixes how
 /// much is copied, so that later writes at the predecessor cannot delay the move. Revocations, holds, restrictions of

@@ -60,7 +60,7 @@ interface IAnonymousCredentials {
     function newest() external view returns (Newest memory);
     /// @notice Key `number`; all zero if there is none.
     function keyOf(uint64 number) external view returns (CredentialProof.Key memory);
-    /// @notice Whether key `number` is valid now. A key ends when it is replaced or its committee leaves office, but not
-    /// before the credentials that were issued until then: members issue them up to a quarter of a period in advance.
+    /// @notice Whether key `number` is valid now. After a key is replaced or its committee leaves office, it stays
+    /// valid until its credentials expire. Members issue credentials up to a quarter of a period in advance.
     function isInForce(uint64 number) external view returns (bool);
 }

@@ -4,11 +4,11 @@ pragma solidity ^0.8.37;
 import {BLS12381} from "../libraries/BLS12381.sol";
 import {ISwarmStatements} from "./ISwarmStatements.sol";
 
-/// @title Log of attestation records, fleets' appraisal policies, and holds of devices that fail or are silent
-/// @notice Records are kept by the members. The ledger has one Merkle root for each batch of them, in a hash chain: its
-/// order decides between batches that were signed for the same number (docs/protocol.md, section 22.4).
-/// @dev The log belongs to the first anchor of a mesh and outlasts its moves: the group keys and fleets are always those
-/// of the mesh's current contracts.
+/// @title Log of attestation records, fleets' appraisal policies, and holds of devices that fail or miss attestation
+/// @notice Members store the records. The ledger stores a hash chain with one Merkle root per batch of records. If two
+/// batches were signed with the same number, the first to be posted wins (docs/protocol/attestation.md, section 22.4).
+/// @dev The log is bound to the mesh's first anchor and stays in use after moves. It always reads group keys and fleets
+/// from the mesh's current contracts.
 interface IAttestationLog is ISwarmStatements {
     /// @notice The newest batch.
     /// @param number Number of batches.
@@ -36,15 +36,16 @@ interface IAttestationLog is ISwarmStatements {
         bytes32 digest;
     }
 
-    /// @notice The deadlines of devices [256 * word, 256 * word + 256), with their path to {deadlines}.
+    /// @notice The attestation deadlines of devices [256 * word, 256 * word + 256), with their Merkle path to
+    /// {deadlines}.
     /// @param fleetId The fleet of these devices.
     /// @param term {FleetPolicy-term} in which the deadlines were set.
-    /// @param deadlines Unix times of 32 bits, eight in each element from its most significant end; zero for a device
-    /// that has never attested. The deadline of a device that failed is in the past.
+    /// @param deadlines 32-bit Unix times, eight per element, most significant first; zero for a device that has never
+    ///   attested. The deadline of a device that failed is in the past.
     /// @param issuedHash keccak256 of the times of the devices' newest records, which only members use.
-    /// @param position Of the leaf, from 0.
+    /// @param position Index of the leaf, from 0.
     /// @param words Number of leaves.
-    /// @param path Siblings, bottom-up.
+    /// @param path Sibling hashes, bottom-up.
     struct WordProof {
         uint32 word;
         uint64 fleetId;
@@ -60,7 +61,7 @@ interface IAttestationLog is ISwarmStatements {
     /// @param head Digest of the statement: {Head-digest} after this batch.
     /// @param root SHA-256 Merkle root over the records.
     /// @param deadlines {deadlines} after this batch.
-    /// @param policyBlock The block by whose fleets and policies the records changed the deadlines.
+    /// @param policyBlock The block at which fleets and policies were read to compute the deadlines.
     /// @param previousBlock Block of the previous batch; 0 for the first.
     event RecordsAppended(
         uint64 indexed number,
@@ -73,9 +74,9 @@ interface IAttestationLog is ISwarmStatements {
     );
     /// @notice The registrar of a fleet changed its appraisal policy.
     /// @param term See {FleetPolicy}.
-    /// @param time Of this block.
+    /// @param time The block's timestamp.
     /// @param previousBlock Block of the previous change; 0 for the first.
-    /// @param policy Encoded; empty if machines of the fleet need not attest any longer.
+    /// @param policy The encoded policy; empty if the fleet's machines no longer need to attest.
     event PolicyChanged(
         uint64 indexed fleetId,
         uint64 indexed version,
@@ -93,7 +94,7 @@ interface IAttestationLog is ISwarmStatements {
     event AttestationReleased(bytes entries);
     /// @notice Validators have to be attested devices of this fleet; 0 if they need not be attested any longer.
     event ValidatorFleetChanged(uint64 indexed fleetId);
-    /// @notice The device `index` of a candidate has had a good record in this term of its fleet's policy.
+    /// @notice The candidate's device `index` passed attestation during the given {FleetPolicy-term}.
     event CandidateConfirmed(address indexed account, uint64 index, uint64 fleetId, uint64 term);
 
     /// @notice The next batch has number `expected`, not `number`: another one came first. Read the log again.
@@ -131,16 +132,17 @@ interface IAttestationLog is ISwarmStatements {
     ) external;
 
     /// @notice Changes the appraisal policy of a fleet. Only its registrar may call it.
-    /// @param policy Encoded as in docs/protocol.md, section 22.2; empty for none.
+    /// @param policy Encoded as in docs/protocol/attestation.md, section 22.2; empty for none.
     function changePolicy(uint64 fleetId, bytes calldata policy) external;
 
-    /// @notice Holds the devices of some words whose deadline has passed, and releases the others. Anyone may call it,
-    /// without a signature. Holds of registrars in {IRevocationList} are not affected.
-    /// @param proofs At most 64.
+    /// @notice Puts the devices in `proofs` on hold if their deadline has passed, and releases the others. Anyone may
+    /// call it, without a signature. Holds that registrars set in {IRevocationList} are not affected.
+    /// @param proofs At most 64 proofs, each for 256 devices.
     function enforce(WordProof[] calldata proofs) external;
 
-    /// @notice Sets {validatorFleet} by the swarm's AttestedValidators statement with the number {decisions} + 1. Anyone
-    /// may submit it. The mesh's {IRotation} then follows this log, if it can (docs/protocol.md, section 22.8).
+    /// @notice Sets {validatorFleet} by the swarm's AttestedValidators statement with the number {decisions} + 1.
+    /// Anyone may submit it. The mesh's {IRotation} then follows this log, if it can (docs/protocol/attestation.md,
+    /// section 22.8).
     /// @param fleetId A fleet with an appraisal policy, or 0.
     function requireAttestedValidators(uint64 fleetId, uint64 expiry, BLS12381.G2Point calldata signature) external;
 
@@ -151,7 +153,8 @@ interface IAttestationLog is ISwarmStatements {
 
     /// @notice Whether validators have to be attested: {validatorFleet} is a fleet with an appraisal policy.
     function requiresAttestedValidators() external view returns (bool);
-    /// @notice The operator of a candidate that is confirmed and not on hold, which names its device; otherwise zero.
+    /// @notice Returns the operator id, which encodes the device index, of a candidate that is confirmed and not on
+    /// hold; otherwise zero.
     function attestedOperatorOf(address account) external view returns (bytes32);
     /// @notice The newest batch; all zero before the first.
     function head() external view returns (Head memory);
@@ -163,7 +166,7 @@ interface IAttestationLog is ISwarmStatements {
     function isHeld(uint64 index) external view returns (bool);
     /// @notice Merkle root over the deadlines of all devices after the newest batch; zero while none has one.
     function deadlines() external view returns (bytes32);
-    /// @notice The fleet whose attested devices validators have to be; 0 if they need not be attested.
+    /// @notice Validators must be attested devices of this fleet; 0 if they need not be attested.
     function validatorFleet() external view returns (uint64);
     /// @notice Number of changes of {validatorFleet}.
     function decisions() external view returns (uint64);

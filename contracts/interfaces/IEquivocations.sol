@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.37;
 
-/// @title Evidence that a member voted for two contradicting statements (docs/protocol.md, section 2.1)
-/// @notice Votes on ordered statements carry an ES256 signature over PartialEvidence by the sender's TLS key. Two of
-/// them over different statements about the same place prove that the owner of the key equivocated.
+/// @title Evidence that a member voted for two contradicting statements (docs/protocol/statements.md, section 2.1)
+/// @notice Votes on ordered (sequence-numbered) statements carry an ES256 signature over PartialEvidence by the
+/// sender's TLS key. A statement's `place` is its position in the sequence, such as a tick or an epoch. Two votes for
+/// different statements with the same place prove that the key's owner equivocated.
 interface IEquivocations {
     /// @notice One signed vote.
     /// @param fields Fields of the statement, abi.encoded in the order of its EIP-712 type.

@@ -45,7 +45,7 @@ interface IFleetRegistry is IAdoption {
     /// keccak256(abi.encode(fleetId, batch, manifestRoot, base, count)).
     /// @param fleetId From 1.
     /// @param batch Number within the fleet, from 0.
-    /// @param manifestRoot As in docs/protocol.md, section 3.5; never zero.
+    /// @param manifestRoot As in docs/protocol/ledger.md, section 3.5; never zero.
     /// @param base A multiple of 256.
     /// @param count At least 1.
     struct Batch {
@@ -88,8 +88,8 @@ interface IFleetRegistry is IAdoption {
     /// @notice Devices [base, base + count) joined the fleet.
     event BatchAppended(uint64 indexed fleetId, uint32 batch, bytes32 manifestRoot, uint64 base, uint64 count);
 
-    /// @notice Grant `grantId` was copied with what remained of it at the predecessor, whose {GrantGiven} event has its
-    /// scopes. `registrar` is zero if it was cancelled.
+    /// @notice Grant `grantId` was copied with its remaining allowance. Its scopes are in the predecessor's
+    /// {GrantGiven} event. `registrar` is zero if the grant was cancelled.
     event GrantAdopted(
         uint64 indexed grantId,
         address indexed registrar,
@@ -161,11 +161,11 @@ interface IFleetRegistry is IAdoption {
     /// @notice Gives the first grants, in order. Only the anchor may call it, at genesis.
     function acceptGenesis(ITrustAnchor.Registrar[] calldata registrars) external;
 
-    /// @notice Gives a grant by the swarm's Grant statement (order-free). Anyone may submit it.
+    /// @notice Creates a grant, authorised by the swarm's single-use Grant statement. Anyone may submit it.
     function giveGrant(Grant calldata grant, BLS12381.G2Point calldata signature) external returns (uint64 grantId);
 
-    /// @notice Cancels a grant, also an expired one, by the swarm's GrantCancellation statement (order-free). Anyone may
-    /// submit it. Its registrar loses the grant and all rights to its fleets. Their devices stay as they are.
+    /// @notice Cancels a grant, even an expired grant, authorised by the swarm's single-use GrantCancellation
+    /// statement. Anyone may submit it. The registrar loses all rights to the grant's fleets. Devices are not affected.
     function cancelGrant(uint64 grantId, uint64 expiry, BLS12381.G2Point calldata signature) external;
 
     /// @notice Puts a fleet under another grant by the swarm's FleetTransfer statement. Anyone may submit it. The grant
@@ -184,14 +184,14 @@ interface IFleetRegistry is IAdoption {
         BLS12381.G2Point calldata signature
     ) external;
 
-    /// @notice Allows `registrar` to take a fleet, until the fleet changes its grant or the mesh moves. Only the fleet's
-    /// registrar may call it, even after its grant has expired.
+    /// @notice Allows `registrar` to take a fleet, until the fleet changes its grant or the mesh moves. Only the
+    /// fleet's registrar may call it, even after its grant has expired.
     /// @param registrar Zero withdraws the offer.
     function offerFleet(uint64 fleetId, address registrar) external;
 
-    /// @notice Puts a fleet under a grant of the caller, with the conditions of {transferFleet}. The caller is the
-    /// fleet's registrar, or has its offer. A fleet is never handed over without this call, since its devices get the
-    /// names and candidacies of the grant's registrar.
+    /// @notice Transfers a fleet to a grant of the caller, under the conditions of {transferFleet}. The caller must be
+    /// the fleet's registrar or the recipient of its offer. An offer alone transfers nothing, because the devices gain
+    /// access to the new registrar's names and committee candidacies.
     function takeFleet(uint64 fleetId, uint64 grantId, string[] calldata grantScopes, Policy calldata policy) external;
 
     /// @notice Copies the next `count` grants of the predecessor. Grants come before the batches of their fleets. The
@@ -227,8 +227,8 @@ interface IFleetRegistry is IAdoption {
         uint64 count
     ) external returns (uint32 batch);
 
-    /// @notice Counts a device that becomes a candidate against its grant, which must not have expired. Only the
-    /// {IValidatorRegistry} may call it. The grant does not get the place back when a candidate leaves.
+    /// @notice Deducts one committee candidacy from the device's grant, which must not have expired. Only the
+    /// {IValidatorRegistry} may call it. The candidacy is not refunded when the candidate leaves.
     function takeCandidate(Batch calldata batch, uint64 index) external;
 
     /// @notice Terms of a grant and what remains of it; all zero if there is none. `registrar`, `remaining` and
@@ -245,6 +245,11 @@ interface IFleetRegistry is IAdoption {
     function offerOf(uint64 fleetId) external view returns (address);
     /// @notice Number of cancellations and transfers by the swarm at this contract.
     function decisionCount() external view returns (uint64);
+
+    /// @notice Whether holds and shard map changes are still copied from the contracts that the mesh has moved from.
+    /// A registrar that loses a fleet here keeps its rights there. Copying therefore ends with the swarm's first
+    /// decision, or with the first handover of a copied fleet, though in that case not within a day of the move.
+    function trustsFormerRegistrars() external view returns (bool);
     /// @notice The decision at `position`, from 0.
     function decisionAt(uint64 position) external view returns (Decision memory);
     /// @notice The registrar of the batch's fleet; zero if its grant was cancelled. Reverts with {UnknownBatch} unless

@@ -19,7 +19,7 @@ interface IGenerations is ISwarmGoverned {
     /// @notice The members that the root CA named started ceremony `ceremony` to make the keys of `generation`.
     event RecoveryStarted(uint64 indexed ceremony, uint64 generation);
     /// @notice The previous keys signed those of `generation`, which take office in the same transaction. Devices
-    /// follow the chain of these signatures (docs/protocol.md, section 5).
+    /// follow the chain of these signatures (docs/protocol/certificates.md, section 5).
     event KeysSucceeded(
         uint64 indexed generation,
         uint64 indexed ceremony,
@@ -43,8 +43,8 @@ interface IGenerations is ISwarmGoverned {
     /// @notice A recovery has begun and will replace the keys: a re-key is not possible.
     error RecoveryUnderWay();
 
-    /// @notice Starts a re-key, by the swarm's statement RekeyAfter(generation, ceremony, expiry) (order-free), where
-    /// `ceremony` is the newest one ({IKeyCeremony-current}).
+    /// @notice Starts a re-key, authorised by the swarm's single-use statement RekeyAfter(generation, ceremony,
+    /// expiry), where `ceremony` is {IKeyCeremony-current}.
     /// @param generation The next generation.
     /// @param expiry Last second in which the statement is valid, Unix time.
     /// @return number Number of the ceremony.
@@ -83,8 +83,8 @@ interface IGenerations is ISwarmGoverned {
     /// @notice Members that the newest key replacement invites, in this order, as they were at its start.
     function members() external view returns (address[] memory);
 
-    /// @notice Accepts requests of the root CA for new keys. It is the first contract that this one created, from which
-    /// its address follows.
+    /// @notice The contract that accepts the root CA's requests for new keys. This contract deployed it with nonce 1,
+    /// so its address can be derived.
     function recovery() external view returns (IRecovery);
 
     /// @notice The key ceremony, which created this contract.

@@ -13,7 +13,8 @@ interface IGroupKeys {
     /// @param ceremony Number of the key ceremony that formed the committee.
     /// @param blsKey The BLS12-381 group key (EIP-2537 encoding).
     /// @param edKey The Ed25519 group key (RFC 8032 encoding).
-    /// @param verificationRoot Merkle root of the verification keys of all seats (docs/protocol.md, section 4).
+    /// @param verificationRoot Merkle root of the verification keys of all seats (docs/protocol/committee.md, section
+    ///   4).
     /// @param committee Accounts in seat order, seat 1 first; zero for an empty seat.
     struct Office {
         uint64 generation;
@@ -47,7 +48,7 @@ interface IGroupKeys {
         uint64 time;
     }
 
-    /// @notice A committee took office. If the generation is the previous one, so are the keys.
+    /// @notice A committee took office. The keys change only if the generation changes.
     event OfficeTaken(
         uint64 indexed generation,
         uint64 indexed epoch,
@@ -73,8 +74,8 @@ interface IGroupKeys {
     error KeysOfGenerationChanged(uint64 generation);
     /// @notice The BLS key is outside the subgroup or infinity, or the Ed25519 key is zero.
     error InvalidGroupKey();
-    /// @notice The office reverts only after `until`, and only while head `head` is missing (0: the committee is not in
-    /// probation).
+    /// @notice The previous committee can be restored only after `until`, and only if head `head` has not been posted
+    /// (0: the committee is not in probation).
     error OfficeStays(uint64 head, uint64 until);
     /// @notice A committee has 4 to 32 seats, not `seats`.
     error InvalidCommitteeSize(uint256 seats);
@@ -100,10 +101,10 @@ interface IGroupKeys {
     /// probation. Anyone may call it. The keys stay the same, and a new epoch begins.
     function revertOffice() external;
 
-    /// @notice Moves the mesh here, permanently: the committee in office at the predecessor takes office here, with the
-    /// same keys, in the next epoch. The account that deployed this contract, or a member in office, may call it once
-    /// all records are copied ({IAdoption-adoption}) and enough members have registered. The caller first copies again
-    /// what has changed at the predecessor: otherwise these changes apply only once they are copied after the move.
+    /// @notice Moves the mesh here permanently: the predecessor's committee takes office here, with the same keys and
+    /// the next epoch number. The deployer or a current member may call it once all records are copied
+    /// ({IAdoption-adoption}) and enough members have registered. The caller should first copy recent changes from the
+    /// predecessor, which have no effect here until they are copied.
     function takeOver() external;
 
     /// @notice Whether the swarm signed `digest`, the EIP-712 digest of a statement. Always false before the first
@@ -119,12 +120,12 @@ interface IGroupKeys {
     function since() external view returns (uint64);
     /// @notice The probation that the committee in office began with; all zero if it had none.
     function probation() external view returns (Probation memory);
-    /// @notice Whether the committee in office is still in probation. Until then the previous committee keeps its
+    /// @notice Whether the current committee is still in probation, during which the previous committee keeps its
     /// shares.
     function inProbation() external view returns (bool);
-    /// @notice Whether a seat binds the stake of `account`: in the committee in office, in the previous one during a
-    /// probation, or in a running ceremony, from the invitation on. Nobody is bound once the mesh has moved to a
-    /// successor on this chain.
+    /// @notice Whether the stake of `account` is locked because it is in the current committee, in the previous
+    /// committee during a probation, or invited to or seated in a running ceremony. Always false once the mesh has
+    /// moved to a successor on this chain.
     function isBound(address account) external view returns (bool);
     /// @notice Generation of the keys; 0 before the first committee. Until the mesh has moved here, that of the
     /// predecessor.

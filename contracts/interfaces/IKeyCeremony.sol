@@ -9,7 +9,7 @@ import {IValidatorRegistry} from "./IValidatorRegistry.sol";
 /// @title The key ceremony: a committee makes or takes over two keys that nobody holds as a whole
 /// @notice The ledger is the broadcast channel and the judge: it orders keys, dealings and complaints, slashes members
 /// that cheat or are silent, and accepts the outcome with one swarm signature by the new shares. Formats:
-/// docs/protocol.md, section 4.
+/// docs/protocol/committee.md, section 4.
 ///
 /// A ceremony consists of attempts. An attempt goes through these phases, and fails where the condition is not met.
 /// Anyone may call {advance}, so nobody can block a ceremony.
@@ -69,11 +69,11 @@ interface IKeyCeremony {
     /// @notice State of a ceremony.
     /// @dev One storage word has everything that dealings, upheld complaints and acknowledgements change.
     struct Status {
-        /// Counts from 1.
+        /// Ceremony number, from 1.
         uint24 ceremony;
         Kind kind;
         Phase phase;
-        /// Counts from 1.
+        /// Attempt number within the ceremony, from 1.
         uint24 attempt;
         /// Last second of the phase, Unix time.
         uint40 deadline;
@@ -90,19 +90,20 @@ interface IKeyCeremony {
         uint40 disqualified;
         /// Receivers that acknowledged an outcome since the last disqualification.
         uint40 acknowledged;
-        /// Accept: places that were accepted. Later: occupied seats, which are the first ones.
+        /// During Accept, the invitations that were accepted. In later phases, the occupied seats, which are the lowest
+        /// seats.
         uint40 accepted;
         /// Receivers whose complaint was refuted.
         uint40 refuted;
         /// From Acknowledge on: the dealers whose dealings are combined, the `dealersNeeded` lowest good seats.
         uint40 counted;
-        /// Length of each phase in this attempt: that of the genesis in the first attempt, doubled in each of the next
-        /// three; 0 before the first ceremony. It keeps this word from becoming zero again, which would cost each
-        /// attempt new storage.
+        /// Length of each phase in this attempt. It starts at the genesis parameter and doubles in attempts 2 to 4; 0
+        /// before the first ceremony. It also keeps this storage word non-zero, which makes each attempt's writes
+        /// cheaper.
         uint32 phaseSeconds;
     }
 
-    /// @notice The opening of one receiver's sealed share.
+    /// @notice The data with which a receiver lets the contract decrypt and check its share.
     struct Opening {
         /// E, the dealing's one-time key.
         BLS12381.G1Point ephemeralKey;
@@ -129,17 +130,17 @@ interface IKeyCeremony {
     struct Malformation {
         /// keccak256 of the 128 bytes of E.
         bytes32 ephemeralHash;
-        /// Commitments of that key.
+        /// The dealing's commitments for the key (G1 or Ed25519) that has the malformed commitment.
         bytes commitments;
         /// keccak256 of the other key's commitments.
         bytes32 otherCommitments;
         bytes32 sealedRoot;
         /// Number of the commitment, from 0.
         uint8 index;
-        /// Empty where the bytes alone show it: wrong flags, a coordinate not below the field's prime, or (ed25519) x = 0
-        /// with the sign set. Else:
-        /// g1, 48 bytes y: y^2 = -(x^3 + 4), so x is not on the curve; or y^2 = x^3 + 4, and the point is outside the subgroup.
-        /// ed25519, 32 bytes w, big-endian: w^2 = 2 (y^2 - 1) (d y^2 + 1), so there is no x for this y.
+        /// Empty where the bytes alone show it: wrong flags, a coordinate not below the field's prime, or (ed25519) x =
+        /// 0 with the sign set. Else: g1, 48 bytes y: y^2 = -(x^3 + 4), so x is not on the curve; or y^2 = x^3 + 4, and
+        /// the point is outside the subgroup. ed25519, 32 bytes w, big-endian: w^2 = 2 (y^2 - 1) (d y^2 + 1), so there
+        /// is no x for this y.
         bytes witness;
     }
 
@@ -148,7 +149,7 @@ interface IKeyCeremony {
         /// Merkle root over both verification keys of each seat.
         bytes32 verificationRoot;
         BLS12381.G1Point blsKey;
-        /// RFC 8032 encoding.
+        /// The Ed25519 group key, encoded as in RFC 8032.
         bytes32 edKey;
     }
 
@@ -331,21 +332,21 @@ interface IKeyCeremony {
     /// @return ceremony Number of the ceremony.
     function startResharing() external returns (uint64 ceremony);
 
-    /// @notice Starts a key replacement by the members that {generations} names. Only {generations} may call it, which
-    /// knows that the swarm or the root CA wants it. Nobody else is invited, n - f members are enough, and there is one
+    /// @notice Starts a key replacement. Only {generations} may call it, after verifying that the swarm or the root CA
+    /// authorised it. Only the members that {generations} names are invited, n - f of them are enough, and there is one
     /// attempt.
-    /// @param abandons Whether a running ceremony is abandoned for it.
+    /// @param abandons Whether to abandon a running ceremony.
     /// @return ceremony Number of the ceremony.
     function startRekey(bool abandons) external returns (uint64 ceremony);
 
-    /// @notice Accepts place `seat` with the one-time receiving key `key`.
+    /// @notice Accepts the invitation at position `seat`, and publishes the one-time key to which shares are encrypted.
     function accept(uint64 ceremony, uint32 attempt, uint8 seat, BLS12381.G1Point calldata key) external;
 
-    /// @notice Posts the dealing of seat `seat`, packed, integers big-endian:
-    /// E.x 48 | E.y 48 | c 32 | s_E 32 | for new keys C_0.y 48 | s_0 32 | t * 48 G1 commitments | t * 32 Ed25519 commitments | n * 64
-    /// sealed shares in seat order, zeros for an empty seat.
+    /// @notice Posts the dealing of seat `seat`, packed, integers big-endian: E.x 48 | E.y 48 | c 32 | s_E 32 | for new
+    /// keys C_0.y 48 | s_0 32 | t * 48 G1 commitments | t * 32 Ed25519 commitments | n * 64 sealed shares in seat
+    /// order, zeros for an empty seat.
     /// @param opening Resharing: Merkle path of the dealer's verification keys, which must be its two C_0. Otherwise
-    /// empty.
+    ///   empty.
     function deal(
         uint64 ceremony,
         uint32 attempt,
@@ -425,8 +426,7 @@ interface IKeyCeremony {
     /// @notice The contract that draws the committee for a resharing.
     function rotation() external view returns (IRotation);
 
-    /// @notice The {IGenerations} of the keys: the first contract that this one created, from which its address
-    /// follows.
+    /// @notice The {IGenerations} contract. This contract deployed it with nonce 1, so its address can be derived.
     function generations() external view returns (address);
 
     /// @notice Number of the newest ceremony; 0 before the first.

@@ -7,9 +7,9 @@ import {ISwarmStatements} from "./ISwarmStatements.sol";
 /// @title Directory of keys in custody
 /// @notice The records of all custody keys of a customer have one Merkle root, whatever their number. Members sign the
 /// next root only if each changed record is signed by the customer, by custodians that hold a threshold of the key's
-/// previous shares, and by all of its new custodians (docs/protocol.md, section 21.6).
-/// @dev The directory belongs to the first anchor of a mesh and outlasts its moves: the group keys that verify an update
-/// are always those of the mesh's current contracts.
+/// previous shares, and by all of its new custodians (docs/protocol/custody.md, section 21.6).
+/// @dev The directory belongs to the first anchor of a mesh and outlasts its moves: the group keys that verify an
+/// update are always those of the mesh's current contracts.
 interface IKeyDirectory is ISwarmStatements {
     /// @notice The state of one customer's records, in one storage slot.
     /// @param version Number of updates.
@@ -45,8 +45,8 @@ interface IKeyDirectory is ISwarmStatements {
     /// @notice The root of a customer's records cannot be zero.
     error InvalidRoot();
 
-    /// @notice Replaces the root of a customer's records by the swarm's KeyDirectoryRoot statement (ordered). Anyone may
-    /// submit it.
+    /// @notice Replaces the root of a customer's records by the swarm's KeyDirectoryRoot statement (ordered). Anyone
+    /// may submit it.
     /// @param records The changed records in short form, which the statement covers.
     function changeRecords(
         bytes32 customer,

@@ -5,11 +5,11 @@ import {IGroupKeys} from "./IGroupKeys.sol";
 import {IValidatorRegistry} from "./IValidatorRegistry.sol";
 
 /// @title Measurement of candidates and members: connectivity, resources and participation
-/// @notice There is one round per epoch (docs/protocol.md, section 15). Members of the committee probe a sample of
-/// candidates at times that they choose, commit to their reports in the first phase, and reveal them in the second.
-/// Then anyone settles the round. Each candidate gets the median of all reports except its own, which f faulty members
-/// cannot move beyond what honest members measured. Reports pack classes in 4 bits, from 0 (never answered) to 15
-/// (best). A failed round changes nothing.
+/// @notice There is one round per epoch (docs/protocol/committee.md, section 15). Members of the committee probe a
+/// sample of candidates at times that they choose, commit to their reports in the first phase, and reveal them in the
+/// second. Then anyone settles the round. Each candidate gets the median of all reports except its own, which f faulty
+/// members cannot move beyond what honest members measured. Reports pack classes in 4 bits, from 0 (never answered) to
+/// 15 (best). A failed round changes nothing.
 interface IMeasurement {
     /// @notice None: nobody has committed, or the round of a later epoch began before this one was settled. The others
     /// follow one another by time. Settled is final.
@@ -57,7 +57,7 @@ interface IMeasurement {
 
     /// @notice The round of `epoch` is in phase `phase`; this call belongs to phase `expected`.
     error WrongPhase(uint64 epoch, Phase phase, Phase expected);
-    /// @notice Epoch `epoch` is not in office; the current one is `current`.
+    /// @notice The current epoch is `current`, not `epoch`.
     error NotThisEpoch(uint64 epoch, uint64 current);
     /// @notice The round of `epoch` can begin from `from` on: the first quarter of the epoch is for probing.
     error TooEarly(uint64 epoch, uint64 from);
@@ -90,9 +90,8 @@ interface IMeasurement {
     /// @param committee Accounts of that epoch's committee in seat order, as in OfficeTaken.
     function settle(uint64 epoch, address[] calldata committee) external;
 
-    /// @notice The candidates that the round of an epoch measures: at most 64, from number `first` on, a multiple of
-    /// 64. Before the round it is a forecast for the epoch in office: with more than 64 candidates, new ones can still
-    /// change it.
+    /// @notice Returns the range of candidates that an epoch's round measures: at most 64, starting at `first`, a
+    /// multiple of 64. Before the current epoch's round opens, the result can still change as candidates join.
     function sampleOf(uint64 epoch) external view returns (uint256 first, uint256 sampled);
     /// @notice Class of candidate number `rank`, 0 to 15; 0 until it is measured.
     function qualityOf(uint256 rank) external view returns (uint256);

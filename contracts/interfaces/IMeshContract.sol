@@ -8,9 +8,9 @@ import {ITrustAnchor} from "./ITrustAnchor.sol";
 /// @title Functions of every contract of a mesh: its anchor and its EIP-712 domain
 /// @notice The domain has the name `Swarmkeep`, version `1`, the chain id, this contract, and the mesh id as salt, so
 /// that a statement is valid on one mesh, chain and contract only. {eip712Domain} (ERC-5267) describes it to wallets.
-/// After a move, anchor, registry and revocation list keep the domain of the first contract with their function,
-/// because devices know it. Statements for one deployment only are in the contract's own domain (docs/protocol.md,
-/// section 2.1).
+/// After a move, the anchor, registry and revocation list keep their domains from the mesh's first deployment, because
+/// devices have stored those domains. Statements for one deployment only use the contract's own domain
+/// (docs/protocol/statements.md, section 2.1).
 interface IMeshContract is IERC5267 {
     /// @notice Only `expected` may call this, not `caller`.
     error WrongCaller(address caller, address expected);

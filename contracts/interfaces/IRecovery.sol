@@ -21,9 +21,9 @@ interface IRecovery is ISwarmGoverned {
     enum Stage {
         /// There is no request.
         None,
-        /// Waiting for the end of the window, or for declarations.
+        /// Waiting for the cancellation window to end, or for members to declare the keys compromised.
         Requested,
-        /// Cancelled by the swarm.
+        /// Cancelled by the swarm, or by the replacement of the root key.
         Cancelled,
         /// The members are admitted and can make new keys. A re-key is no longer possible.
         Begun
@@ -85,9 +85,9 @@ interface IRecovery is ISwarmGoverned {
     error NotCancellable(uint64 number);
     /// @notice Request `number` is about lost keys: it needs no declarations, only the end of its window.
     error NotCompromised(uint64 number);
-    /// @notice The window ended at `until`; it is `time`.
+    /// @notice The time to cancel the recovery ended at `until`; it is now `time`.
     error WindowOver(uint64 until, uint256 time);
-    /// @notice The window lasts until `until`; it is `time`.
+    /// @notice The recovery can be cancelled until `until`, and cannot begin before then; it is now `time`.
     error WindowLasts(uint64 until, uint256 time);
     /// @notice `account` has no seat in the committee in office.
     error NotInOffice(address account);
@@ -107,8 +107,8 @@ interface IRecovery is ISwarmGoverned {
     /// (ordered by `number`).
     function cancelRecovery(uint64 number, BLS12381.G2Point calldata signature) external;
 
-    /// @notice Declares that the keys are compromised, as request `number` says. Only members in office may call it.
-    /// Declarations are counted by committee.
+    /// @notice Confirms the claim of request `number` that the keys are compromised. Only current members may call it.
+    /// Declarations do not carry over to the next committee.
     function declareCompromise(uint64 number) external;
 
     /// @notice Admits the members, once the window has ended or enough members have declared. Anyone may call it.
@@ -127,7 +127,7 @@ interface IRecovery is ISwarmGoverned {
     function standing() external view returns (Standing memory);
     /// @notice Accounts of the members that the newest request names, in ascending order.
     function members() external view returns (address[] memory);
-    /// @notice Whether a request for the current keys has begun.
+    /// @notice Whether a recovery of the current keys has reached the stage Begun.
     function isUnderWay() external view returns (bool);
     /// @notice Seats of the committee of `epoch` that declared for request `number`, with the bit `1 << seat`.
     function declarations(uint64 number, uint64 epoch) external view returns (uint40 seats);

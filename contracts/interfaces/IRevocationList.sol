@@ -9,7 +9,7 @@ import {IFleetRegistry} from "./IFleetRegistry.sol";
 /// @notice Device i is bit i % 256 (0 is the least significant) of word i / 256. Revocations by the swarm's statement
 /// are final. Registrars hold and release devices of their own fleets. A device is refused while it is revoked or held.
 interface IRevocationList is IAdoption {
-    /// @notice The list at a tick (docs/protocol.md, section 3.7).
+    /// @notice The list at a tick (docs/protocol/ledger.md, section 3.7).
     /// @param number Number of the tick.
     /// @param root SHA-256 Merkle root over the effective words.
     /// @param words Number of words in the tree before padding.
@@ -66,13 +66,13 @@ interface IRevocationList is IAdoption {
     error NotRegistrar(address caller, address registrar);
     /// @notice Number `number` is not newer than `last`, that of the last head or checkpoint.
     error NotNewer(uint64 number, uint64 last);
-    /// @notice Tick `number` comes at `comes`: its head or checkpoint cannot be posted before.
+    /// @notice The head or checkpoint of tick `number` cannot be posted before `comes`.
     error TickAhead(uint64 number, uint256 comes);
 
-    /// @notice Revokes devices permanently by the swarm's Revocation statement (order-free). Anyone may submit it. It
-    /// has no effect on devices that are already revoked.
-    /// @param words Strictly increasing, at most 512.
-    /// @param masks The devices of each word; never zero.
+    /// @notice Revokes devices permanently, authorised by the swarm's single-use Revocation statement. Anyone may
+    /// submit it. Devices that are already revoked are not affected.
+    /// @param words Word indexes, strictly increasing; at most 512.
+    /// @param masks For each word, the bitmap of devices to revoke; never zero.
     function revoke(
         uint32[] calldata words,
         uint256[] calldata masks,
@@ -81,9 +81,9 @@ interface IRevocationList is IAdoption {
         BLS12381.G2Point calldata signature
     ) external;
 
-    /// @notice Copies the revocations and holds in `count` words of the predecessor, from `first` on. Copying again adds
-    /// later ones, even after the move, as long as the group keys are those that moved. The hold of a device is copied
-    /// once, so that a release here lasts.
+    /// @notice Copies the revocations and holds in `count` words of the predecessor, starting at `first`. Calling it
+    /// again copies later additions, even after the move, until the group keys change. Each hold is copied only once,
+    /// so a release here is not undone.
     function adopt(uint32 first, uint32 count) external;
 
     /// @notice Revokes the next `count` words of {uncopied}. These devices may have certificates, and no registrar here
@@ -108,9 +108,9 @@ interface IRevocationList is IAdoption {
 
     /// @notice The registry of devices and their registrars.
     function fleets() external view returns (IFleetRegistry);
-    /// @notice Final revocations of a word.
+    /// @notice Bitmap of the permanently revoked devices in a word.
     function revoked(uint32 word) external view returns (uint256);
-    /// @notice Holds of a word.
+    /// @notice Bitmap of the devices in a word that are on hold.
     function held(uint32 word) external view returns (uint256);
     /// @notice Holds of a word that were copied from the predecessor, including those that were released since.
     function adoptedHolds(uint32 word) external view returns (uint256);

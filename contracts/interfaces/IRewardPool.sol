@@ -32,7 +32,7 @@ interface IRewardPool {
     /// @notice `account` did not accept the payment of `amount`.
     error TransferFailed(address account, uint256 amount);
 
-    /// @notice Pays the sent wei into the pool. The grant is recorded only: anyone may pay for any.
+    /// @notice Pays the sent wei into the pool. `grantId` is only logged: any account may pay for any grant.
     function payIn(uint64 grantId) external payable;
 
     /// @notice Allots a settled epoch's part of the pool to its members, unless the pool is empty. It must be the epoch

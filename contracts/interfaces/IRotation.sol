@@ -11,12 +11,12 @@ import {IValidatorRegistry} from "./IValidatorRegistry.sol";
 /// @notice A turn leads from the committee in office to the next one: {freeze} locks the weights and records a block,
 /// {postBeacon} accepts the committee's signature over that block, and the beacon determines one permutation of the
 /// candidates, in whose order the key ceremony invites them ({drawn}). Anyone may call these functions.
-/// docs/protocol.md, section 13 has the states.
+/// docs/protocol/committee.md, section 13 has the states.
 interface IRotation {
-    /// @notice A turn, from its freeze on.
+    /// @notice The state of one committee rotation, recorded by {freeze}.
     /// @param epoch Epoch of the next committee; 0 before the first turn.
     /// @param seats Seats of the next committee.
-    /// @param candidates Leaves of the tree at the freeze.
+    /// @param candidates Number of leaves in the weight tree at the freeze.
     /// @param blockNumber The block of the freeze.
     /// @param isDrawn Whether the beacon of the turn is posted. {lastBeacon} then returns it.
     /// @param prevrandao Randomness of that block (EIP-4399).
@@ -52,7 +52,7 @@ interface IRotation {
     error WeightsFrozen(uint64 epoch, uint64 blockNumber);
     /// @notice Only `candidates` candidates have a weight, and there are `seats` seats: refresh more candidates.
     error TooFewWeights(uint256 candidates, uint256 seats);
-    /// @notice The current turn leads to epoch `actual` (0: there is none), not `given`.
+    /// @notice The current rotation is for epoch `actual` (0: there is none), not `given`.
     error WrongTurn(uint64 given, uint64 actual);
     /// @notice The freeze is final from block `from` on.
     error FreezeNotFinal(uint64 from, uint256 blockNumber);
@@ -78,12 +78,12 @@ interface IRotation {
     /// beacons.
     function postBeacon(uint64 epoch, BLS12381.G2Point calldata signature) external;
 
-    /// @notice Changes the size of committees from the next freeze on, by the swarm's statement CommitteeResize(seats,
-    /// decision, expiry) (order-free), where `decision` is one more than {decisions}.
+    /// @notice Changes the committee size from the next freeze on, authorised by the swarm's single-use statement
+    /// CommitteeResize(seats, decision, expiry), where `decision` is {decisions} + 1.
     function resize(uint8 seats, uint64 expiry, BLS12381.G2Point calldata signature) external;
 
-    /// @notice Makes the caller {attestations}. The attestation log calls it with each AttestedValidators statement,
-    /// which the swarm signs in the domain of that log.
+    /// @notice Registers the caller as the attestation log ({attestations}). The log calls this with each
+    /// AttestedValidators statement, which the swarm signs in the log's domain.
     function followAttestations(
         uint64 fleetId,
         uint64 decision,
@@ -91,17 +91,17 @@ interface IRotation {
         BLS12381.G2Point calldata signature
     ) external;
 
-    /// @notice The attestation log that decides whether candidates have to be attested, and which ones are; zero for
-    /// none. After a move it is that of the previous contracts.
+    /// @notice The attestation log that reports whether attestation is required and which candidates are attested; zero
+    /// for none. A successor inherits its predecessor's log.
     function attestations() external view returns (address);
 
     /// @notice Members `from` to `from + count - 1` of the turn's permutation; fewer where it ends. A candidate that
     /// lacks a required attestation is zero, here and in {undrawn}, so that the key ceremony does not invite it.
     function drawn(uint256 from, uint256 count) external view returns (address[] memory accounts);
 
-    /// @notice The first candidates, at most `count`, that the turn's permutation lacks: those without a weight at its
-    /// freeze and, unless admission is open, those that came later. They are in the order of the registry and include
-    /// ineligible ones, so that positions do not change during a turn.
+    /// @notice Returns the first `count` candidates that were not in the draw: candidates without a weight at the
+    /// freeze and, unless admission is open, candidates that joined later. The list is in registry order and includes
+    /// ineligible candidates, so that positions do not change during a turn.
     function undrawn(uint256 count) external view returns (address[] memory accounts);
 
     /// @notice Epoch and size of the next committee, for the key ceremony. Reverts unless the beacon is posted.
@@ -111,8 +111,8 @@ interface IRotation {
     function turn() external view returns (Turn memory);
     /// @notice Whether the weights are locked.
     function isFrozen() external view returns (bool);
-    /// @notice The newest beacon, or the mesh id before the first: `previous` of the next one. The events have earlier
-    /// ones, and each is the hash of a signature over the previous one.
+    /// @notice The newest beacon, or the mesh id before the first beacon. The next beacon is the hash of a signature
+    /// that covers this value. Earlier beacons are in the events.
     function lastBeacon() external view returns (bytes32);
     /// @notice Number of resizes that the swarm has decided. The next one is signed with this number plus 1.
     function decisions() external view returns (uint64);

@@ -14,14 +14,14 @@ interface IShardMap {
     /// @param version From 1; also the number of the period in the generator's ratchet.
     /// @param scheme 1: segments, all of which are needed. 2: Shamir shares, of which `threshold` are needed.
     /// @param threshold How many shards rebuild a key, 1 to `shards`; equal to it for segments, above 1 for Shamir
-    /// shares.
+    ///   shares.
     /// @param shards How many shards a key has, 1 to 32.
     /// @param replicas How many distinct holders keep each shard, 1 to 16.
     /// @param validFrom Unix time, as all times here.
     /// @param validUntil At most 31,622,400 s after `validFrom`.
     /// @param graceSeconds How long devices may still use the version after its end or replacement, at most 31,622,400.
     /// @param rotationSeconds The generator's schedule: the next version is due this long after `validFrom`.
-    /// @param root SHA-256 Merkle root over the devices' entries (docs/protocol.md, section 20); never zero.
+    /// @param root SHA-256 Merkle root over the devices' entries (docs/protocol/shards.md, section 20); never zero.
     struct Map {
         uint32 version;
         uint8 scheme;
@@ -48,8 +48,8 @@ interface IShardMap {
 
     /// @notice A version was posted.
     /// @param terms The version.
-    /// @param holders The list of holders, CBOR (docs/protocol.md, section 20). Placement follows from it and the
-    /// shards' ids.
+    /// @param holders The list of holders, CBOR (docs/protocol/shards.md, section 20). Placement follows from it and
+    ///   the shards' ids.
     event MapRotated(uint64 indexed fleetId, uint64 indexed subject, Map terms, bytes holders);
     /// @notice The end or the grace period of a version was shortened.
     event MapShortened(
@@ -99,10 +99,10 @@ interface IShardMap {
     error NotInBatch(uint64 index, uint64 base, uint64 count);
 
     /// @notice Posts the next version of a fleet's map. Only the fleet's registrar may call it, before its grant
-    /// expires.
+    /// expires. The version must be {latestVersion} + 1; a subject's first version at this contract may also be lower.
     function rotate(uint64 fleetId, Map calldata map, bytes calldata holders) external;
 
-    /// @notice As {rotate}, for one device of `batch`.
+    /// @notice Posts the next version of one device's own map, under the conditions of {rotate}.
     function rotateDevice(
         IFleetRegistry.Batch calldata batch,
         uint64 index,
@@ -110,7 +110,8 @@ interface IShardMap {
         bytes calldata holders
     ) external;
 
-    /// @notice As {rotate}, for any subject, by the swarm's ShardMapRoot statement (order-free). Anyone may submit it.
+    /// @notice Posts the next version of any subject's map, authorised by the swarm's single-use ShardMapRoot
+    /// statement. Anyone may submit it.
     function rotateBySwarm(
         uint64 fleetId,
         uint64 subject,
@@ -136,7 +137,7 @@ interface IShardMap {
     /// registrar may call it.
     function limitScope(uint64 fleetId, string calldata scope, uint48 until) external;
 
-    /// @notice As {limitScope}, for one device.
+    /// @notice Stops serving shards to one device after `until`, under the conditions of {limitScope}.
     function limitDevice(IFleetRegistry.Batch calldata batch, uint64 index, uint48 until) external;
 
     /// @notice Offers a gateway-class device as a holder for its fleet. Only the fleet's registrar may call it, before
@@ -160,8 +161,8 @@ interface IShardMap {
 
     /// @notice The registry of fleets and their registrars, which created this contract.
     function fleets() external view returns (IFleetRegistry);
-    /// @notice The newest version of a subject's map; that of the predecessor if a copied fleet has none here yet; 0
-    /// before the first.
+    /// @notice The newest version number of a subject's map; 0 if there is none. If a copied fleet has no version here
+    /// yet, returns the predecessor's number, which a former registrar can still raise.
     function latestVersion(uint64 fleetId, uint64 subject) external view returns (uint32);
     /// @notice The newest version of a subject's map that was copied from the predecessor; 0 if none was.
     function adoptedVersion(uint64 fleetId, uint64 subject) external view returns (uint32);
@@ -176,9 +177,10 @@ interface IShardMap {
     ) external view returns (Map memory terms, bytes32 holdersHash, bool invalidated);
     /// @notice State of a version at `time`.
     function statusAt(uint64 fleetId, uint64 subject, uint32 version, uint256 time) external view returns (Status);
-    /// @notice Unix time after which devices in `scope` get no shards of versions that began before it; 0 for no limit.
-    /// That of the predecessor if none was set here.
+    /// @notice Unix time after which devices in the scope get no shards of versions that began earlier; 0 for no limit.
+    /// If no limit was set here, returns the predecessor's value, for information only: a former registrar can still
+    /// change it. Holders enforce limits from the events.
     function scopeLimit(uint64 fleetId, bytes32 scopeHash) external view returns (uint48);
-    /// @notice The same for device `index`.
+    /// @notice The limit of device `index`, with the same meaning and fallback as {scopeLimit}.
     function deviceLimit(uint64 fleetId, uint64 index) external view returns (uint48);
 }

@@ -2,11 +2,12 @@
 pragma solidity ^0.8.37;
 
 import {BLS12381} from "../libraries/BLS12381.sol";
+import {IRootSuccession} from "./IRootSuccession.sol";
 
 /// @title The trust anchor of a mesh: root CA key, genesis, contracts and parameters
 /// @notice Deployed first. All other contracts of the mesh receive its address, and ask it for those deployed later.
 /// The root CA signs the genesis off the ledger, and anyone may submit it, once.
-interface ITrustAnchor {
+interface ITrustAnchor is IRootSuccession {
     /// @notice The other contracts of the mesh.
     struct Contracts {
         address registry;
@@ -142,7 +143,7 @@ interface ITrustAnchor {
     error UnknownGeneration(uint64 generation, uint64 last);
     /// @notice The swarm has already named a successor, which has taken over or is on another chain.
     error SuccessorAlreadyNamed(address anchor);
-    /// @notice The successor must be another anchor than this one, and not zero.
+    /// @notice The successor must not be this anchor or the zero address.
     error InvalidSuccessor(uint256 chainId, address anchor);
     /// @notice Only a naming by contracts of release 1 can be renewed: deploy other contracts, and name those.
     error NamingNotRenewable();
@@ -157,29 +158,32 @@ interface ITrustAnchor {
     /// @param certificate X.509 DER. The statement KeyCertification signs its keccak256.
     function certifyKeys(uint64 generation, bytes calldata certificate, bytes32 r, bytes32 s) external;
 
-    /// @notice Names the successor, by an order-free statement of the swarm. This is final once the successor has taken
-    /// over. Until then the naming ends with the generation of the keys, and that of a move on this chain also at its
-    /// expiry or after 7 days. A generation that has named a successor on another chain can name no other.
+    /// @notice Names the anchor that the mesh will move to, authorised by a single-use statement of the swarm. The
+    /// choice is final once the successor has taken over. Until then it lapses when the group keys are replaced and,
+    /// for a move on this chain, at its expiry or after 7 days. A key generation that has named a successor on another
+    /// chain cannot name a different successor.
     function nameSuccessor(Successor calldata next, BLS12381.G2Point calldata signature) external;
 
-    /// @notice Renews the naming of this anchor by a predecessor of release 1, which accepts only one naming.
-    /// @param signature Of the keys in office, over the Successor statement for the predecessor with this `expiry`.
+    /// @notice Extends the time in which the mesh can move here from a release 1 predecessor, which can name a
+    /// successor only once.
+    /// @param signature The current group key's signature over the predecessor's Successor statement with this
+    ///   `expiry`.
     function renewNaming(uint64 expiry, BLS12381.G2Point calldata signature) external;
 
     /// @notice The release of this deployment's contracts, 4. Contracts of release 1 do not have this function.
     function release() external view returns (uint256);
     /// @notice The anchor that the mesh moved from; zero if it began here.
     function predecessor() external view returns (ITrustAnchor);
-    /// @notice Whether the predecessor names this anchor on this chain as the mesh's successor. Unless these
-    /// contracts have taken over, that ends with the naming's expiry, 30 days after their deployment, and with the
-    /// generation that was in office at their deployment.
+    /// @notice Whether the predecessor names this anchor on this chain as the mesh's successor. Unless the move is
+    /// complete, this becomes false when the Successor statement expires, 30 days after this anchor's deployment, or
+    /// when the group keys of that time are replaced.
     function isSuccessor() external view returns (bool);
-    /// @notice Whether a successor whose genesis the root CA has signed has taken over the office. The contracts here
-    /// then bind nobody's stake.
+    /// @notice Whether the mesh has moved to a successor whose genesis the root CA signed. Seats in this deployment
+    /// then no longer lock any stake.
     function hasMovedOn() external view returns (bool);
     /// @notice keccak256(abi.encode(rootX, rootY, nonce)): identifies the mesh, and is the salt of every domain.
     function meshId() external view returns (bytes32);
-    /// @notice The root CA's P-256 key.
+    /// @notice The first P-256 key of the root CA, to which the mesh id commits. {currentRoot} has the one in force.
     function rootKey() external view returns (bytes32 x, bytes32 y);
     /// @notice Random value that distinguishes meshes with the same root CA.
     function nonce() external view returns (bytes32);
@@ -187,9 +191,11 @@ interface ITrustAnchor {
     function start() external view returns (uint64);
     /// @notice The parameters of the genesis; all zero before it.
     function parameters() external view returns (Parameters memory);
-    /// @notice The parameter `minimumStake`, which each registration and each weight reads; 0 before genesis.
+    /// @notice The parameter `minimumStake`; 0 before genesis. This getter saves gas in registrations and weight
+    /// updates.
     function minimumStake() external view returns (uint96);
-    /// @notice Unix time of tick `number` (docs/protocol.md, section 3.7), which each head and checkpoint reads.
+    /// @notice Unix time of tick `number` (docs/protocol/ledger.md, section 3.7), before which its head or checkpoint
+    /// cannot be posted.
     function tickTime(uint64 number) external view returns (uint256);
     /// @notice All contracts of the mesh; zero before genesis.
     function contracts() external view returns (Contracts memory);

@@ -39,7 +39,7 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// `BLS_POP_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_`.
     /// @param tlsKey Its TLS key with a signature over the TlsPossession statement. The registry keeps the pin.
     /// @param endpoint `host:port`, 1 to 255 visible ASCII characters.
-    /// @param scope Its location (docs/protocol.md, section 3.3).
+    /// @param scope Its location (docs/protocol/ledger.md, section 3.3).
     struct Registration {
         BLS12381.G1Point blsKey;
         BLS12381.G2Point possession;
@@ -84,8 +84,9 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     event ValidatorUpdated(address indexed account, bytes32 tlsPin, string endpoint, string scope);
     /// @notice `account` added `amount` to its stake, which is now `stake`.
     event StakeAdded(address indexed account, uint256 amount, uint256 stake);
-    /// @notice `account` is no longer a candidate, and can withdraw from `withdrawable` on. 0 means that a seat still
-    /// binds it: unbonding starts with its first {withdraw} after that, which emits this event again.
+    /// @notice `account` is no longer a candidate, and can withdraw from `withdrawable` on. A value of 0 means that its
+    /// seat still locks the stake. Unbonding then starts with the first {withdraw} after the lock ends, which emits
+    /// this event again.
     event ExitStarted(address indexed account, uint64 withdrawable);
     /// @notice `account` withdrew its stake and left.
     event StakeWithdrawn(address indexed account, uint256 amount);
@@ -143,9 +144,9 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// new stake; the proofs of possession are the same.
     function adopt(uint256 count) external;
 
-    /// @notice Copies what has changed for these accounts at the predecessor: jail terms, also after the move if they
-    /// can be for an offence before it, and until the move members in office that are unknown here. The move itself
-    /// does this for the committee. Anyone may call it.
+    /// @notice Copies later changes to these accounts from the predecessor. Before the move, it copies jail terms and
+    /// committee members that are unknown here. After the move, it copies only jail terms that may be for an offence
+    /// before the move. Anyone may call it; the move itself does this for the committee.
     function adoptAgain(address[] calldata accounts) external;
 
     /// @notice Admits the members of a recovery that are not known yet. Only the {IRecovery} may call it. If the given
@@ -153,7 +154,7 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// ASCII (12 bytes) and the account. So a thief of the old keys cannot block a recovery by admitting candidates.
     function acceptRecovery(ITrustAnchor.Member[] calldata members) external;
 
-    /// @notice Admits a candidate by the swarm's Admission statement (order-free). Anyone may submit it.
+    /// @notice Admits a candidate, authorised by the swarm's single-use Admission statement. Anyone may submit it.
     function admit(address account, bytes32 operator, uint64 expiry, BLS12381.G2Point calldata signature) external;
 
     /// @notice Removes a candidate by the swarm's Removal statement (order-free), and frees its operator. Anyone may
@@ -177,16 +178,16 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// is admitted in the same call, once there are group keys, for the operator keccak256(abi.encode(account)).
     function register(Registration calldata registration) external payable;
 
-    /// @notice Changes the TLS key, endpoint or scope of the caller, an active or exiting account. Give the old values
-    /// of what stays.
+    /// @notice Changes the TLS key, endpoint or scope of the caller, an active or exiting account. Pass the current
+    /// value for each field that should not change.
     function update(TlsKey calldata tlsKey, string calldata endpoint, string calldata scope) external;
 
     /// @notice Adds the sent wei to the stake of the caller, an active account.
     function addStake() external payable;
 
     /// @notice Removes the caller, an active account, from all future draws. Unbonding starts at once, unless a seat
-    /// binds the account ({IGroupKeys-isBound}): its stake must cover what it does there for as long as evidence is
-    /// valid.
+    /// locks the stake ({IGroupKeys-isBound}): the stake must remain slashable until evidence about the account's time
+    /// in that seat has expired.
     function exit() external;
 
     /// @notice Pays out the remaining stake of the caller after unbonding. If unbonding has not started, because a seat

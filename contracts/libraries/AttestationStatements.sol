@@ -2,7 +2,8 @@
 pragma solidity ^0.8.37;
 
 /// @title EIP-712 types and struct hashes of statements about attested machines
-/// @notice As {Statements}, in a file of its own: the code of the contracts of a mesh does not change with it.
+/// @notice Separate from {Statements}, so that changes here do not alter the bytecode of contracts that do not use
+/// them.
 library AttestationStatements {
     bytes32 internal constant ATTESTATION_BATCH = keccak256(
         "AttestationBatch(uint64 number,bytes32 previousHead,bytes32 root,uint32 records,bytes32 deadlines,uint64 policyBlock)"

@@ -136,7 +136,7 @@ library BLS12381 {
     // ---------------------------------------------------------------- signatures
 
     /// @notice Whether `publicKey` signed the 32 bytes of `digest` with `signature`, under the tag `dst`.
-    /// @dev As {verify} for any message.
+    /// @dev Behaves like the overload that takes a message of any length.
     function verify(
         G1Point memory publicKey,
         bytes32 digest,
@@ -213,7 +213,7 @@ library BLS12381 {
         uint256 length
     ) internal view returns (bytes memory uniform) {
         unchecked {
-            // Zero wraps around and exceeds each limit too.
+            // Subtracting 1 makes a length of zero wrap around, so one comparison checks both bounds.
             if (dst.length - 1 > 254) revert InvalidDstLength(dst.length);
             if (length - 1 > 8159) revert InvalidExpandLength(length);
         }

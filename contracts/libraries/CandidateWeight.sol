@@ -5,8 +5,8 @@ import {Classes} from "./Classes.sol";
 import {SumTree} from "./SumTree.sol";
 
 /// @title Weight of a candidate in the draw: stake x measured quality x reputation
-/// @notice Same as `src/base/statements/weight.ts`. Low quality takes at most half of a weight, low reputation a quarter.
-/// Neither can be bought, and neither raises a weight above that of the stake.
+/// @notice Same as `src/base/statements/weight.ts`. Low quality takes at most half of a weight, low reputation a
+/// quarter. Neither can be bought, and neither raises a weight above that of the stake.
 library CandidateWeight {
     /// @dev Weight of the minimum stake with the best quality and reputation.
     uint256 internal constant UNITS = 1_000;

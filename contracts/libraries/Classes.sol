@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.37;
 
-/// @title Classes from 0 to 15, packed 4 bits each, from the least significant bit on
+/// @title Ratings ("classes") from 0 (worst) to 15 (best), packed 4 bits each, least significant first
 library Classes {
     uint256 internal constant BITS = 4;
     uint256 internal constant BEST = 15;

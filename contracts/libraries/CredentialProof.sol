@@ -4,9 +4,9 @@ pragma solidity ^0.8.37;
 import {BLS12381} from "./BLS12381.sol";
 
 /// @title Proofs of possession of a Pointcheval-Sanders credential with keys in G1 (experimental)
-/// @notice A proof is A | B | C (points of G2 in EIP-2537 encoding) | challenge | two responses. It is valid if A is not
-/// infinity, the Schnorr proof shows a representation of B by A and the generator, and
-/// e(X + claim * Y, A) * e(Z, B) * e(g1, C) = 1 (docs/protocol.md, section 26).
+/// @notice A proof is A | B | C (points of G2 in EIP-2537 encoding) | challenge | two responses. It is valid if A is
+/// not infinity, the Schnorr proof shows a representation of B by A and the generator, and e(X + claim * Y, A) * e(Z,
+/// B) * e(g1, C) = 1 (docs/protocol/anonymous-credentials.md, section 26).
 library CredentialProof {
     /// @notice The issuers' public key: three points of G1.
     struct Key {
@@ -40,8 +40,8 @@ library CredentialProof {
     }
 
     /// @notice Whether `proof` shows a credential for `claim` under `key`, and was made for `context`.
-    /// @dev False for a proof of any other form. Reverts only if the gas is too low, the precompiles are missing, or the
-    /// key is invalid.
+    /// @dev False for a proof of any other form. Reverts only if the gas is too low, the precompiles are missing, or
+    /// the key is invalid.
     function verify(Key memory key, uint256 claim, bytes32 context, bytes calldata proof) internal view returns (bool) {
         if (proof.length != LENGTH) return false;
         // With A at infinity the equation does not depend on X, and anyone could satisfy it.
@@ -56,7 +56,7 @@ library CredentialProof {
         bytes calldata proof
     ) private view returns (bool) {
         (uint256 challenge, uint256 ofSecret, uint256 ofMask) = abi.decode(proof[768:], (uint256, uint256, uint256));
-        // The precompile reduces scalars, which would give each proof several encodings.
+        // Reject unreduced scalars: the precompile would reduce them, which would give each proof several encodings.
         if (ofSecret >= ORDER || ofMask >= ORDER) return false;
         bytes memory announced = _call(
             G2MSM,
@@ -90,12 +90,13 @@ library CredentialProof {
         return uint256(bytes32(_call(PAIRING, PAIRING_OF_THREE_GAS, pairs))) == 1;
     }
 
-    /// @dev Returns no bytes if the precompile refuses its input. Both precompiles check that points are in the subgroup.
+    /// @dev Returns no bytes if the precompile refuses its input. Both precompiles check that points are in the
+    /// subgroup.
     function _call(uint256 precompile, uint256 budget, bytes memory input) private view returns (bytes memory output) {
         bool success;
         (success, output) = address(uint160(precompile)).staticcall{gas: budget}(input);
         if (success && output.length == 0) revert BLS12381.PrecompileMissing(precompile);
-        // EIP-150: this little remains only if the call got less than its budget.
+        // Under the 63/64 rule (EIP-150), so little gas remains only if the call received less than its budget.
         if (!success && gasleft() <= budget / 63) revert BLS12381.InsufficientGas(precompile, budget);
     }
 }

@@ -2,7 +2,7 @@
 pragma solidity ^0.8.37;
 
 /// @title EIP-712 type and struct hash of the statement about a key for anonymous credentials
-/// @notice As {Statements}, in a file of its own: the code of the contracts of a mesh does not change with it.
+/// @notice Separate from {Statements}, so that changes here do not alter the bytecode of the core contracts.
 library CredentialStatements {
     bytes32 internal constant CREDENTIAL_KEY = keccak256(
         "CredentialKey(uint64 number,uint64 epoch,bytes32 keyHash,bytes32 dealingsHash)"

@@ -2,7 +2,7 @@
 pragma solidity ^0.8.37;
 
 /// @title EIP-712 types and struct hashes of statements about keys in custody
-/// @notice As {Statements}, in a file of its own: the code of the contracts of a mesh does not change with it.
+/// @notice Separate from {Statements}, so that changes here do not alter the bytecode of the core contracts.
 library CustodyStatements {
     bytes32 internal constant KEY_DIRECTORY_ROOT = keccak256(
         "KeyDirectoryRoot(bytes32 customer,uint64 version,bytes32 previousRoot,bytes32 root,bytes32 recordsHash)"

@@ -19,7 +19,8 @@ library Dealing {
     using BLS12381 for BLS12381.G1Point;
     using G1Terms for G1Terms.Terms;
 
-    /// @notice The tag of docs/protocol.md, section 4.2; same as `TAG.dealingProof` in `src/base/statements/tags.ts`.
+    /// @notice The tag of docs/protocol/committee.md, section 4.2; same as `TAG.dealingProof` in
+    /// `src/base/statements/tags.ts`.
     string internal constant TAG = "swarmkeep/dealing-proof/v1";
 
     /// @notice The order of G1's subgroup.
@@ -156,7 +157,7 @@ library Dealing {
         uint256 response,
         uint256 challenge
     ) private view returns (BLS12381.G1Point memory) {
-        // Each number has exactly one encoding: every reader must be able to parse what the ledger accepts.
+        // Reject non-canonical values, so that every client can parse each dealing that the ledger accepts.
         if (point.isInfinity() || response >= R) revert IKeyCeremony.InvalidDealingProof();
         return proofCommitment(BLS12381.generator(), response, point, challenge);
     }
@@ -164,7 +165,7 @@ library Dealing {
     /// @dev C_0 of new keys: x from the first commitment, y from its own field.
     function _constantOf(bytes calldata dealing) private pure returns (BLS12381.G1Point memory constant_) {
         constant_ = BLS12381.G1Point({
-            // Without the three flags, which the comparison below checks.
+            // Mask out the three flag bits, which the comparison below checks.
             xHi: uint128(_wordAt(dealing, CONSTANT_PROOF_END) >> 128) & (type(uint128).max >> 3),
             xLo: _wordAt(dealing, CONSTANT_PROOF_END + 16),
             yHi: uint128(_wordAt(dealing, PROOF_END) >> 128),

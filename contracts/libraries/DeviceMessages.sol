@@ -20,7 +20,7 @@ import {Successors} from "./Successors.sol";
 /// @dev The signed bytes are rebuilt from the fields in deterministic CBOR, so no parser is needed. All functions are
 /// internal: there is nothing to deploy or link.
 library DeviceMessages {
-    /// @notice A compact certificate (docs/protocol.md, section 6.1).
+    /// @notice A compact certificate (docs/protocol/certificates.md, section 6.1).
     /// @param device Index of the device in the mesh.
     /// @param x First coordinate of the device's P-256 key.
     /// @param y Second coordinate.
@@ -38,7 +38,8 @@ library DeviceMessages {
         BLS12381.G2Point signature;
     }
 
-    /// @notice A signed message (docs/protocol.md, section 6.5), without its audience, which is the calling contract.
+    /// @notice A signed message (docs/protocol/certificates.md, section 6.5), without its audience, which is the
+    /// calling contract.
     /// @param signedAt Unix time by the device's clock.
     /// @param id Chosen by the device; with its index, it identifies the message.
     /// @param r First half of the device's ES256 signature.
@@ -66,7 +67,8 @@ library DeviceMessages {
     error CertificateNotInForce(uint64 notBefore, uint64 expires);
     /// @notice The certificate is of generation `found`, and the group keys of `current`: the device has to renew it.
     error CertificateOfOtherKeys(uint64 found, uint64 current);
-    /// @notice The mesh has moved to the trust anchor `successor`: confirm that with its operators, and use that anchor.
+    /// @notice The mesh has moved to the trust anchor `successor`: confirm that with its operators, and use that
+    /// anchor.
     error AnchorSuperseded(address successor);
     /// @notice The swarm of this mesh did not sign this certificate for device `device`.
     error DeviceNotCertified(uint64 device);
@@ -132,7 +134,7 @@ library DeviceMessages {
         if (block.timestamp < certificate.notBefore || block.timestamp >= certificate.expires) {
             revert CertificateNotInForce(certificate.notBefore, certificate.expires);
         }
-        // The swarm signs only whether y is odd.
+        // The certificate covers only the parity of y, so check that (x, y) is on the curve.
         if (!P256.isValidPublicKey(certificate.x, certificate.y)) revert DeviceNotCertified(certificate.device);
         _requireInUse(anchor);
         if (IRevocationList(anchor.revocations()).isRevoked(certificate.device)) {
@@ -155,9 +157,9 @@ library DeviceMessages {
         revert DeviceNotCertified(certificate.device);
     }
 
-    /// @dev Contracts that the mesh has left (docs/protocol.md, section 3.9) get no more revocations. The successor is
-    /// not followed: anchors before release 4 also report one that a thief of the group keys has named. Anchors of
-    /// release 1 lack `hasMovedOn`.
+    /// @dev Reverts if the mesh has moved away from `anchor` (docs/protocol/ledger.md, section 3.9), whose revocation
+    /// list is then stale. The successor is not followed, because before release 4 a thief of the group keys could have
+    /// named it. `hasMovedOn` is not used, because release 1 does not implement it.
     function _requireInUse(ITrustAnchor anchor) private view {
         ITrustAnchor.Successor memory next = anchor.successor();
         if (next.chainId != block.chainid || next.meshId != anchor.meshId()) return;

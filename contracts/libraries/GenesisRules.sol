@@ -19,7 +19,7 @@ library GenesisRules {
     uint256 private constant BASIS_POINTS = 10_000;
     /// @dev Phases of a ceremony that have a deadline.
     uint256 private constant PHASES = 4;
-    /// @dev More than the getter of an immutable uses, whatever is deployed at the address.
+    /// @dev Gas limit for calls to unverified contracts; enough for a getter that returns an immutable.
     uint256 private constant GETTER_GAS = 30_000;
 
     /// @notice Reverts with an error of {ITrustAnchor} that names the invalid value.
@@ -41,7 +41,8 @@ library GenesisRules {
         _checkContracts(genesis.contracts);
     }
 
-    /// @dev Ticks number heads and checkpoints, and periods count a device's certificates. Both continue after a move.
+    /// @dev A move must not change the tick length or the certificate period, because head numbers, checkpoint numbers
+    /// and certificate quotas continue across it.
     function _checkContinuity(ITrustAnchor.Parameters calldata p, ITrustAnchor.Parameters memory former) private pure {
         _require(p.tickSeconds == former.tickSeconds, "tickSeconds", p.tickSeconds);
         _require(
@@ -60,7 +61,7 @@ library GenesisRules {
         _require(p.tickSeconds != 0, "tickSeconds", p.tickSeconds);
         _require(p.headSeconds != 0 && p.headSeconds % p.tickSeconds == 0, "headSeconds", p.headSeconds);
         _require(p.headLifetimeSeconds >= p.headSeconds, "headLifetimeSeconds", p.headLifetimeSeconds);
-        // A member that leaves must remain liable for everything that it took part in.
+        // Unbonding must last long enough that an exiting member can still be slashed for its last actions.
         _require(
             p.unbondingSeconds > PHASES * p.phaseSeconds + p.headLifetimeSeconds + p.probationSeconds,
             "unbondingSeconds",

@@ -2,8 +2,10 @@
 pragma solidity ^0.8.37;
 
 /// @title Operators of candidates that the contracts assign: they begin with `swarmkeep ` in ASCII (10 bytes)
-/// @notice Other operators are hashes. Nobody can choose an operator with this prefix, so each identifies its candidate.
-/// - Device: `swarmkeep device`, 8 zero bytes, and the index in 64 bits. Same as `src/base/statements/device-operator.ts`.
+/// @notice Other operators are hashes. Nobody can choose an operator with this prefix, so each identifies its
+/// candidate.
+/// - Device: `swarmkeep device`, 8 zero bytes, and the index in 64 bits. Same as
+///   `src/base/statements/device-operator.ts`.
 /// - Member of a recovery whose own operator is not available: `swarmkeep of`, and the account.
 library Operators {
     bytes32 private constant PREFIX = "swarmkeep ";

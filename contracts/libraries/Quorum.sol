@@ -2,8 +2,8 @@
 pragma solidity ^0.8.37;
 
 /// @title Committee sizes and thresholds, computed and never configured
-/// @notice Same as `src/base/statements/quorum.ts`. Any two quorums share an honest member, and the honest members alone can
-/// sign.
+/// @notice Same as `src/base/statements/quorum.ts`. Any two quorums share an honest member, and the honest members
+/// alone can sign.
 library Quorum {
     /// @dev The smallest committee that tolerates a fault.
     uint256 internal constant MINIMUM_COMMITTEE = 4;

@@ -99,15 +99,15 @@ library RevocationEntries {
         }
     }
 
-    /// @dev Reverts with the error of the first fault, which exists. Reading a word of more than 32 bits reverts
-    /// without one.
+    /// @dev Reverts with the error for the first invalid entry; called only if there is one. A word index above 32 bits
+    /// reverts without error data.
     function _revertWithFault(uint32[] calldata words, uint256[] calldata masks) private pure {
         for (uint256 i = 0; i < words.length; i++) {
             uint32 word = words[i];
             if (i != 0 && word <= words[i - 1]) revert IRevocationList.WordsNotIncreasing(word);
             if (masks[i] == 0) revert IRevocationList.EmptyMask(word);
         }
-        // A fault without an error of its own must not pass.
+        // Revert even if the loop found no specific error.
         assert(false);
     }
 }

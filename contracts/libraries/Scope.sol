@@ -2,8 +2,8 @@
 pragma solidity ^0.8.37;
 
 /// @title Scopes: where a certificate is valid
-/// @notice Same as `src/base/statements/scope.ts`: `geo:` and 1 to 12 characters of the geohash alphabet, or `grp:` and a
-/// path of 1 to 8 segments `[a-z0-9-]+` joined by `/`; 5 to 64 bytes in total.
+/// @notice Same as `src/base/statements/scope.ts`: `geo:` and 1 to 12 characters of the geohash alphabet, or `grp:` and
+/// a path of 1 to 8 segments `[a-z0-9-]+` joined by `/`; 5 to 64 bytes in total.
 library Scope {
     /// @notice `scope` is not valid: give `geo:` and a geohash, or `grp:` and a path.
     error InvalidScope(string scope);
@@ -18,7 +18,7 @@ library Scope {
 
     /// @dev Bit c is set for each character c of `0-9`, `a-z` without a, i, l and o.
     uint256 private constant GEOHASH_ALPHABET = (0x07ff6dfc << 96) | (uint256(0x03ff) << 48);
-    /// @dev The same for `a-z`, `0-9` and `-`.
+    /// @dev Bit c is set for each character c of `a-z`, `0-9` and `-`.
     uint256 private constant SEGMENT_ALPHABET = (0x07fffffe << 96) | (uint256(0x03ff) << 48) | (uint256(1) << 45);
 
     /// @notice Reverts with {InvalidScope} unless `scope` is valid.

@@ -24,7 +24,7 @@ library Seats {
         for (uint256 rest = seats; rest != 0; rest &= rest - 1) members++;
     }
 
-    /// @notice The `wanted` lowest seats, of which there must be as many.
+    /// @notice Returns the `wanted` lowest seats of the set, which must contain at least that many.
     function lowest(uint40 seats, uint256 wanted) internal pure returns (uint40) {
         uint256 rest = seats;
         for (uint256 i = 0; i < wanted; i++) rest &= rest - 1;

@@ -2,9 +2,9 @@
 pragma solidity ^0.8.37;
 
 /// @title EIP-712 types and struct hashes of all statements
-/// @notice Same as `src/base/statements/eip712.ts` and `src/base/statements/tags.ts`. A statement is valid in the domain of the
-/// contract that accepts it, or of the first contract with that function in the mesh: see {MeshContract}. Domains
-/// separate meshes, by name, version and salt; type hashes separate kinds of statements.
+/// @notice Same as `src/base/statements/eip712.ts` and `src/base/statements/tags.ts`. A statement is valid in the
+/// domain of the contract that accepts it, or of the first contract with that function in the mesh: see {MeshContract}.
+/// Domains separate meshes, by name, version and salt; type hashes separate kinds of statements.
 library Statements {
     string internal constant DOMAIN_NAME = "Swarmkeep";
     string internal constant DOMAIN_VERSION = "1";

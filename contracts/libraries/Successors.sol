@@ -8,9 +8,9 @@ import {ITrustAnchor} from "../interfaces/ITrustAnchor.sol";
 import {P256Signature} from "./P256Signature.sol";
 import {Statements} from "./Statements.sol";
 
-/// @title Reads a named successor, which can be any account
-/// @dev A successor cannot make these functions revert. A sender cannot fake a failed call by giving too little gas:
-/// the 64th that such a call leaves does not pay for the rest of the transaction.
+/// @title Defensive calls to a named successor, which may be any account
+/// @dev A successor cannot make these functions revert. A sender cannot force a call to fail with too little gas: the
+/// remaining 1/64 (EIP-150) would not complete the transaction.
 library Successors {
     /// @dev Several times the gas that the getters of a mesh use.
     uint256 private constant GETTER_GAS = 100_000;
@@ -34,8 +34,14 @@ library Successors {
             ),
             Statements.genesis(next.meshId, signed[0], signed[1], emptyList, emptyList)
         );
-        (bytes32 x, bytes32 y) = former.rootKey();
+        (bytes32 x, bytes32 y, ) = rootOf(former);
         return P256Signature.verify(digest, signed[2], signed[3], x, y);
+    }
+
+    /// @notice The root key in force at an anchor of the mesh, and its number. Before release 4 it is the first key.
+    function rootOf(ITrustAnchor anchor) internal view returns (bytes32 x, bytes32 y, uint64 number) {
+        if (word(address(anchor), ITrustAnchor.release.selector) >= 4) return anchor.currentRoot();
+        (x, y) = anchor.rootKey();
     }
 
     /// @notice Whether the contracts of `anchor` report a committee in office.
@@ -51,7 +57,7 @@ library Successors {
 
     /// @dev Returns zeros unless `getter` returns exactly `words` words, which are at most four.
     function _ask(address account, bytes4 getter, uint256 words) private view returns (bytes32[4] memory answer) {
-        // A call in Solidity would copy an answer of any length.
+        // Use assembly, because a Solidity call would copy return data of any length.
         assembly ("memory-safe") {
             mstore(0, getter)
             let success := staticcall(GETTER_GAS, account, 0, 4, 0, 0)

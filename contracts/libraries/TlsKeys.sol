@@ -29,7 +29,7 @@ library TlsKeys {
         return pinOf(key.x, key.y);
     }
 
-    /// @notice As {pin}, from the coordinates alone.
+    /// @notice Computes the {pin} of a key from its coordinates.
     function pinOf(bytes32 x, bytes32 y) internal pure returns (bytes32) {
         return sha256(abi.encodePacked(SPKI_PREFIX, x, y));
     }

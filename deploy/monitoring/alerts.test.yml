@@ -4,6 +4,25 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
+      - { series: 'swarmkeep_member_state_info{instance="a", state="refuses", cause="disk"}', values: "1x10" }
+      - { series: 'swarmkeep_member_state_info{instance="b", state="signs"}', values: "1x10" }
+      - { series: 'swarmkeep_member_state_info{instance="c", state="waits", cause="no-seat"}', values: "1x10" }
+      - { series: 'swarmkeep_health_warning_info{instance="a", field="recordsWarning"}', values: "1x10" }
+      - { series: 'swarmkeep_health_warning_info{instance="a", field="copyWarning"}', values: "1x10" }
+      - { series: 'swarmkeep_health_warning_info{instance="b", field="recordsWarning"}', values: "0x10" }
+      - { series: 'swarmkeep_ledger_endpoints_count{instance="a", state="slow"}', values: "1x10" }
+      - { series: 'swarmkeep_ledger_endpoints_count{instance="b", state="ok"}', values: "4x10" }
+      - { series: 'swarmkeep_head_warning_timestamp_seconds{instance="c"}', values: "0x10" }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="SwarmkeepNotSigning", instance="a"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepRecordsIncomplete", instance="a"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepHealthWarning", instance="a"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepEndpointSetAside", instance="a"}', value: 1 }
+  - interval: 1m
+    input_series:
       - { series: 'up{job="swarmkeep", instance="a"}', values: "1x10 0x50" }
       - { series: 'up{job="swarmkeep", instance="b"}', values: "1x60" }
       - { series: 'swarmkeep_finalised_block_number{instance="a"}', values: "7x60" }
@@ -78,3 +97,15 @@ tests:
             exp_annotations:
               summary: The account of b has funds for 0.0 days
               description: Send ether to it now. A validator that cannot pay misses the next handover, and is slashed.
+  - interval: 1m
+    input_series:
+      - { series: 'swarmkeep_deadline_timestamp_seconds{subject="root"}', values: "1728000x60" }
+      - { series: 'swarmkeep_deadline_warning_timestamp_seconds{subject="grant", id="1"}', values: "0x60" }
+      - { series: 'swarmkeep_deadline_warning_timestamp_seconds{subject="grant", id="2"}', values: "9000000x60" }
+      - { series: 'swarmkeep_deadline_warning_timestamp_seconds{subject="root-crl"}', values: "0x60" }
+    promql_expr_test:
+      - expr: count by (alertname, subject, id) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="SwarmkeepDeadlineNear", subject="grant", id="1"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepRootEnding", subject="root"}', value: 1 }

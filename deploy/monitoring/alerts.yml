@@ -2,6 +2,8 @@
 # scrape configuration.
 groups:
   - name: swarmkeep
+    # On the preset `local`, a head is overdue for only 15 s before it expires.
+    interval: 5s
     rules:
       - alert: SwarmkeepValidatorDown
         expr: up{job="swarmkeep"} == 0
@@ -10,6 +12,42 @@ groups:
         annotations:
           summary: Validator {{ $labels.instance }} does not answer
           description: A quorum of the others continues. The validator is slashed if it is in office and misses the next handover.
+      - alert: SwarmkeepNotSigning
+        # Without the cause, whose change would begin the minute again.
+        expr: max without (state, cause) (swarmkeep_member_state_info{state!="signs", cause!="no-seat"})
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Validator {{ $labels.instance }} does not sign
+          description: The field `reason` of /health has the cause, and `swarmkeep doctor` the remedy.
+      - alert: SwarmkeepHeadExpiring
+        # The validator computes the time from the mesh's parameters. Its last value still counts when it is down.
+        expr: time() >= (last_over_time(swarmkeep_head_warning_timestamp_seconds[2h]) > 0)
+        labels: { severity: critical }
+        annotations:
+          summary: The newest revocation head at {{ $labels.instance }} expires soon, or has expired
+          description: Verifiers refuse all devices once no validator has a valid head. Run `swarmkeep mesh status`.
+      - alert: SwarmkeepRecordsIncomplete
+        expr: swarmkeep_health_warning_info{field="recordsWarning"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Validator {{ $labels.instance }} may lack codes, rules and revoked certificates
+          description: Start the members of the current and the previous committee, if they still exist.
+      - alert: SwarmkeepHealthWarning
+        expr: swarmkeep_health_warning_info{field=~"(copy|entry|finality|reach)Warning"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Validator {{ $labels.instance }} has a warning
+          description: Read the field `{{ $labels.field }}` of /health, or run `swarmkeep doctor`.
+      - alert: SwarmkeepEndpointSetAside
+        expr: sum without (state) (swarmkeep_ledger_endpoints_count{state!="ok"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Validator {{ $labels.instance }} cannot use {{ $value }} of its ledger endpoints
+          description: The field `endpoints` of /health names them, with the cause.
       - alert: SwarmkeepLedgerStalled
         # Ethereum takes up to 19 minutes to finalise a block.
         expr: changes(swarmkeep_finalised_block_number[30m]) == 0
@@ -81,6 +119,21 @@ groups:
         annotations:
           summary: "{{ $labels.subject }} ends within a week, or has ended"
           description: TLS software then refuses the chain. `swarmkeep mesh status` gives the command.
+      - alert: SwarmkeepDeadlineNear
+        # The two rules above cover the other subjects, also for validators before 0.4.0.
+        expr: time() >= max by (subject, id) (swarmkeep_deadline_warning_timestamp_seconds{subject!~"p256-.*|root-crl"})
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.subject }} {{ $labels.id }} has to be renewed"
+          description: "`swarmkeep mesh status` gives its end, what stops then, and the command."
+      - alert: SwarmkeepRootEnding
+        expr: max by (subject) (swarmkeep_deadline_timestamp_seconds{subject="root"}) - time() < 30 * 86400
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: The root CA's certificate ends within 30 days, or has ended
+          description: No certificate of the mesh is accepted afterwards. Run `swarmkeep mesh root renew`.
       - alert: SwarmkeepIssuerKeyUnusable
         expr: swarmkeep_issuer_warnings_count > 0
         for: 5m

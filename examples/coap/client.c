@@ -132,7 +132,7 @@ static bytes ask(int method, const char *name, bytes body, unsigned accept) {
   exit(1);
 }
 
-/* Fetches the swarm's key: that of the last certificate but one, which the last one, the root, has signed. */
+/* Fetches the swarm's key: that of the certificate before the pinned root, which has signed it. */
 static void fetch_swarm_key(const char *mesh, uint8_t key[32]) {
   uint8_t fingerprint[32], hash[32];
   bytes rest = ask(COAP_GET, "crts", (bytes){NULL, 0}, CERTS_ONLY);
@@ -145,13 +145,13 @@ static void fetch_swarm_key(const char *mesh, uint8_t key[32]) {
   take(&rest, SEQUENCE);
   rest = take(&rest, CONTEXT_0);
   document cross, root = take_document(&rest, 1);
+  int has_pin = load("root.sha256", fingerprint, 32).length == 32, is_pinned;
   do {
     cross = root;
     root = take_document(&rest, 1);
-  } while (rest.length > 0);
-  require(load("root.sha256", fingerprint, 32).length == 32 && mbedtls_sha256(root.whole.at, root.whole.length, hash, 0) == 0 &&
-              memcmp(hash, fingerprint, 32) == 0,
-          "the root certificate has another fingerprint");
+    is_pinned = has_pin && mbedtls_sha256(root.whole.at, root.whole.length, hash, 0) == 0 && memcmp(hash, fingerprint, 32) == 0;
+  } while (!is_pinned && rest.length > 0);
+  require(is_pinned, "the root certificate has another fingerprint");
   require(cross.key.length == 32 && ends_with(cross.subject, mesh, 8) && is_signed_by(&cross, root.key),
           "the root has not certified the swarm's key");
   memcpy(key, cross.key.at, 32);

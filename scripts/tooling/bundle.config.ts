@@ -7,9 +7,10 @@ import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";
 
 const ENTRIES = [
-  "src/ca/client/registrar/inventory/csv",
-  "src/ca/client/registrar/inventory/zip-xml",
-  "src/committee/client/mesh/ignition",
+  "src/fleet/inventory/csv",
+  "src/fleet/inventory/zip-xml",
+  "src/operator/mesh/ignition",
+  "src/base/encoding/valibot",
   "src/base/runtime/eip2335",
   "src/base/runtime/prometheus",
 ];

@@ -8,6 +8,8 @@
 //   node scripts/tooling/contracts.mjs --all     compiles everything, contracts of tests too, and updates the generated files
 //   node scripts/tooling/contracts.mjs --check   compiles everything into cache/check, and fails if a generated file differs
 import { spawnSync } from "node:child_process";
+import { homedir } from "node:os";
+import { join } from "node:path";
 
 import { inCheckout, readText, replaceFile } from "./checkout-files.mjs";
 import { DEPLOYED_SOURCES, areDeployedCurrent, deployedSources } from "./contract-sources.mjs";
@@ -37,8 +39,11 @@ const DEPLOYED = [
   "ValidatorRegistry",
 ];
 const mode = process.argv[2] ?? "";
-/** The first one is that of scripts/tooling/check.config.ts. */
+/** The path for --check must match scripts/tooling/check.config.ts. */
 const ARTIFACTS = mode === "--check" ? "cache/check/artifacts" : "artifacts";
+
+/** All checkouts of a user share this folder, so that the same sources are compiled once. */
+const SOLC_CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "swarmkeep-tests", "solc");
 
 function artifactOf(name) {
   const file = artifactPaths(ARTIFACTS).find((path) => path.endsWith(`/${name}.sol/${name}.json`));
@@ -63,13 +68,21 @@ function compile(options, env = {}) {
   if (status !== 0) process.exit(status ?? 1);
 }
 
+/**
+ * Bypasses Hardhat's cache of single files: the metadata in the bytecode names the packages that any file of the same
+ * run imports, so a run with fewer files may give other code. Whole runs are cached instead (hardhat/output-cache.ts).
+ */
+function compileAll(options) {
+  compile(["--force", ...options], { SWARMKEEP_SOLC_CACHE: process.env.SWARMKEEP_SOLC_CACHE ?? SOLC_CACHE });
+}
+
 /** Returns path and text of each generated file that differs from the compiler's output. */
 async function differingFiles() {
   return (await generatedFiles()).filter(([path, text]) => readText(path) !== text);
 }
 
 async function check() {
-  compile(["--config", "scripts/tooling/check.config.ts"]);
+  compileAll(["--config", "scripts/tooling/check.config.ts"]);
   const stale = (await differingFiles()).map(([path]) => path);
   if (compiledText(ARTIFACTS) !== archivedText()) stale.push(ARCHIVE);
   if (stale.length === 0) return;
@@ -80,9 +93,7 @@ async function check() {
 }
 
 async function update() {
-  // The metadata in the bytecode names the packages that any file of the same run imports. Cached output of a run with
-  // fewer files may therefore differ from what the check compiles.
-  compile(["--force"], { SWARMKEEP_PLAIN_SOLC: "1" });
+  compileAll([]);
   for (const [path, text] of await differingFiles()) replaceFile(path, text);
   const archive = compiledText(ARTIFACTS);
   if (archive !== archivedText()) writeArchive(archive);

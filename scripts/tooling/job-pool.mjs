@@ -1,5 +1,5 @@
 // Runs jobs side by side, within a limit for all of them and a lower one for scenarios. A scenario with `isAlone` runs
-// before the other scenarios, and beside none of them.
+// before the other scenarios, and beside none of them. A job with `isExclusive` runs first, and beside no other job.
 
 /**
  * Starts each job, in the order given, as soon as it has a place and its job `after` has ended. Resolves with the results
@@ -14,7 +14,12 @@ export async function runJobs(jobs, limits, onEnd) {
     if (isAlone) return scenarios.length === 0;
     return scenarios.length < limits.scenarios && ![...waiting, ...scenarios].some((job) => job.isAlone);
   };
+  const isExcluded = (job) => {
+    const exclusive = [...running.keys(), ...waiting].find(({ isExclusive }) => isExclusive);
+    return exclusive !== undefined && job !== exclusive && job !== exclusive.after;
+  };
   const mayStart = (job) =>
+    !isExcluded(job) &&
     running.size < limits.all &&
     !waiting.has(job.after) &&
     !running.has(job.after) &&
@@ -27,7 +32,7 @@ export async function runJobs(jobs, limits, onEnd) {
     onEnd(job, result, (performance.now() - begun) / 1_000);
   };
   while (results.length < jobs.length) {
-    // Scenarios come first: their few places decide when the run ends.
+    // Start scenarios first: few can run at once, so they determine the total duration.
     for (const job of [...waiting].toSorted((one, other) => Number(!one.isScenario) - Number(!other.isScenario))) {
       if (!mayStart(job)) continue;
       waiting.delete(job);

@@ -7,11 +7,18 @@ import Mocha from "mocha";
 
 import "./typescript.mjs";
 
-/** As in hardhat.config.ts. */
+/** The same timeout as in hardhat.config.ts. */
 const TIMEOUT_MILLISECONDS = 600_000;
 
 // As under Hardhat: a promise that a test has left behind does not end the other tests.
 process.env.NODE_ENV ??= "test";
+// The proxy of this machine remains for package managers, but not for the addresses and names of test networks.
+const unproxied =
+  "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,192.0.2.0/24,198.18.0.0/15,fc00::/7,.test,.invalid,.internal";
+if (Object.keys(process.env).some((name) => /^https?_proxy$/i.test(name))) {
+  const listed = process.env.no_proxy ?? process.env.NO_PROXY ?? "";
+  process.env.no_proxy = process.env.NO_PROXY = `localhost,127.0.0.1,${unproxied},${listed}`;
+}
 process.on("unhandledRejection", (reason) => console.log(`warning: a rejection was not awaited: ${reason?.message}`));
 
 const { values, positionals } = parseArgs({ options: { grep: { type: "string" } }, allowPositionals: true });

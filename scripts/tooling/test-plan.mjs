@@ -7,7 +7,7 @@ const SCENARIOS = "test/e2e/";
  * that all end at about the same time.
  */
 const BATCH_SECONDS = { least: 30, most: 400 };
-/** Assumed for a file that has no record yet. */
+/** The durations assumed for a file that has not been timed yet. */
 const UNKNOWN = [5, 5];
 
 export const isScenario = (path) => path.startsWith(SCENARIOS);

@@ -5,7 +5,9 @@ import { sourcesOf } from "./test-sources.mjs";
 
 export const SUITE = "test/suite.txt";
 
-/** Signs in a source that it depends on the machine. test/only-node.ts finds other programs when a test starts them. */
+/**
+ * Source patterns that show that a test depends on the machine. test/only-node.ts detects other programs at run time.
+ */
 const NEEDS = {
   "another program": /\bwithTool\b|["'`]\/usr\//,
   "anvil, which some platforms cannot run": /\b(startLocalNode|availableKinds|sharedMesh)\b/,

@@ -34,10 +34,13 @@ const SILENCE_SECONDS = 3_000;
 const RUNS_PROGRAM = /\bprogram\(\)/;
 const BUNDLE = '(await import("./test/e2e/program.ts")).program()';
 /**
- * Scenarios that run beside no other one: the demonstration's eight validators have only 8 s for each phase of a handover.
+ * Scenarios that run beside no other one: the demonstration's eight validators have only 8 s for each phase of a handover,
+ * and the fault campaign has limits of 30 s.
  * Tests with a lower priority use the time in which they wait for blocks.
  */
-const RUNS_DEMONSTRATION = /\bcommand\(\["start"/;
+const RUNS_ALONE = /\bcommand\(\["start"|\brunCampaign\(/;
+/** The four sites of the fault campaign need both cores of a slow machine, so no other test runs beside it. */
+const RUNS_EXCLUSIVELY = /\brunCampaign\(/;
 const MAXIMUM_SHARDS = 64;
 const MOCHA = "scripts/tooling/mocha.mjs";
 const HOOKS = ["test/property-seed.ts", "test/run-report.ts", "test/exit-check.ts"];
@@ -168,11 +171,12 @@ function jobsOf(files, bundler, isSuite) {
   const meshOf = (path) => /\bsharedMesh\([^)]*\)/.exec(readFileSync(path, "utf8"))?.[0];
   return batchesOf(files, readJson(DURATIONS), meshOf, LIMITS.all).map((batch) => {
     const hasPriority = isScenario(batch[0]);
-    const isAlone = hasPriority && contains(batch[0], RUNS_DEMONSTRATION);
+    const isAlone = hasPriority && contains(batch[0], RUNS_ALONE);
     return {
       name: batch.length === 1 ? batch[0] : `${batch[0]} and ${batch.length - 1} more`,
       isScenario: hasPriority,
       isAlone,
+      isExclusive: isAlone && contains(batch[0], RUNS_EXCLUSIVELY),
       after: batch.some((path) => contains(path, RUNS_PROGRAM)) ? bundler : undefined,
       run: () => mocha(batch, hasPriority ? 0 : NICENESS, isSuite),
     };
@@ -191,7 +195,7 @@ async function runFiles(files, hasSolidity, isSuite) {
         niceness: NICENESS,
       }),
   };
-  // Otherwise each of the first processes would make the same bundle.
+  // Bundle once in advance; otherwise each of the first test processes would build the same bundle.
   const bundler = {
     name: "the program's bundle",
     run: () =>
@@ -219,7 +223,7 @@ async function runAll({ files, hasSolidity, isSuite = false, earlier }) {
   // An interrupted run leaves no record.
   for (const path of [RECORD, FAILURES]) rmSync(path, { force: true });
   mkdirSync(posix.dirname(RECORD), { recursive: true });
-  // Saves each program that a test starts a fifth of its start.
+  // Node's compile cache cuts the startup time of each program that a test runs by a fifth.
   rmSync(COMPILE_CACHE, { recursive: true, force: true });
   process.env.NODE_COMPILE_CACHE = resolve(COMPILE_CACHE);
   const runs = await runFiles(files, hasSolidity, isSuite);

@@ -15,4 +15,11 @@ export {
   openSealingMaster,
 } from "../sealing/client/shard-opening.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
-export * from "./named/sealing.js";
+
+// Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
+export type { Clock } from "../base/runtime/clock.js";
+export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
+export type { DataContext, Origin } from "../sealing/keys/sealed-data.js";
+export type { ShardErrorCode } from "../shards/core/errors.js";
+export type { Retained, RetainedVersion } from "../shards/keys/fleet-key.js";
+export type { Pieces } from "../shards/keys/pieces.js";

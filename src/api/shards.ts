@@ -5,16 +5,95 @@
  * In the examples, `source` gives HMACs under a master, `context` names a device and a version of its map, `root` is the
  * device's root, `map` its fleet's map, and `kept` has the objects of its holders by CID.
  */
-export * from "../shards/keys/cid.js";
-export * from "../shards/keys/derivation.js";
-export * from "../shards/keys/deterministic-aead.js";
-export * from "../shards/keys/entry.js";
-export * from "../shards/core/errors.js";
-export * from "../shards/keys/generate.js";
-export * from "../shards/keys/one-time-keys.js";
-export * from "../shards/keys/placement.js";
-export * from "../shards/keys/reconstruct.js";
-export * from "../shards/keys/shard.js";
-export * from "../shards/keys/splitting.js";
+export { cidOf, hashOfCid } from "../shards/keys/cid.js";
+export {
+  type DeviceShardKeys,
+  ENTRY_INDEX,
+  KEY_LENGTH,
+  type KeySource,
+  type ShardContext,
+  deviceRoot,
+  deviceShardKeys,
+  keyStream,
+  masterName,
+  nextChain,
+  sealingKey,
+  sealingKeys,
+  shardId,
+} from "../shards/keys/derivation.js";
+export {
+  CHUNK_LENGTH,
+  HEADER_LENGTH,
+  MAXIMUM_MESSAGES,
+  type MessageBudget,
+  type MessageContext,
+  type MessageKeys,
+  type Source,
+  budgetSpent,
+  inMemory,
+  isSealedUnder,
+  memoryBudget,
+  messageKeys,
+  open,
+  openStream,
+  seal,
+  sealStream,
+  syntheticIv,
+} from "../shards/keys/deterministic-aead.js";
+export {
+  EntryTree,
+  type PlacedEntry,
+  type ShardEntry,
+  checkEntry,
+  decodeEntry,
+  decodePlacedEntry,
+  encodeEntry,
+  encodePlacedEntry,
+  entryLeaf,
+  mapRoot,
+} from "../shards/keys/entry.js";
+export { ShardError, type ShardErrorCode } from "../shards/core/errors.js";
+export { type GenerateOptions, type GeneratedDevice, generateDevice } from "../shards/keys/generate.js";
+export {
+  DEFAULT_ONE_TIME_KEYS,
+  MAXIMUM_ONE_TIME_KEYS,
+  MAXIMUM_SIGNATURE_BYTES,
+  type OneTimeKey,
+  type OneTimeSignature,
+  decodeOneTimeSignature,
+  encodeOneTimeSignature,
+  messageDigest,
+  oneTimeKey,
+  oneTimeRoot,
+  signOnce,
+  verifyOnce,
+} from "../shards/keys/one-time-keys.js";
+export { holdersOf } from "../shards/keys/placement.js";
+export {
+  type FetchShard,
+  type FetchedShards,
+  checkMapTime,
+  fetchShards,
+  refusalOfAll,
+  withSeed,
+} from "../shards/keys/reconstruct.js";
+export { openShard, sealShard, sealShards } from "../shards/keys/shard.js";
+export {
+  MAXIMUM_SHARDS,
+  SCHEME,
+  type Scheme,
+  type Sharing,
+  checkSharing,
+  joinPieces,
+  pieceLength,
+  splitStream,
+  streamLength,
+} from "../shards/keys/splitting.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
-export * from "./named/shards.js";
+
+// Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
+export type { Hash } from "../base/crypto/merkle.js";
+export type { PackedTree } from "../base/crypto/packed-tree.js";
+export { KEY_TYPE, type KeyType } from "../base/statements/cose.js";
+export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
+export type { Holder, ShardMapTerms } from "../shards/core/shard-map.js";

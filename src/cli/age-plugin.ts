@@ -6,8 +6,8 @@
 import { KEYS_ROLE } from "../custody/client/key-folder.js";
 import { unwrapForAge, wrapForAge } from "../custody/age/age-plugin.js";
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
-import { asSwarmkeepError, contextOf, renderError } from "./shared/command.js";
-import { chosenContext } from "./use-context.js";
+import { asSwarmkeepError, contextOf, renderError } from "../terminal/command.js";
+import { chosenContext } from "../commands/use-context.js";
 import { openAccess } from "../custody/client/access.js";
 
 const MACHINE = "--age-plugin=";
@@ -46,5 +46,5 @@ try {
   process.stderr.write(renderError(failure, false));
   process.exitCode = exitCode(failure);
 }
-// Standard input stays open until age has read everything.
+// Close standard input so that the process can exit; age keeps it open until it has read all output.
 process.stdin.destroy();

@@ -1,9 +1,9 @@
 /** `swarmkeep device ...`: the commands of a device, and `new`, which loads a registrar's code only when it is called. */
 import type { Command } from "commander";
 
-import { register as registerOwn } from "../ca/cli/device/device.js";
+import { register as registerOwn } from "../commands/device/device.js";
 import type { NewDeviceOptions } from "../local/new-device.js";
-import { action, loaded } from "./shared/command.js";
+import { action, loaded } from "../terminal/command.js";
 
 export function register(group: Command): void {
   registerOwn(group);

@@ -1,7 +1,7 @@
-/** Names of commands and flags of the releases that have other names now. They keep working, and the help does not show them. */
+/** Command and flag names from older versions. They keep working as aliases, but are hidden from the help. */
 import { type Command, Option } from "commander";
 
-/** Former names, by the command's present words. */
+/** Maps a command's current name to its former name. */
 export const FORMER_COMMANDS: Readonly<Record<string, string>> = {
   "keys run": "agent",
   "shards run": "serve",
@@ -51,7 +51,7 @@ export const FORMER_FLAGS: Readonly<Record<string, Readonly<Record<string, strin
   "beacon verify": { "--key": "--group-key" },
 };
 
-/** Keeps a number an index, also if it is the serial number of a device: a script must not revoke that one. */
+/** Marks a bare number as a device index. Otherwise an old script could revoke a device with that serial number. */
 function collectIndex(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, /^(0|[1-9][0-9]*)$/.test(text) ? `index:${text}` : text];
 }

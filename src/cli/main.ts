@@ -11,7 +11,7 @@ import { endWithOwner } from "../base/runtime/owner.js";
 const REQUIRED_MAJOR = 20;
 /** Exit code for problems of the environment (src/base/runtime/errors.ts). */
 const ENVIRONMENT = 3;
-/** One signal stops the requests to all members of a committee, which has up to 32 seats; Node warns from 11 on. */
+/** Listener limit. One abort signal can serve requests to 32 members, but Node warns at 11 listeners by default. */
 const LISTENERS = 100;
 
 async function main(): Promise<void> {

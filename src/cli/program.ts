@@ -5,7 +5,7 @@ import { Command, CommanderError } from "commander";
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { packageVersion } from "../base/runtime/version.js";
 import { acceptFormerSpellings } from "./former-spellings.js";
-import { type GlobalOptions, asSwarmkeepError, loaded, renderError, usageError } from "./shared/command.js";
+import { type GlobalOptions, asSwarmkeepError, loaded, renderError, usageError } from "../terminal/command.js";
 
 /** Interface of a command group's file. */
 export interface CommandGroup {
@@ -37,7 +37,7 @@ const GROUPS: readonly GroupEntry[] = [
   {
     name: "up",
     role: "trying",
-    summary: "run a mesh of your own, which is kept",
+    summary: "run a persistent mesh on this machine",
     load: () => import("../local/up.js"),
   },
   {
@@ -50,31 +50,37 @@ const GROUPS: readonly GroupEntry[] = [
     name: "mesh",
     role: "operator",
     summary: "found and operate a mesh",
-    load: () => import("../committee/cli/mesh/mesh.js"),
+    load: () => import("../commands/mesh/mesh.js"),
   },
   {
     name: "validator",
     role: "operator",
     summary: "run a validator, and manage its stake",
-    load: () => import("../committee/cli/validator/validator.js"),
+    load: () => import("../commands/validator/validator.js"),
+  },
+  {
+    name: "chain",
+    role: "operator",
+    summary: "run a node of a consortium's own ledger",
+    load: () => import("../commands/chain.js"),
   },
   {
     name: "fleet",
     role: "registrar",
     summary: "provision and register devices",
-    load: () => import("../ca/cli/fleet/fleet.js"),
+    load: () => import("../commands/fleet/fleet.js"),
   },
   {
     name: "revoke",
     role: "registrar",
     summary: "revoke, hold and release devices",
-    load: () => import("../ca/cli/revoke.js"),
+    load: () => import("../commands/certificates/revoke.js"),
   },
   {
     name: "shards",
     role: "registrar",
-    summary: "keys of devices in shards: generate, rotate, verify",
-    load: () => import("./shards.js"),
+    summary: "generate, rotate and verify devices' key shards",
+    load: () => import("../commands/shards/index.js"),
   },
   {
     name: "device",
@@ -85,80 +91,85 @@ const GROUPS: readonly GroupEntry[] = [
   {
     name: "attest",
     role: "device",
-    summary: "show and judge what machines run",
-    load: () => import("../attestation/cli/attest.js"),
+    summary: "attest the software that machines run, and manage policies",
+    load: () => import("../commands/attestation/attest.js"),
   },
   {
     name: "anonymous",
     role: "device",
     summary: "prove attestation without an identity (experimental)",
-    load: () => import("../attestation/cli/anonymous.js"),
+    load: () => import("../commands/attestation/anonymous.js"),
   },
   {
     name: "holder",
     role: "device",
     summary: "store shards on a gateway-class device",
-    load: () => import("../shards/cli/holder.js"),
+    load: () => import("../commands/shards/holder.js"),
   },
   {
     name: "coap",
     role: "device",
     summary: "run a gateway for devices without TCP",
-    load: () => import("../ca/cli/coap.js"),
+    load: () => import("../commands/certificates/coap.js"),
   },
   {
     name: "keys",
     role: "custody",
-    summary: "keys that no machine holds: sign, log in, decrypt",
-    load: () => import("../custody/cli/keys.js"),
+    summary: "sign, log in and decrypt with keys split among custodians",
+    load: () => import("../commands/custody/keys.js"),
   },
   {
     name: "custodian",
     role: "custody",
     summary: "hold shares of customers' keys",
-    load: () => import("./custodian.js"),
+    load: () => import("../commands/custody/custodian.js"),
   },
-  { name: "explorer", role: "verifier", summary: "show a mesh in a browser", load: () => import("../explorer/cli.js") },
+  {
+    name: "explorer",
+    role: "verifier",
+    summary: "show a mesh in a browser",
+    load: () => import("../commands/explorer.js"),
+  },
   {
     name: "cert",
     role: "verifier",
     summary: "show and verify certificates, offline",
-    load: () => import("../ca/cli/cert.js"),
+    load: () => import("../commands/certificates/cert.js"),
   },
   {
     name: "message",
     role: "verifier",
     summary: "sign telemetry and commands of devices, and verify them offline",
-    load: () => import("../ca/cli/message.js"),
+    load: () => import("../commands/certificates/message.js"),
   },
   {
     name: "drl",
     role: "verifier",
     summary: "show the revocation list and fetch proofs from it",
-    load: () => import("../ca/cli/drl.js"),
+    load: () => import("../commands/certificates/drl.js"),
   },
   {
     name: "committee",
     role: "verifier",
     summary: "show the committee and why it was drawn",
-    load: () => import("../committee/cli/committee.js"),
+    load: () => import("../commands/committee/committee.js"),
   },
   {
     name: "beacon",
     role: "verifier",
-    summary: "verify the mesh's random values",
-    load: () => import("../committee/cli/beacon.js"),
+    summary: "verify the random beacons that select committees",
+    load: () => import("../commands/committee/beacon.js"),
   },
   {
     name: "doctor",
     role: "folders",
     summary: "check a folder and what it depends on",
-    load: () => import("./doctor/doctor.js"),
+    load: () => import("../commands/doctor/doctor.js"),
   },
   {
     name: "backup",
     role: "folders",
-    summary: "write a backup, also of a folder in use",
+    summary: "back up a data folder, even while it is in use",
     load: () => ofFolders("registerBackup"),
   },
   {
@@ -176,8 +187,8 @@ const GROUPS: readonly GroupEntry[] = [
   {
     name: "context",
     role: "shell",
-    summary: "name a folder, a mesh file and a passphrase file",
-    load: () => import("./context.js"),
+    summary: "save a data folder, mesh file and passphrase file under one name",
+    load: () => import("../commands/context.js"),
   },
   {
     name: "completion",
@@ -195,12 +206,12 @@ async function describing(name: "registerCompletion" | "registerMan"): Promise<C
 }
 
 async function ofFolders(name: "registerBackup" | "registerRestore" | "registerPassphrase"): Promise<CommandGroup> {
-  return { register: (await import("./folders/commands.js"))[name] };
+  return { register: (await import("../commands/folders/commands.js"))[name] };
 }
 
 const USAGE_ERROR = 2;
 
-/** Ends the parsing where help is due, so that only then its texts are loaded. */
+/** Thrown to stop parsing when help has to be shown, so that the help texts are loaded only on demand. */
 class HelpRequest extends Error {
   readonly command: Command;
   /** Whether the command line was incomplete, and did not ask for help. */
@@ -230,7 +241,7 @@ export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
       const entry = groups.find(({ name }) => name === called.name());
       if (entry !== undefined && called.commands.length === 0) await loadInto(called, entry);
       if (program.opts<GlobalOptions>().context === undefined && !process.env["SWARMKEEP_CONTEXT"]) return;
-      await (await import("./use-context.js")).useContext(program, called);
+      await (await import("../commands/use-context.js")).useContext(program, called);
     });
   for (const { name, role, summary } of groups) {
     program.command(name).helpGroup(ROLES[role]).summary(summary).description(summary).exitOverride();
@@ -257,7 +268,8 @@ export async function wholeProgram(): Promise<Command> {
 
 /** Runs one command line and returns the exit code (src/base/runtime/errors.ts). */
 export async function run(argv: readonly string[]): Promise<number> {
-  // Only without a command, since some commands have a `--version <number>` of their own.
+  // Treat `--version` as the program's option only if it stands alone: some commands have their own `--version
+  // <number>`.
   if (argv.length === 3 && argv[2] === "--version") {
     process.stdout.write(`${packageVersion()}\n`);
     return 0;

@@ -1,22 +1,21 @@
 /** Opens the modules of a validator from its files, before the ledger is followed. */
 import { fromHex0x } from "../base/encoding/hex.js";
+import { countForAddress } from "../base/net/request-rate.js";
 import { ManifestNodes } from "../ca/core/manifest-nodes.js";
 import type { X509Trust } from "../ca/core/x509/x509-leaf.js";
 import { MeshReader } from "../base/ledger/mesh-reader.js";
-import { addressKey } from "../base/net/addresses.js";
 import { MemberServers } from "../ca/client/member-servers.js";
-import { expectToken } from "../base/net/server-errors.js";
 import type { ServerCredentials } from "../base/net/server.js";
 import { TokenBuckets } from "../base/net/token-buckets.js";
 import { seconds } from "../base/runtime/clock.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { openAnonymousCredentials, openAttestation } from "../attestation/node/index.js";
-import { formerKeys } from "../committee/node/office/generations.js";
+import { committeeTrust } from "../committee/node/office/generations.js";
 import { type CommitteeModule, type CommitteeParts, openCommittee, openMeasuring } from "../committee/node/index.js";
 import { type SnapshotModule, openSnapshots } from "../committee/node/chain/snapshot-signing.js";
 import { Inheritance } from "../ca/node/issuing/inheritance.js";
 import { openCustody, openDirectorySigning } from "../custody/node/index.js";
-import { type CaModule, openCa } from "../ca/node/index.js";
+import { type CaModule, openCa } from "./ca-module.js";
 import { type IssuerModule, openIssuer } from "../ca/node/issuer/index.js";
 import { type LostRevocationsModule, openLostRevocations } from "../ca/node/revocation/lost-revocations.js";
 import { MemberCertificates } from "../ca/node/issuing/member-certificates.js";
@@ -34,7 +33,7 @@ import { openValidatorShards } from "../shards/node/index.js";
 import { type Stores, openStores } from "../ca/node/stores.js";
 import type { IssuingHost } from "../ca/node/issuing/issuing.js";
 
-/** Modules of the parts that use the committee and the CA, in their order. */
+/** The feature modules that build on the committee and the CA, in the order in which they are opened. */
 const MODULES: readonly ((host: DaemonHost<IssuingHost>, settings: ValidatorSettings) => Promise<ValidatorModule>)[] = [
   openAttestation,
   openAnonymousCredentials,
@@ -42,9 +41,12 @@ const MODULES: readonly ((host: DaemonHost<IssuingHost>, settings: ValidatorSett
   openDirectorySigning,
 ];
 
-/** Rate limit of certificate requests for one device. A bucket is full again before this many others were served. */
+/**
+ * Rate limit for the certificate requests of one device. Evicting a bucket is harmless, because it refills before
+ * `maximumKeys` other devices can be served.
+ */
 const DEVICE_RATE = { perSecond: 1, burst: 16, maximumKeys: 32_768 } as const;
-/** Rate limit of requests that cost a transaction or a manual signature, for each address. */
+/** Rate limit of requests that cost a transaction or a signature that an operator has to approve, for each address. */
 const COSTLY = { perSecond: 0.2, burst: 20 } as const;
 
 /** The connection to the ledger. */
@@ -66,6 +68,8 @@ interface Core extends IssuingHost, Reached {
   readonly stores: Stores;
   readonly own: MemberCertificates;
   readonly reach: ReachWatch;
+  readonly replication: Replication;
+  readonly inheritance: Inheritance;
   readonly guard: GuardOptions;
   readonly ca: CaModule;
   readonly committee: CommitteeModule;
@@ -79,7 +83,10 @@ export interface Parts extends Core {
   readonly lost: LostRevocationsModule;
 }
 
-/** @throws SwarmkeepError naming the damaged file */
+/**
+ * Opens all modules of a validator.
+ * @throws SwarmkeepError naming the damaged file
+ */
 export async function assemble(options: AssemblyOptions): Promise<Parts> {
   const { settings, keys } = options;
   const modules: ValidatorModule[] = [];
@@ -100,7 +107,7 @@ export async function assemble(options: AssemblyOptions): Promise<Parts> {
     ...core,
     peersOf: ({ accounts }, own) => registeredPeers(host.projection, accounts, own, core.channel),
   });
-  // First, so that no failing step keeps a revocation from being recorded.
+  // This module runs first, so that a failure in another module cannot prevent a revocation from being recorded.
   modules.unshift(lost);
   modules.push(core.committee, core.ca, core.measuring);
   for (const open of MODULES) modules.push(await open(host, settings));
@@ -121,15 +128,16 @@ async function openCore(
   const account = keys.wallet.address;
   const checks = { bls, device: nativeSignatures };
   const nowSeconds = (): number => seconds(clock);
-  const stores = await openStores({ folder, sealer: keys.sealer, context, projection, atEnd });
+  const stores = await openStores({ log, folder, mesh: host.mesh, sealer: keys.sealer, context, projection, atEnd });
   const { issued } = stores;
 
   const trust = (): X509Trust | undefined => {
     const { committee } = signingStatus;
     if (committee === undefined) return undefined;
-    return { meshId: mesh.meshId, ...committee, former: formerKeys(projection, committee.generation, nowSeconds()) };
+    return committeeTrust(context, { committee, projection }, nowSeconds());
   };
   const own = await MemberCertificates.open({
+    roots: stores.roots,
     signingStatus,
     trust,
     account: fromHex0x(account),
@@ -208,10 +216,10 @@ async function openCore(
       nowSeconds,
     },
     term: () => committee.term,
-    limited: ({ peer }) => expectToken(costly.take(addressKey(peer.address)), "of this kind from this address"),
+    limited: (exchange) => void countForAddress(costly, exchange),
   };
   const ca = await openCa(host, member, { stores, settings, own, inheritance, replication, signal });
   const committee = await openCommittee(host, member, others);
   const measuring = openMeasuring(host, member, { ...others, calls: committee.calls });
-  return { ...reached, ...member, stores, own, reach, guard, ca, committee, measuring };
+  return { ...reached, ...member, stores, own, reach, replication, inheritance, guard, ca, committee, measuring };
 }

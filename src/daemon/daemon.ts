@@ -1,7 +1,7 @@
 /**
  * The validator: one process that follows the ledger, takes part in ceremonies, signs due statements, and serves
- * devices. Every commitment is in its data folder before it is sent, so that the process can be killed at any time and
- * continues after a restart.
+ * devices. Everything that it must not contradict later, such as a vote or a used serial, is on disk before it is sent,
+ * so that the process can be killed at any time and continues after a restart.
  */
 import type { Bls } from "../base/crypto/bls.js";
 import { toHex0x } from "../base/encoding/hex.js";
@@ -16,7 +16,7 @@ import type { LedgerSource } from "../base/ledger/source.js";
 import { Allowance } from "../base/ledger/spending/allowance.js";
 import { StateFollower } from "../base/ledger/state-follower.js";
 import type { ServerLimits } from "../base/net/server.js";
-import type { Health } from "../base/net/side-server.js";
+import { type Health, startSideServer } from "../base/net/side-server.js";
 import { blstBls } from "../base/runtime/blst.js";
 import { type Clock, systemClock } from "../base/runtime/clock.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
@@ -24,24 +24,30 @@ import type { Logger } from "../base/runtime/log.js";
 import { MemoryRelease, YoungGeneration, limitHeapGrowth } from "../base/runtime/memory.js";
 import type { MeshFile } from "../base/runtime/mesh-file.js";
 import { type Metrics, createMetrics } from "../base/runtime/metrics.js";
+import { openWitnessedTime } from "../base/runtime/witnessed-time.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import { type Parts, assemble } from "./assembly.js";
 import { FundsWatch } from "../committee/node/chain/funds-watch.js";
 import { HistoryMark } from "../committee/node/chain/history-mark.js";
 import { LedgerWatch } from "../committee/node/chain/ledger-watch.js";
-import { openEndpoints, openFollowedMesh } from "../committee/node/chain/mesh-source.js";
 import { EntryWatch, ensureRegistered } from "../committee/node/office/membership.js";
 import { MoveWatch } from "../committee/node/office/move-watch.js";
 import { stakeLimit } from "../committee/node/office/stake-limit.js";
 import { meshContext } from "../committee/node/mesh-context.js";
 import { announceValidator } from "./announcing.js";
 import { validatorAt } from "../ca/node/callers.js";
+import { isWell } from "../committee/core/condition.js";
+import { reportState } from "./state-metrics.js";
+import { expectIssuing, watchMember } from "./watching.js";
 import { Listening } from "./listening.js";
 import type { ReachWatch } from "../committee/node/network/reach-watch.js";
 import type { HeadStore } from "../ca/node/revocation/head-store.js";
 import type { ValidatorSettings } from "./settings.js";
 import type { ValidatorKeys } from "../committee/node/validator-keys.js";
 import { type FinalisedBlock, SigningStatus } from "../committee/node/signing-status.js";
+import { type EndpointGroup, openEndpoints, sameAddress } from "../base/ledger/endpoints/group.js";
+import { RememberedMesh } from "../committee/node/chain/remembered-mesh.js";
+import { reachMesh } from "./reaching.js";
 
 export interface ValidatorOptions {
   readonly folder: DataFolder;
@@ -71,7 +77,7 @@ export async function startValidator(options: ValidatorOptions): Promise<Running
   try {
     await validator.start();
   } catch (error) {
-    // Otherwise started parts would keep the process alive.
+    // Stop the components that have started, or they would keep the process alive.
     await validator.stop();
     throw error;
   }
@@ -86,13 +92,15 @@ class Validator implements RunningValidator {
   readonly #watch: LedgerWatch;
   readonly #stop = new AbortController();
   #listening: Listening | undefined;
+  #endpoint: EndpointGroup | undefined;
+  #heads: HeadStore | undefined;
   #ended: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
   #entry: EntryWatch | undefined;
-  #replication: { readonly warning: string | undefined } | undefined;
+  #records: readonly { readonly warning: string | undefined }[] = [];
   #reach: ReachWatch | undefined;
   #allowance: Allowance | undefined;
-  /** Warnings of the ledger's watch that were already logged. */
+  /** The names of the ledger warnings that were already logged. */
   #logged = new Set<string>();
   #cleanUp: (() => Promise<void> | void)[] = [];
 
@@ -121,16 +129,23 @@ class Validator implements RunningValidator {
 
     const { projection } = signingStatus;
     const identity = keys.tls;
-    const endpoints = openEndpoints(mesh);
-    atEnd(() => endpoints.forEach((endpoint) => endpoint.close()));
-    const [endpoint] = endpoints;
+    const endpoint = (this.#endpoint = openEndpoints(mesh, { log, webSocketOf: sameAddress }));
+    atEnd(() => endpoint.close());
     const mark = new HistoryMark(folder.file("finalised.json"));
     const { signal } = this.#stop;
     const metrics = createMetrics();
     const postEvery = settings.postEvery ?? 1;
     const funds = new FundsWatch({ endpoint, account: this.account, projection, postEvery, metrics, clock, log });
+    reportState(metrics, {
+      status: signingStatus,
+      head: () => this.#heads?.newest?.head,
+      health: () => this.#health(),
+    });
+    const remembered = await RememberedMesh.open(folder, mesh, log);
+    let pending: Promise<void> | undefined;
+    const witnessed = await openWitnessedTime({ folder, clock, log, atEnd });
     const parts = await assemble({
-      host: { folder, identity, listen: settings.listen, mesh, projection, clock, log, atEnd },
+      host: { folder, identity, listen: settings.listen, mesh, projection, clock, witnessed, log, atEnd },
       keys,
       settings,
       signingStatus,
@@ -139,12 +154,22 @@ class Validator implements RunningValidator {
       signal,
       onShown: (credentials) => this.#listening?.renew(credentials),
       reachLedger: async (onWait) => {
-        const followed = await openFollowedMesh(mesh, endpoints, mark, {
+        const followed = await reachMesh({
+          mesh,
+          endpoint,
+          mark,
           signal,
           log,
-          onWait,
           snapshotPath: folder.file(SNAPSHOT_FILE),
+          remembered: remembered.first,
+          onWait: (error) => (signingStatus.silence = `waiting for the ledger: ${(error as Error).message}`),
+          meanwhile: async () => {
+            onWait();
+            const port = settings.sidePort;
+            return port === undefined ? undefined : startSideServer({ port, metrics, health: () => this.#health() });
+          },
         });
+        ({ pending } = followed);
         const own = this.#limitedSender(endpoint, followed.places);
         atEnd(() => own.close());
         const { places: all } = followed;
@@ -155,9 +180,22 @@ class Validator implements RunningValidator {
     const { context, source, sender, modules, ca, calling } = parts;
     const { places } = context;
     const { instanceLease } = parts.committee;
-    const { psk, files, heads } = parts.stores;
+    const { psk, heads } = parts.stores;
     for (const module of modules) await module.beforeListening?.();
     signingStatus.isCatchingUp = true;
+    this.#heads = heads;
+    if (pending !== undefined) {
+      await remembered.restore(projection);
+      parts.own.advance(undefined, signal);
+    }
+    watchMember(parts, {
+      folder,
+      ledger: this.#watch,
+      clock,
+      log,
+      signal,
+      onBroken: (error) => this.#stop.abort(error),
+    });
     this.#listening = new Listening(ca.est);
     await this.#listening.open({
       settings,
@@ -169,14 +207,14 @@ class Validator implements RunningValidator {
       issuer: parts.issuer,
       memberOf: (peer) => validatorAt(calling, peer),
       credentials: parts.own.credentials,
-      files,
+      files: ca.files,
       health: () => ({
-        ...this.#health(heads),
+        ...this.#health(),
         ...funds.health(),
         ...parts.issuer.health(),
         lostRevocations: parts.lost.report(),
       }),
-      expectOffice: () => this.#signingStatus.inOffice(),
+      expectOffice: () => expectIssuing(parts),
       attestations: modules.find(({ logBatch }) => logBatch !== undefined)?.logBatch,
       metrics,
       log,
@@ -198,9 +236,11 @@ class Validator implements RunningValidator {
     };
     this.#entry = new EntryWatch(registered);
     this.#reach = parts.reach;
-    this.#replication = parts.issuing.replication;
+    this.#records = [parts.replication, parts.inheritance];
     const move = new MoveWatch({ ...registered, provider: endpoint.provider });
     const step = this.#stepOf(parts, source, mark, { entry: this.#entry, move, funds }, metrics);
+    const onBlock = (block: FinalisedBlock) =>
+      step(block).finally(() => remembered.keep(places.first.addresses, projection, block.number));
     const follower = new StateFollower({
       source,
       places,
@@ -213,21 +253,22 @@ class Validator implements RunningValidator {
       onSnapshot: parts.snapshots.offer,
       onHealth: (health) => this.#look(health),
     });
-    this.#ended = this.#follow(follower, step, {
+    this.#ended = this.#follow(follower, onBlock, {
+      pending,
       place: () => places.current,
       expectAlone: () => instanceLease.expectAlone(projection.member(this.account)),
       register: () => ensureRegistered(registered),
     }).catch(async (error: unknown) => {
       await mark
         .keepContradicted(error)
-        .catch((cause: unknown) => log.error({ error: cause }, "the contradicted block was not stored"));
+        .catch((cause: unknown) => log.error({ error: cause }, "the change of finalised history was not recorded"));
       throw error;
     });
     atEnd(() => mark.close());
     this.#ended.catch(() => undefined);
   }
 
-  /** Returns the validator's only sender, which has the limits of its settings. */
+  /** Creates the validator's only transaction sender, with the spending limits from its settings. */
   #limitedSender(endpoint: Endpoint, places: Places): TransactionSender {
     const { folder, keys, settings, log } = this.#options;
     const { maximumFeeGwei, dailyFeesWei, monthlyStakes } = settings;
@@ -302,7 +343,7 @@ class Validator implements RunningValidator {
       await mark.move(finalised);
       for (const module of modules) await module.onFinalised?.(finalised);
       adaptHeapGrowth();
-      // A ceremony and the start use most memory.
+      // Startup and key ceremonies use the most memory, so collect garbage after each change of committee.
       memory.advance(this.#signingStatus.office, youngGeneration.advance());
     };
   }
@@ -311,6 +352,7 @@ class Validator implements RunningValidator {
     follower: StateFollower,
     onBlock: (finalised: FinalisedBlock) => Promise<void>,
     first: {
+      readonly pending: Promise<void> | undefined;
       readonly expectAlone: () => Promise<void>;
       readonly register: () => Promise<void>;
       readonly place: () => Place;
@@ -319,15 +361,16 @@ class Validator implements RunningValidator {
     const { log } = this.#options;
     const signingStatus = this.#signingStatus;
     let [isAlone, isRegistered] = [false, false];
-    let place = first.place();
     try {
+      await first.pending?.catch((error: unknown) => this.#stop.signal.aborted || Promise.reject(error));
+      let place = first.place();
       for await (const batch of follower) {
         signingStatus.finalised = batch.through;
         if (!batch.upToDate) continue;
         signingStatus.isCatchingUp = false;
         if (place !== first.place()) {
           place = first.place();
-          // Registers at the current contracts, unless it did before the move.
+          // After a move, the validator must register with the new contracts, unless it has already done so.
           isRegistered = false;
           log.info({ anchor: place.addresses.anchor }, "the mesh has moved to other contracts");
         }
@@ -338,7 +381,7 @@ class Validator implements RunningValidator {
         }
         if (!isRegistered) {
           isRegistered = true;
-          // Not awaited: the ledger is read further while the transaction is pending.
+          // Do not await the registration, so that the ledger is still followed while the transaction is pending.
           first.register().catch((error: unknown) => {
             isRegistered = false;
             log.error({ error }, "not registered");
@@ -348,6 +391,8 @@ class Validator implements RunningValidator {
         await onBlock(batch.through).catch((error: unknown) => {
           log.warn({ error }, "a step failed; trying again with the next block");
         });
+        // Called for its side effect: it logs any change of the validator's state.
+        signingStatus.condition();
       }
     } catch (error) {
       signingStatus.silence = error instanceof Error ? error.message : String(error);
@@ -358,15 +403,22 @@ class Validator implements RunningValidator {
     if (reason instanceof SwarmkeepError) throw reason;
   }
 
-  /** Stops signing immediately, and resumes with a block whose events were read. */
+  /**
+   * Stops signing as soon as the ledger follower is unhealthy. Signing resumes only after a block's events were read.
+   */
   #look(health: FollowerHealth): void {
     const silence = this.#watch.look(health);
+    if (health.error === undefined) this.#logged.delete("ledger");
+    else if (!this.#logged.has("ledger")) {
+      this.#logged.add("ledger");
+      this.#options.log.warn({ error: health.error }, "the ledger cannot be read; trying again");
+    }
     if (silence === undefined || silence === this.#signingStatus.silence) return;
     this.#signingStatus.silence = silence;
     this.#options.log.warn({ error: health.error, finalised: health.finalised?.number }, `signing nothing: ${silence}`);
   }
 
-  /** Reads only the time of the newest block, which may be unavailable. */
+  /** Compares the local clock with the newest block's timestamp, if available, and logs each new warning once. */
   async #compareClock(source: LedgerSource): Promise<void> {
     if (this.#watch.isComparisonDue) this.#watch.compare(await source.newestTime().catch(() => undefined));
     const { clockWarning, finalityWarning } = this.#watch;
@@ -379,31 +431,35 @@ class Validator implements RunningValidator {
     }
   }
 
-  #health(heads: HeadStore): Health {
+  #health(): Health {
     const { finalised, committee, signer } = this.#signingStatus;
     const silence = this.#signingStatus.silence ?? this.#signingStatus.doubts();
     const { clockAhead, clockWarning, finalityWarning } = this.#watch;
+    const { isAble: _, ...condition } = this.#signingStatus.condition();
+    const ok = isWell(condition);
     return {
-      ok: silence === undefined,
+      ok,
+      ...condition,
       account: this.account,
-      silence: silence ?? null,
+      silence: ok ? null : (silence ?? condition.reason),
       copyWarning: this.#signingStatus.copyWarning ?? null,
       clockAheadSeconds: clockAhead === undefined ? null : Math.round(clockAhead),
       clockWarning: clockWarning ?? null,
       finalityWarning: finalityWarning ?? null,
       entryWarning: this.#entry?.warning ?? null,
       spendingWarning: this.#allowance?.warnings.join(" ") || null,
-      recordsWarning: this.#replication?.warning ?? null,
+      recordsWarning: this.#records.find(({ warning }) => warning !== undefined)?.warning ?? null,
       reachable: this.#reach?.isReached ?? null,
       reachWarning: this.#reach?.warning ?? null,
+      endpoints: this.#endpoint?.pool.states() ?? [],
       finalisedBlock: finalised?.number ?? null,
       finalisedTime: finalised?.timestamp ?? null,
       generation: committee?.generation ?? null,
       epoch: committee?.epoch ?? null,
       groupKey: committee === undefined ? null : toHex0x(committee.keys.bls),
       seat: signer?.seat ?? null,
-      head: heads.newest?.head.number ?? null,
-      headSignedByBoth: heads.newest !== undefined && heads.newest.ed25519 !== null,
+      head: this.#heads?.newest?.head.number ?? null,
+      headSignedByBoth: (this.#heads?.newest?.ed25519 ?? null) !== null,
     };
   }
 }

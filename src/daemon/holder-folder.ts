@@ -12,17 +12,17 @@
  */
 import { join } from "node:path";
 
+import * as v from "../base/encoding/schema.js";
 import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
 import { parseEndpoint, parseListen } from "../base/net/endpoint.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../base/net/tls-identity.js";
 import { type KdfCost, STRONG_KDF, type Sealer, openSealer } from "../base/runtime/sealed-file.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
-import { parseJsonObject, withNumbers } from "../base/statements/json.js";
-import { decodeText } from "../base/statements/text.js";
 import type { IpfsKeys } from "../shards/store/ipfs-node.js";
 import { type CustodySettings, checkCustody, isCustodian } from "../custody/node/settings.js";
 import { type IpfsSettings, checkIpfsSettings, initialiseIpfs, openIpfsKeys } from "../shards/node/shard-store.js";
+import { SHARED_SETTINGS, settingsDamaged } from "./shared-settings.js";
 
 export const HOLDER_ROLE = "holder";
 const FILE = { settings: "holder.json", kdf: "kdf.json", tls: "tls.sealed" } as const;
@@ -33,11 +33,11 @@ export const DEFAULT_QUOTA_BYTES = 2 ** 30;
 export interface HolderSettings extends CustodySettings {
   /** `host:port` to listen on. */
   readonly listen: string;
-  /** `host:port` at which devices and the generator reach it; on the ledger. */
+  /** The `host:port` published on the ledger, at which devices and the shard generator reach this holder. */
   readonly endpoint: string;
   /** Maximum bytes of stored shards. */
   readonly quotaBytes: number;
-  /** Node in a private IPFS network for its shards; none by default. */
+  /** Settings for serving shards through a private IPFS network. Disabled by default. */
   readonly ipfs?: IpfsSettings;
 }
 
@@ -46,7 +46,7 @@ export interface OpenedHolder {
   readonly settings: HolderSettings;
   readonly identity: TlsIdentity;
   readonly ipfsKeys: IpfsKeys | undefined;
-  /** Opens shares of customers' keys, where this holder is a custodian. */
+  /** Decrypts the shares of customers' keys. Undefined unless this holder is also a custodian. */
   readonly custodySealer: Sealer | undefined;
 }
 
@@ -67,7 +67,7 @@ export function checkedSettings(settings: HolderSettings): HolderSettings {
 /**
  * Creates keys and settings; a second run keeps the keys.
  * @param ipfsNetwork the file of the private IPFS network's key, if the settings have a node; see `initialiseIpfs`
- * @throws SwarmkeepError `wrong-passphrase`, and those of `checkedSettings` and `initialiseIpfs`
+ * @throws SwarmkeepError `wrong-passphrase`, and errors from `checkedSettings` and `initialiseIpfs`
  */
 export async function initialiseHolder(
   folder: DataFolder,
@@ -91,7 +91,10 @@ export async function initialiseHolder(
   }
 }
 
-/** @throws SwarmkeepError `no-holder`, `settings-damaged`, and those of files */
+/**
+ * Reads and validates `holder.json`.
+ * @throws SwarmkeepError `no-holder`, `settings-damaged`, and file errors
+ */
 export async function readHolderSettings(folder: string): Promise<HolderSettings> {
   const path = join(folder, FILE.settings);
   const content = await readIfPresent(path, 65_536);
@@ -104,7 +107,10 @@ export async function readHolderSettings(folder: string): Promise<HolderSettings
   });
 }
 
-/** @throws SwarmkeepError `wrong-passphrase`, and those of `readHolderSettings` */
+/**
+ * Reads a holder's settings, and unlocks its keys.
+ * @throws SwarmkeepError `wrong-passphrase`, and errors from `readHolderSettings`
+ */
 export async function openHolder(folder: DataFolder, passphrase: string): Promise<OpenedHolder> {
   const settings = await readHolderSettings(folder.path);
   const sealer = await openSealer(folder.file(FILE.kdf), passphrase);
@@ -126,19 +132,6 @@ async function unsealedIdentity(folder: DataFolder, sealer: Sealer): Promise<Tls
 }
 
 function parseSettings(path: string, content: Uint8Array): HolderSettings {
-  const { fields } = parseJsonObject(decodeText(content), (problem) => damaged(path, `cannot be read: ${problem}`));
-  const settings = withNumbers(fields, "quotaBytes") as unknown as HolderSettings;
-  const { listen, endpoint, quotaBytes } = settings;
-  const isTyped = typeof listen === "string" && typeof endpoint === "string" && Number.isSafeInteger(quotaBytes);
-  if (isTyped) return checkedSettings(settings);
-  throw damaged(path, "must have texts as listen and endpoint, and a number as quotaBytes");
-}
-
-function damaged(path: string, problem: string): SwarmkeepError {
-  return new SwarmkeepError(`${path} ${problem}`, {
-    kind: "environment",
-    code: "settings-damaged",
-    advice: "Correct this field, or run `swarmkeep holder init` on this folder again, which keeps the key.",
-    details: { path },
-  });
+  const schema = v.looseObject({ ...SHARED_SETTINGS, quotaBytes: v.integer() });
+  return checkedSettings(v.readEdited(schema, content, settingsDamaged(path, "holder")));
 }

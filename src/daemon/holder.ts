@@ -1,7 +1,7 @@
 /**
- * A gateway-class device as a shard holder: the part of a validator that stores shards (docs/protocol.md, section
- * 20.8), without the rest. It reads the ledger like a validator, stores shards of the fleets to which their registrars
- * added it, and signs nothing.
+ * The holder daemon, which runs on a gateway-class device and only stores shards (docs/protocol/shards.md, section
+ * 20.8). It follows the ledger as a validator does, serves the fleets whose registrars have added it, and signs
+ * nothing.
  */
 import { equalBytes } from "../base/crypto/bytes.js";
 import { g1FromEip2537, packG1 } from "../base/crypto/points.js";
@@ -12,6 +12,7 @@ import { SNAPSHOT_FILE } from "../base/ledger/snapshot.js";
 import { StateFollower } from "../base/ledger/state-follower.js";
 import { parseListen } from "../base/net/endpoint.js";
 import { type RunningServer, startServer } from "../base/net/server.js";
+import { openWitnessedTime } from "../base/runtime/witnessed-time.js";
 import { PATH, encodeStatus } from "../committee/core/api.js";
 import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
@@ -19,7 +20,7 @@ import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import type { Logger } from "../base/runtime/log.js";
 import type { MeshFile } from "../base/runtime/mesh-file.js";
 import { HistoryMark } from "../committee/node/chain/history-mark.js";
-import { openEndpoints, openFollowedMesh } from "../committee/node/chain/mesh-source.js";
+import { openFollowedMesh } from "../committee/node/chain/mesh-source.js";
 import { openCustody } from "../custody/node/index.js";
 import { knownAuthority } from "../ca/node/issuing/authority.js";
 import { meshContext } from "../committee/node/mesh-context.js";
@@ -29,7 +30,8 @@ import { callerOf } from "../ca/node/callers.js";
 import type { FinalisedBlock } from "../committee/node/signing-status.js";
 import type { OpenedHolder } from "./holder-folder.js";
 import { openHolderShards } from "../shards/node/index.js";
-import { guardedRoutes } from "../committee/node/network/access.js";
+import { openEndpoints, sameAddress } from "../base/ledger/endpoints/group.js";
+import { guardedRoutes, type GuardOptions, deviceAt } from "../committee/node/network/access.js";
 
 export interface HolderOptions extends OpenedHolder {
   readonly folder: DataFolder;
@@ -40,12 +42,15 @@ export interface HolderOptions extends OpenedHolder {
 
 export interface RunningHolder {
   readonly server: RunningServer;
-  /** Resolves when it stops; rejects with an error that it cannot recover from. */
+  /** Resolves when the holder stops. Rejects on an unrecoverable error. */
   readonly ended: Promise<void>;
   stop(): Promise<void>;
 }
 
-/** @throws SwarmkeepError, LedgerError with the reason why it cannot start */
+/**
+ * Starts following the ledger and serving shards.
+ * @throws SwarmkeepError, LedgerError with the reason why it cannot start
+ */
 export async function startHolder(options: HolderOptions): Promise<RunningHolder> {
   const { folder, settings, identity, ipfsKeys, custodySealer, mesh, log, clock = systemClock } = options;
   const cleanUp: (() => Promise<void> | void)[] = [];
@@ -71,9 +76,9 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     const atEnd = (step: () => Promise<void> | void): void => void cleanUp.push(step);
     const mark = new HistoryMark(folder.file("finalised.json"));
     const reach = async (onWait: () => void): Promise<LedgerHost> => {
-      const endpoints = openEndpoints(mesh);
-      atEnd(() => endpoints.forEach((endpoint) => endpoint.close()));
-      const { source, places } = await openFollowedMesh(mesh, endpoints, mark, {
+      const endpoint = openEndpoints(mesh, { log, webSocketOf: sameAddress });
+      atEnd(() => endpoint.close());
+      const { source, places } = await openFollowedMesh(mesh, [endpoint], mark, {
         signal: abort.signal,
         log,
         onWait,
@@ -85,7 +90,8 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     };
     let reached: ReturnType<typeof reach> | undefined;
     const connect = (onWait = (): void => undefined): ReturnType<typeof reach> => (reached ??= reach(onWait));
-    const host = { folder, identity, listen: settings.listen, mesh, projection, clock, log, atEnd, connect };
+    const witnessed = await openWitnessedTime({ folder, clock, log, atEnd });
+    const host = { folder, identity, listen: settings.listen, mesh, projection, clock, witnessed, log, atEnd, connect };
     const ipfs = settings.ipfs && ipfsKeys && { settings: settings.ipfs, keys: ipfsKeys };
     let hasCaughtUp = false;
     const modules = [
@@ -112,19 +118,19 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
       }),
     };
     for (const module of modules) await module.beforeListening?.();
+    const guard: GuardOptions = { identify: (peer) => callerOf(calling, peer) };
     const server = await startServer({
       ...parseListen(settings.listen),
       identity,
-      routes: guardedRoutes([status, ...modules.flatMap(({ routes }) => routes)], {
-        identify: (peer) => callerOf(calling, peer),
-      }),
+      routes: guardedRoutes([status, ...modules.flatMap(({ routes }) => routes)], guard),
+      deviceOf: (peer) => deviceAt(guard, peer),
       log,
     });
     cleanUp.push(() => server.close());
 
     const reader = new MeshReader(source, places);
     let asked: Uint8Array | undefined;
-    /** The authority of device certificates: the mesh certificate under the group keys in office. */
+    /** Tracks the current group keys, which are needed to verify device certificates. */
     const follow = async (finalised: FinalisedBlock): Promise<void> => {
       const generation = Number(projection.office?.generation ?? 0n);
       if (generation > 0 && ledger.committee?.generation !== generation) {

@@ -4,7 +4,7 @@
 import { CryptoError } from "../base/crypto/errors.js";
 import { parseListen } from "../base/net/endpoint.js";
 import type { HttpListener } from "../base/net/http-listener.js";
-import { startPlainServer } from "../base/net/plain-server.js";
+import { type FileRoute, startPlainServer } from "../base/net/plain-server.js";
 import {
   type Peer,
   type RunningServer,
@@ -17,16 +17,14 @@ import type { TlsIdentity } from "../base/net/tls-identity.js";
 import type { Logger } from "../base/runtime/log.js";
 import type { Metrics } from "../base/runtime/metrics.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
-import type { AcmeService } from "../ca/node/acme/service.js";
-import { publicOrigin, readyRoute } from "../ca/node/est/public-address.js";
-import type { EstService } from "../ca/node/est/service.js";
+import type { AcmeService } from "../acme/node/service.js";
+import { publicOrigin, readyRoute } from "../est/node/public-address.js";
+import type { EstService } from "../est/node/service.js";
 import type { IssuerModule } from "../ca/node/issuer/index.js";
 import type { TwinSource } from "../ca/node/issuer/twins/twin-source.js";
 import type { PskStore } from "../ca/node/issuing/psk-store.js";
 import type { ValidatorSettings } from "./settings.js";
-import type { X509Files } from "../ca/node/revocation/x509-files.js";
-import { fileRoutes } from "../ca/node/revocation/x509-routes.js";
-import { type GuardOptions, guardedRoutes } from "../committee/node/network/access.js";
+import { type GuardOptions, guardedRoutes, deviceAt } from "../committee/node/network/access.js";
 import type { CalledRoute } from "../committee/node/network/caller.js";
 import { listedOn, rowOf } from "../committee/node/network/route-table.js";
 
@@ -40,13 +38,13 @@ export interface ListeningOptions {
   readonly issuer: IssuerModule;
   /** Returns the account of a client that is a validator. */
   readonly memberOf: (peer: Peer) => string | undefined;
-  /** Credentials for handshakes from the start; `renew` replaces them. */
+  /** The initial TLS credentials. `renew` replaces them. */
   readonly credentials: ServerCredentials;
-  readonly files: X509Files;
+  readonly files: readonly FileRoute[];
   readonly health: () => Health;
-  /** Throws unless this validator can sign as a member in office. */
+  /** Throws or rejects unless this validator would issue a certificate now. */
   readonly expectOffice: () => unknown;
-  /** Returns the records of a batch, for explorers; undefined if the mesh has no log of them. */
+  /** Returns a batch of attestation records, for explorers. Undefined if the mesh has no attestation log. */
   readonly attestations: ((batch: number) => Promise<Uint8Array | undefined>) | undefined;
   readonly metrics: Metrics;
   readonly log: Logger;
@@ -70,22 +68,21 @@ export class Listening {
     return this.#server;
   }
 
-  /** Server of health and metrics. */
+  /** The server for health checks and metrics. */
   get side(): HttpListener | undefined {
     return this.#side;
   }
 
-  /** Server of certificate revocation lists over plain HTTP. */
+  /** The server that publishes CRLs over plain HTTP. */
   get plain(): HttpListener | undefined {
     return this.#plain;
   }
 
-  /** Server of EST. */
   get est(): RunningServer | undefined {
     return this.#est.server;
   }
 
-  /** Server of EST with the P-256 issuer. */
+  /** The EST server for the P-256 issuer. */
   get estP256(): RunningServer | undefined {
     return this.#estP256;
   }
@@ -95,9 +92,9 @@ export class Listening {
    * `port-forbidden`, `address-unknown`
    */
   async open(options: ListeningOptions): Promise<void> {
-    const { settings, identity, psk, routes, acme, memberOf, credentials, files, health, metrics, log, limits } =
-      options;
+    const { settings, identity, psk, routes, acme, memberOf, credentials, files, health, metrics, log } = options;
     const { attestations, issuer } = options;
+    const limits = { ...settings.limits, ...options.limits };
     const shared = { identity, log, metrics, explain: explained };
     this.#server = await startServer({
       ...parseListen(settings.listen),
@@ -105,7 +102,8 @@ export class Listening {
       preSharedKey: (name) => psk.find(name),
       routes: guardedRoutes(routes, options.guard),
       memberOf,
-      ...(limits && { limits }),
+      deviceOf: (peer) => deviceAt(options.guard, peer),
+      limits,
     });
     this.#server.renew(credentials);
     const openEst = (
@@ -114,7 +112,7 @@ export class Listening {
       twins?: TwinSource,
     ): Promise<RunningServer> => {
       const base = (): string => publicOrigin(settings, twins === undefined ? "ed25519" : "p256", server()?.port ?? 0);
-      const ready = readyRoute(() => [options.expectOffice(), twins?.expectReady()]);
+      const ready = readyRoute(async () => [await options.expectOffice(), await twins?.expectReady()]);
       const more = [...acme.routes(base, twins), ...issuer.openRoutes, ready];
       return this.#est.listen({ ...shared, listen, limits, routes: more, twins, proxies: settings.estProxies });
     };
@@ -133,7 +131,8 @@ export class Listening {
     if (settings.crlListen !== undefined) {
       this.#plain = await startPlainServer({
         ...parseListen(settings.crlListen),
-        routes: listedOn("plain", [...fileRoutes(files), ...issuer.files]),
+        routes: listedOn("plain", [...files, ...issuer.files]),
+        limits,
         log,
       });
     }
@@ -145,7 +144,7 @@ export class Listening {
     this.#est.renew(credentials);
   }
 
-  /** Closes all ports except those of EST, which its service closes. */
+  /** Closes all ports except the EST ports, which the EST service closes itself. */
   async close(): Promise<void> {
     await this.#server?.close();
     await this.#side?.close();
@@ -153,13 +152,13 @@ export class Listening {
   }
 }
 
-/** Converts errors of lower layers for clients. */
+/** Converts a `CryptoError` to an error that can be sent to the client. */
 function explained(error: unknown): SwarmkeepError | undefined {
   if (!(error instanceof CryptoError)) return undefined;
   return new SwarmkeepError(error.message, {
     kind: "refused",
     code: `crypto-${error.code}`,
-    advice: "Compare the request with docs/protocol.md.",
+    advice: "Compare the request with docs/protocol/http.md.",
     details: { culprits: error.culprits.join(", ") },
     cause: error,
   });

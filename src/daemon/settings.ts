@@ -4,7 +4,10 @@ import { join } from "node:path";
 
 import { Wallet, id } from "ethers";
 
+import * as v from "../base/encoding/schema.js";
 import { blstBls } from "../base/runtime/blst.js";
+import { checkedLimits } from "../base/net/limit-settings.js";
+import { type LimitSettings, SERVER_LIMIT_RANGES } from "../base/net/server-limits.js";
 import {
   type AccountKeystoreContent,
   readAccountKeystore,
@@ -15,20 +18,22 @@ import { readBlsKeystore, writeBlsKeystore } from "../base/runtime/bls-keystore.
 import type { DataFolder } from "../base/runtime/data-folder.js";
 import { type KdfCost, type Sealer, STRONG_KDF, openSealer } from "../base/runtime/sealed-file.js";
 import { parseEndpoint, parseListen } from "../base/net/endpoint.js";
-import { checkInterfaces } from "../ca/nearby/mdns/links.js";
+import { checkInterfaces } from "../base/net/mdns/links.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../base/net/tls-identity.js";
 import { encodeScalar, g1, randomScalar } from "../base/crypto/group.js";
-import { type AcmeSettings, parseAcmeSettings } from "../ca/node/acme/settings.js";
-import { type PublicAddressSettings, checkPublicAddresses } from "../ca/node/est/public-address.js";
+import { type AcmeSettings, parseAcmeSettings } from "../acme/node/settings.js";
+import { wholeNumber } from "../base/statements/text.js";
+import { type PublicAddressSettings, checkPublicAddresses } from "../est/node/public-address.js";
 import { type CustodySettings, checkCustody } from "../custody/node/settings.js";
 import { type IpfsSettings, checkIpfsSettings, initialiseIpfs } from "../shards/node/shard-store.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
-import { parseJsonObject, withNumbers } from "../base/statements/json.js";
 import { isScope } from "../base/statements/scope.js";
-import { decodeText } from "../base/statements/text.js";
-import type { PostEvery } from "../committee/client/mesh/running-costs.js";
+import { hasNode, openNodeFolder } from "../chain/node-folder.js";
+import type { ChainNode } from "../chain/roster.js";
+import type { PostEvery } from "../committee/client/running-costs.js";
 import type { ValidatorKeys } from "../committee/node/validator-keys.js";
 import type { EntrySettings } from "../committee/node/office/membership.js";
+import { SHARED_SETTINGS, settingsDamaged } from "./shared-settings.js";
 
 /** Settings of one validator, chosen by its operator. */
 export interface ValidatorSettings extends EntrySettings, CustodySettings, AcmeSettings, PublicAddressSettings {
@@ -40,31 +45,37 @@ export interface ValidatorSettings extends EntrySettings, CustodySettings, AcmeS
   readonly crlListen?: string;
   /** `host:port` of EST and ACME, a separate port because their clients use TLS 1.2; none by default. */
   readonly estListen?: string;
-  /** `host:port` of EST and ACME with the P-256 issuer, where the server presents its twin; none by default. */
+  /**
+   * `host:port` for EST and ACME with the P-256 issuer, where the server presents a P-256 certificate. Off by default.
+   */
   readonly p256Listen?: string;
-  /** Names or addresses of the interfaces on which it answers multicast DNS; none by default. */
+  /** Names or addresses of the interfaces on which the validator answers multicast DNS. None by default. */
   readonly announce?: readonly string[];
+  /** Overrides for the default connection and request limits. */
+  readonly limits?: LimitSettings;
   /** Maximum bytes of shards for devices; 1 GiB by default. */
   readonly shardQuotaBytes?: number;
-  /** Node in a private IPFS network for its shards; none by default. */
+  /** Settings for serving shards through a private IPFS network. Disabled by default. */
   readonly ipfs?: IpfsSettings;
-  /** Interval at which scheduled heads are posted to the ledger; 1 by default, and `auto` for a new validator. */
+  /** Posts every n-th head to the ledger; 1 by default, 0 for none. New validators get `auto`: only needed heads. */
   readonly postEvery?: PostEvery;
-  /** Maximum fee of its transactions in gwei for each unit of gas; 500 by default. */
+  /** The highest transaction fee that the validator offers, in gwei per unit of gas; 500 by default. */
   readonly maximumFeeGwei?: number;
-  /** Limit of its fees in any 24 hours, in wei as decimal digits; 2 ether by default. */
+  /** Limit of the validator's fees in any 24 hours, in wei as decimal digits; 2 ether by default. */
   readonly dailyFeesWei?: string;
-  /** Limit of the stakes that it pays in any 30 days; 3 by default. */
+  /** How many times the validator may pay a stake in any 30 days; 3 by default. */
   readonly monthlyStakes?: number;
 }
 
 /** Data of a validator for the genesis document. */
 export interface MemberFile {
   readonly account: string;
-  /** keccak256 of the operator's name, which has one candidate. 32 bytes in hex. */
+  /** keccak256 of the operator's name, 32 bytes in hex. Each operator may have only one candidate. */
   readonly operator: string;
   /** The operator's name, which the owner of the root CA sees before it signs. */
   readonly name: string;
+  /** The validator's node in a consortium chain, if it runs one. */
+  readonly node?: ChainNode;
 }
 
 export const SETTINGS_FILE = "validator.json";
@@ -125,13 +136,18 @@ export async function initialiseValidator(
 }
 
 /**
- * Writes the data of a validator for a genesis document or an admission. Not needed for a gateway that applies with its
- * certificate, and a candidate of an open mesh.
- * @param operator name of the operator, which distinguishes operators in a mesh
+ * Writes the member file, which describes the validator for a genesis document or an admission. A gateway that applies
+ * with its certificate does not need the file, and neither does a candidate in an open mesh.
+ * @param operator the operator's name, unique within the mesh
  */
-export async function writeMemberFile(folder: DataFolder, account: string, operator: string): Promise<MemberFile> {
+export async function writeMemberFile(
+  folder: DataFolder,
+  account: string,
+  operator: string,
+): Promise<Omit<MemberFile, "node">> {
   const member: MemberFile = { account, operator: id(operator), name: operator };
-  await writeAtomically(folder.file(MEMBER_FILE), `${JSON.stringify(member, null, 2)}\n`);
+  const node = hasNode(folder.path) ? { name: operator, ...(await openNodeFolder(folder.path)).identity } : undefined;
+  await writeAtomically(folder.file(MEMBER_FILE), `${JSON.stringify({ ...member, node }, null, 2)}\n`);
   return member;
 }
 
@@ -143,7 +159,10 @@ export function readAccount(path: string, passphrase: string): Promise<AccountKe
   return readAccountKeystore(join(path, ACCOUNT_FILE), passphrase);
 }
 
-/** The pin of its TLS key, 32 bytes: custody clients need it. @throws SwarmkeepError `wrong-passphrase` and those of files */
+/**
+ * The pin of its TLS key, 32 bytes: custody clients need it.
+ * @throws SwarmkeepError `wrong-passphrase` and file errors
+ */
 export async function readTlsPin(folder: DataFolder, passphrase: string): Promise<Uint8Array> {
   const sealer = await openSealer(folder.file(KDF_FILE), passphrase);
   try {
@@ -167,7 +186,34 @@ export async function openKeys(folder: DataFolder, passphrase: string): Promise<
   return { wallet: new Wallet(privateKey), blsSecret: secretKey, tls, sealer };
 }
 
-/** @throws SwarmkeepError `no-validator`, `settings-damaged`, `bad-endpoint`, `bad-scope`, and those of files */
+/** People who edit the settings write a single value without brackets. */
+const ONE_OR_MORE = v.pipe(
+  v.union([v.string(), v.strings], "a list of strings"),
+  v.transform((given) => [given].flat()),
+);
+const WEI = v.converted("an amount in wei", (value) => wholeNumber(value)?.toString());
+
+/** Checks the types in the file. `checkSettings` checks the values, which may also come from the command line. */
+const SETTINGS = v.looseObject({
+  ...SHARED_SETTINGS,
+  scope: v.string(),
+  ...v.each(
+    ["crlListen", "estListen", "p256Listen", "estEndpoint", "p256Endpoint", "acmeCaa"],
+    v.exactOptional(v.string()),
+  ),
+  ...v.each(["sidePort", "shardQuotaBytes", "maximumFeeGwei", "monthlyStakes"], v.exactOptional(v.integer())),
+  ...v.each(["stakeWei", "dailyFeesWei"], v.exactOptional(WEI)),
+  ...v.each(["acmeNetworks", "acmeResolvers"], v.exactOptional(ONE_OR_MORE)),
+  announce: v.exactOptional(v.nullable(v.strings, [])),
+  estProxies: v.exactOptional(v.strings),
+  postEvery: v.exactOptional(v.union([v.literal("auto"), v.integer()], "auto or a whole number")),
+  limits: v.exactOptional(v.converted("an object", (limits) => checkedLimits(limits, SERVER_LIMIT_RANGES))),
+});
+
+/**
+ * Reads and validates `validator.json`.
+ * @throws SwarmkeepError `no-validator`, `settings-damaged`, `bad-endpoint`, `bad-scope`, and file errors
+ */
 export async function readSettings(path: string): Promise<ValidatorSettings> {
   const file = join(path, SETTINGS_FILE);
   const content = await readIfPresent(file, 65_536);
@@ -179,29 +225,15 @@ export async function readSettings(path: string): Promise<ValidatorSettings> {
       details: { path },
     });
   }
-  const { fields } = parseJsonObject(
-    decodeText(content),
-    (problem) =>
-      new SwarmkeepError(`${file} cannot be read: ${problem}`, {
-        kind: "environment",
-        code: "settings-damaged",
-        advice: "Correct this field, or run `swarmkeep validator init` on this folder again, which keeps the keys.",
-        details: { file },
-      }),
-  );
-  const settings = withNumbers(
-    fields,
-    "sidePort",
-    "postEvery",
-    "shardQuotaBytes",
-    "maximumFeeGwei",
-    "monthlyStakes",
-  ) as unknown as ValidatorSettings;
+  const settings = v.readEdited(SETTINGS, content, settingsDamaged(file, "validator"));
   checkSettings(settings);
   return settings;
 }
 
-/** @throws SwarmkeepError `settings-damaged`, `bad-endpoint`, `bad-scope`, `bad-customer`, and those of IPFS and ACME */
+/**
+ * Validates the settings' values.
+ * @throws SwarmkeepError `settings-damaged`, `bad-endpoint`, `bad-scope`, `bad-customer`, and errors from IPFS and ACME
+ */
 export function checkSettings(settings: ValidatorSettings): void {
   const { listen, endpoint, scope, stakeWei, sidePort, crlListen, estListen, p256Listen } = settings;
   const { postEvery, shardQuotaBytes, maximumFeeGwei, dailyFeesWei, monthlyStakes } = settings;

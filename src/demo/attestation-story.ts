@@ -6,20 +6,20 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { Agent } from "../device/agent.js";
-import { readDelivery, readShardRoot } from "../ca/client/device/keystore.js";
+import { readDelivery, readShardRoot } from "../ca/client/provisioning/keystore.js";
 import { initDevice, openDevice } from "../device/open.js";
-import { readProvisioning } from "../ca/client/device/store.js";
+import { readProvisioning } from "../device/store.js";
 import { setAppraisalPolicy } from "../attestation/client/attestation-log.js";
-import { provisionBatch, range, writeProvisioning } from "../ca/client/registrar/factory.js";
-import { nextBase, registerFleet } from "../ca/client/registrar/registrar.js";
-import { batchesFolder } from "../ca/client/registrar/registrar-folder.js";
+import { provisionBatch, range, writeProvisioning } from "../fleet/factory.js";
+import { nextBase, registerFleet } from "../fleet/registrar.js";
+import { batchesFolder } from "../fleet/registrar-folder.js";
 import { withSender } from "../committee/client/ledger.js";
 import { openMaster } from "../shards/client/registrar/shard-master.js";
 import { generateShards } from "../shards/client/registrar/shard-runs.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import { type DemoMachine, createDemoMachine } from "./demo-machine.js";
 import { DEVICE_SCOPE, FLEET_POLICY, type Fleet } from "./fleet-story.js";
 import { type LocalMesh, type Running, patiently, until } from "../local/local-mesh.js";
@@ -32,7 +32,7 @@ const NAME = "kiosk";
 /** Creates the kiosk's machine, which takes a few seconds for the keys of a TPM. */
 export function createKiosk({ folder }: Workspace, { closers }: Running): Promise<DemoMachine> {
   const machine = createDemoMachine(folder.file(`${NAME}-machine`));
-  // The story reports an error.
+  // Ignore a creation error here: the attestation demo reports it.
   closers.push(async () => (await machine.catch(() => undefined))?.off());
   return machine;
 }
@@ -65,7 +65,7 @@ export async function tellAttestationStory(
     await machine.boot("changed");
     await untilDone(running, "the changed kiosk is refused", () => agent.renew(), ["not-attested"]);
     await untilDone(running, "a revocation head lists the kiosk", () => agent.drlProof(), ["revoked"]);
-    // Without the stored copy it has to ask the holders.
+    // Delete the cached shards, so that the kiosk has to ask the holders.
     await rm(local.workspace.folder.file("devices", NAME, "shards.cbor"), { force: true });
     await untilDone(running, "holders refuse the kiosk", rebuild, ["on-hold", "too-few-shards"]);
     return {
@@ -92,7 +92,7 @@ async function codeOf(work: Promise<unknown>): Promise<string> {
   }
 }
 
-/** Repeats work, since members may not have read the newest blocks, or hand over, until it ends with one of these codes. */
+/** Retries `work` until it ends with one of the given codes, since members may lag behind or be in a handover. */
 async function untilDone(
   running: Running,
   what: string,
@@ -143,7 +143,7 @@ async function registerKiosk(local: LocalMesh, registrar: Fleet["registrar"], ma
     const secret = await readDelivery(delivered, passphrase);
     const shardRoot = await readShardRoot(delivered, passphrase);
     const path = workspace.folder.file("devices", NAME);
-    // A continued mesh has the kiosk of the last start, whose TPM is gone.
+    // Remove the kiosk of an earlier start, whose TPM no longer exists.
     await rm(path, { recursive: true, force: true });
     await initDevice(path, passphrase, await readProvisioning(delivered("provisioning.json")), secret, {
       cost: LIGHT_KDF,

@@ -4,7 +4,7 @@ import { createPrivateKey, type KeyObject } from "node:crypto";
 import { promisify } from "node:util";
 
 import { makeCertificateRequest } from "../ca/core/x509/csr-proofs.js";
-import { generateDeviceKey, softwareIdentity } from "../ca/client/device/identity.js";
+import { generateDeviceKey, softwareIdentity } from "../ca/client/provisioning/identity.js";
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
 

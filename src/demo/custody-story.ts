@@ -10,22 +10,25 @@ import type { Custodian } from "../custody/core/plan.js";
 import type { KeyRecord } from "../custody/core/record.js";
 import { CustodianClient } from "../custody/client/custodian-client.js";
 import { createKey, keepUp, usableRecord } from "../custody/client/custody-keys.js";
-import { contactsOf } from "../committee/client/swarm-signature.js";
+import { contactsOf } from "../ca/client/swarm-signature.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { type OpenAccess, openAccess } from "../custody/client/access.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import { decryptByAge, signBySsh } from "./custody-tools.js";
-import { type DamagedCustodian, PreferringTrustBook, startDamagedCustodian } from "./damaged-custodian.js";
+import { type DamagedCustodian, PreferringReputationStore, startDamagedCustodian } from "./damaged-custodian.js";
 import { createCustomer, customerFolder } from "../local/local-custody.js";
 import { type LocalMesh, together, until } from "../local/local-mesh.js";
 
 const [SIGNING, DECRYPTING] = ["deploy", "backup"];
 const [CUSTODIANS, THRESHOLD] = [5, 3];
-/** Long enough for a second custodian to take its turn after a minute, and a third one. */
+/**
+ * Timeout for replacing the damaged custodian. Custodians try in turn, a minute apart, and this allows for three of
+ * them.
+ */
 const REPAIR_SECONDS = 240;
 const RELEASE = new TextEncoder().encode("release 7 of the lamp's firmware");
 
-/** Founding validators in the committee; the gateway's keeps no keys. */
+/** Returns the founding validators in the committee. The gateway's validator is not a custodian. */
 async function custodiansOf({ workspace, ledger }: LocalMesh): Promise<Custodian[]> {
   const founding = workspace.validatorPorts.map((port) => `127.0.0.1:${port}`);
   const contacts = (await contactsOf(ledger)).filter(({ endpoint }) => founding.includes(endpoint));
@@ -35,7 +38,7 @@ async function custodiansOf({ workspace, ledger }: LocalMesh): Promise<Custodian
 /** Creates the keys, uses them with stock programs, and has the custodians replace one of them that signs wrong parts. */
 export async function tellCustodyStory(local: LocalMesh, progress: Progress): Promise<void> {
   const { workspace, mesh } = local;
-  // An earlier version founded the mesh without a directory.
+  // A mesh founded by an older version has no key directory.
   if (mesh.keyDirectory !== undefined) await createCustomer(workspace, mesh);
   const access = await openAccess(customerFolder(workspace), workspace.passphrase);
   const stops: (() => void | Promise<void>)[] = [() => access.close()];
@@ -60,7 +63,10 @@ export async function tellCustodyStory(local: LocalMesh, progress: Progress): Pr
   }
 }
 
-/** Returns the custodian that is to be replaced, undefined if an earlier start has created the keys. */
+/**
+ * Creates the demo's keys. Returns the custodian that will be damaged and replaced, or undefined if an earlier start
+ * has created the keys.
+ */
 async function createKeys(
   local: LocalMesh,
   access: OpenAccess,
@@ -91,7 +97,7 @@ async function createKeys(
   const isNew = (await folder.find(SIGNING))?.record === undefined;
   await together(
     isNew ? createKey(access, SIGNING, signing) : undefined,
-    // Without the ledger, which takes some blocks for each version.
+    // Create this key without the ledger, where each version takes several blocks.
     createKey({ folder, custodians: access.custodians }, DECRYPTING, {
       ...common,
       kind: "x25519",
@@ -112,7 +118,7 @@ function tellRepair(
     const before = await usableRecord(folder, SIGNING);
     await damaged.damage(before.plan.keyId);
     // The damaged custodian is found out only when it is among those that sign.
-    const trust = new PreferringTrustBook(folder.trust, folder.identity.pin, damaged.target.pin);
+    const trust = new PreferringReputationStore(folder.trust, folder.identity.pin, damaged.target.pin);
     const client = new CustodianClient(folder.identity, trust);
     await until(running, "the other custodians replace the damaged one", REPAIR_SECONDS, async () => {
       await expectSigns({ custodians: client }, before);

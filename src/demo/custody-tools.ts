@@ -13,14 +13,14 @@ import type { CustodianClient } from "../custody/client/custodian-client.js";
 import { startSshAgent } from "../custody/ssh/ssh-agent.js";
 import { systemCode } from "../base/runtime/errors.js";
 import { silentLogger } from "../base/runtime/log.js";
-import { publicLine } from "../custody/cli/describe.js";
+import { publicLine } from "../commands/custody/describe.js";
 
 const run = promisify(execFile);
 const PLUGIN = fileURLToPath(new URL("../cli/age-plugin.js", import.meta.url));
 
 /** Runs `work` with a folder of its own. Returns false if the program that it needs is not installed. */
 async function withProgram(work: (file: (name: string) => string) => Promise<void>): Promise<boolean> {
-  // A short path, as sockets need it.
+  // Keep the path short, because Unix socket paths have a length limit.
   const folder = await mkdtemp(join(tmpdir(), "keys-"));
   try {
     await work((name) => join(folder, name));
@@ -63,7 +63,7 @@ export function decryptByAge(client: string, passphrase: string, record: KeyReco
   return withProgram(async (file) => {
     await writeFile(file("dump"), "a dump");
     await run("age", ["-r", ageRecipient(record), "-o", file("dump.age"), file("dump")]);
-    // As npm installs it.
+    // Provide the plugin under the command name that npm would install.
     await writeFile(file("age-plugin-swarmkeep"), `#!/bin/sh\nexec "${process.execPath}" "${PLUGIN}" "$@"\n`);
     await chmod(file("age-plugin-swarmkeep"), 0o700);
     const env = {

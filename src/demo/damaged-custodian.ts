@@ -2,7 +2,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../base/crypto/bytes.js";
-import { TrustBook } from "../custody/client/trust-book.js";
+import { ReputationStore } from "../custody/client/reputation-store.js";
 import type { Standing } from "../custody/core/selection.js";
 import { custodyRoutes } from "../custody/node/custody-routes.js";
 import { openCustodian } from "../custody/node/open-custodian.js";
@@ -17,7 +17,7 @@ import { LIGHT_KDF, openSealer } from "../base/runtime/sealed-file.js";
 
 export interface DamagedCustodian {
   readonly target: Custodian;
-  /** Replaces its shares of a key by others. */
+  /** Corrupts this custodian's shares of a key. */
   damage(keyId: Uint8Array): Promise<void>;
   stop(): Promise<void>;
 }
@@ -26,7 +26,7 @@ export interface DamagedCustodian {
  * Makes a client ask one custodian first, as long as it trusts that custodian. An ordinary client asks only the fastest
  * ones, so it would never notice a damaged custodian whose first answer happened to be slow.
  */
-export class PreferringTrustBook extends TrustBook {
+export class PreferringReputationStore extends ReputationStore {
   readonly #preferred: Uint8Array;
 
   constructor(path: string, self: Uint8Array, preferred: Uint8Array) {
@@ -36,7 +36,7 @@ export class PreferringTrustBook extends TrustBook {
 
   override async standings(custodians: readonly Uint8Array[]): Promise<readonly Standing[]> {
     const position = custodians.findIndex((pin) => equalBytes(pin, this.#preferred));
-    // Latencies of seconds, since the client's patience follows from them.
+    // Report long latencies, since the client derives its timeouts from them.
     return (await super.standings(custodians)).map(({ trust }, i) => ({
       trust,
       latency: i === position ? 1_000 : 2_000,
@@ -44,7 +44,10 @@ export class PreferringTrustBook extends TrustBook {
   }
 }
 
-/** @param customer pin of the client that may create keys there, in hexadecimal */
+/**
+ * Starts a custodian in this process. It behaves correctly until `damage` is called.
+ * @param customer pin of the client that may create keys there, in hexadecimal
+ */
 export async function startDamagedCustodian(
   path: string,
   passphrase: string,
@@ -72,7 +75,7 @@ export async function startDamagedCustodian(
       const kept = await vault.key(bytesToHex(keyId));
       if (kept === undefined) throw new Error("the custodian has no share of the key");
       for (const { shares } of kept.versions) {
-        // The last byte, so that they stay scalars of the field.
+        // Change only the last byte, so that the shares remain valid scalars.
         for (const { ed25519 } of shares.values()) ed25519.set([(ed25519.at(-1) as number) ^ 1], ed25519.length - 1);
       }
       await vault.keep(bytesToHex(keyId), kept);

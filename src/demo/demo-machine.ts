@@ -11,7 +11,7 @@ import type { EvidenceSettings } from "../attestation/client/collectors/settings
 import { Tpm } from "../attestation/client/collectors/tpm.js";
 import { SoftwareTpm, missingForTpm } from "./software-tpm.js";
 
-/** Registers of boot loader and Secure Boot. */
+/** The events that a good boot measures into PCR 4 (boot loader) and PCR 7 (Secure Boot). */
 const STAGES = { 4: "boot loader 7", 7: "Secure Boot on" } as const;
 const CHANGED = { ...STAGES, 4: "boot loader of an attacker" } as const;
 
@@ -22,10 +22,10 @@ const sha256 = (...parts: readonly (Uint8Array | string)[]): Uint8Array => {
 };
 
 export interface DemoMachine {
-  /** How it shows what it runs, for people. */
+  /** A description of the machine's evidence, for the demo's output. */
   readonly shownBy: string;
   readonly settings: EvidenceSettings;
-  /** Encoded; satisfied after a good boot. */
+  /** The encoded appraisal policy that a good boot satisfies. */
   readonly policy: Uint8Array;
   boot(state: "good" | "changed"): Promise<void>;
   off(): Promise<void>;
@@ -44,7 +44,7 @@ async function withTpm(folder: string): Promise<DemoMachine> {
   const registers = Object.entries(measured(STAGES)).map(
     ([register, digest]) => [`pcr${register}`, sha256(new Uint8Array(32), digest)] as const,
   );
-  // Keys are created once, while the demonstration is still at something else.
+  // Create the TPM's keys now, in parallel with earlier demo steps.
   await tpm.boot({});
   const tools = Tpm.at(tpm.tcti);
   await Promise.all([tools.attestationKey(), tools.identity()]);
@@ -76,7 +76,10 @@ function withFile(folder: string, missing: string): DemoMachine {
   };
 }
 
-/** @param folder that it may create and fill */
+/**
+ * Creates the machine, with a software TPM if its programs are installed.
+ * @param folder that it may create and fill
+ */
 export async function createDemoMachine(folder: string): Promise<DemoMachine> {
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const missing = await missingForTpm();

@@ -6,13 +6,13 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { decodeDrlProof } from "../ca/core/drl.js";
 import type { HeadMark } from "../ca/core/head-memory.js";
 import { makePresentation } from "../ca/core/presentation.js";
-import { revokeDevices } from "../ca/client/registrar/revocation.js";
+import { revokeDevices } from "../fleet/revocation.js";
 import { withSender } from "../committee/client/ledger.js";
 import { CA_PATH } from "../ca/core/paths.js";
 import { readIfPresent, readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { REVOCATION_REASON } from "../base/statements/cose.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import { type Certified, DEVICE_SCOPE, type Fleet } from "./fleet-story.js";
 import { type LocalMesh, patiently, together, until } from "../local/local-mesh.js";
 import { verifyByMbedTls } from "./mbedtls-story.js";
@@ -20,8 +20,8 @@ import { type LampServer, authenticateInTls, enrolByEst, refuseInTls } from "./t
 import { type Verdict, askVerifier } from "./verifier.js";
 
 /**
- * Minimum remaining validity of a proof when everything is stopped, above the threshold at which the meter requests
- * another one.
+ * Seconds for which the meter's revocation proof must stay valid when the offline step begins. It is more than the
+ * remaining validity at which the meter would request a new proof.
  */
 const PROOF_LIFE_SECONDS = 20;
 

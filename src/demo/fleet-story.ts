@@ -8,30 +8,33 @@ import { retry } from "../base/runtime/retry.js";
 import type { Certificate } from "../ca/core/certificate.js";
 import { initDevice, openDevice } from "../device/open.js";
 import type { Agent, EnrolOptions } from "../device/agent.js";
-import { generateDeviceKey, softwareIdentity } from "../ca/client/device/identity.js";
-import { type SealedKeystore, readDelivery, readShardRoot } from "../ca/client/device/keystore.js";
-import { JOIN_METHOD_BITS } from "../ca/client/device/provisioning.js";
-import { readProvisioning } from "../ca/client/device/store.js";
-import { type BatchFolder, openBatchFolder } from "../ca/client/registrar/batch-folder.js";
-import { type DeviceLot, provisionBatch, range, writeProvisioning } from "../ca/client/registrar/factory.js";
+import { generateDeviceKey, softwareIdentity } from "../ca/client/provisioning/identity.js";
+import { type SealedKeystore, readDelivery, readShardRoot } from "../ca/client/provisioning/keystore.js";
+import { JOIN_METHOD_BITS } from "../ca/client/provisioning/provisioning.js";
+import { readProvisioning } from "../device/store.js";
+import { type BatchFolder, openBatchFolder } from "../fleet/batch-folder.js";
+import { type DeviceLot, provisionBatch, range, writeProvisioning } from "../fleet/factory.js";
 import { RELEASES } from "../base/ledger/release.js";
 import { blockTime, withSender } from "../committee/client/ledger.js";
-import { type RegistrarFolder, batchesFolder } from "../ca/client/registrar/registrar-folder.js";
+import { type RegistrarFolder, batchesFolder } from "../fleet/registrar-folder.js";
 import { openMaster } from "../shards/client/registrar/shard-master.js";
-import { type FleetPolicy, nextBase, registerFleet, uploadChannelKeys } from "../ca/client/registrar/registrar.js";
+import { type FleetPolicy, nextBase, registerFleet, uploadChannelKeys } from "../fleet/registrar.js";
 import { makeFolder, readIfPresent, readLimited } from "../base/runtime/atomic-file.js";
 import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError, systemCode } from "../base/runtime/errors.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import { type CertificateRequest, makeKeyAndRequest } from "./certificate-request.js";
 import { type LocalMesh, patiently, together } from "../local/local-mesh.js";
 import { grantRegistrar } from "../local/registrar.js";
 import { deviceRoot } from "../shards/keys/derivation.js";
 
 const DAY = 86_400;
-/** Lifetime of certificates, within the limit for revocation lists with this quota. */
+/**
+ * Certificate lifetime in seconds. A CRL lists every serial that a revoked device may have, which limits the lifetime
+ * for a given quota.
+ */
 const LIFETIME = 43_200;
 /** Granted scopes, which the devices' certificates have. */
 const GRANTED = ["geo:u33"];
@@ -39,12 +42,12 @@ export const DEVICE_SCOPE = "geo:u33db";
 export const FLEET_POLICY: FleetPolicy = {
   scopes: GRANTED,
   maximumLifetime: LIFETIME,
-  // Each start uses several for each device, and there may be several starts within a period.
+  // Each demo run uses several certificates per device, and there may be several runs in one period.
   quota: 16,
   joinMethods: Object.values(JOIN_METHOD_BITS).reduce((all, bit) => all | bit, 0),
   graceSeconds: DAY,
 };
-/** Longer than a start takes. */
+/** The remaining validity that a certificate needs to last through a demo run. */
 const SHOWN_SECONDS = 1_800;
 const BATCH = "first";
 /** Devices of the fleet without a role in the demonstration. */
@@ -81,7 +84,10 @@ export async function bringFleet(local: LocalMesh, progress: Progress): Promise<
   return { registrar, lamp, meter, gate };
 }
 
-/** Returns whether the fleet can get shards. At contracts of releases 1 and 2 it stays under an expired grant. */
+/**
+ * Returns whether the fleet's grant is valid, which new shards require. Contracts of releases 1 and 2 cannot transfer a
+ * fleet to a renewed grant.
+ */
 export async function hasValidGrant({ ledger }: LocalMesh, { lamp }: Fleet, progress: Progress): Promise<boolean> {
   const { fleets } = ledger.contracts;
   const { grantId } = await fleets.fleetOf(lamp.agent.provisioning.enrolment.fleetId);
@@ -163,7 +169,10 @@ async function registerBatch(
   });
 }
 
-/** A validator reads the registration some blocks later: until then it does not know the registrar. */
+/**
+ * Uploads the devices' channel keys, with retries: a validator refuses the registrar until it has read the fleet's
+ * registration, some blocks later.
+ */
 async function expectUploads(
   local: LocalMesh,
   registrar: RegistrarFolder,
@@ -181,7 +190,7 @@ async function expectUploads(
 interface Enrolment {
   readonly how: string;
   readonly options: EnrolOptions;
-  /** Generated outside the factory, which therefore has no secret for the device. */
+  /** The device's private key, if it was generated outside the factory. The delivery then contains no secret. */
   readonly key: KeyObject | undefined;
 }
 

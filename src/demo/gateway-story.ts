@@ -5,21 +5,21 @@
 import { join } from "node:path";
 
 import { initDevice, openDevice } from "../device/open.js";
-import { readDelivery } from "../ca/client/device/keystore.js";
-import { readProvisioning } from "../ca/client/device/store.js";
-import { openBatchFolder } from "../ca/client/registrar/batch-folder.js";
+import { readDelivery } from "../ca/client/provisioning/keystore.js";
+import { readProvisioning } from "../device/store.js";
+import { openBatchFolder } from "../fleet/batch-folder.js";
 import { applyAsCandidate } from "../device/candidate.js";
 import { fundFromNode } from "../committee/client/dev-account.js";
-import { provisionBatch, range, writeProvisioning } from "../ca/client/registrar/factory.js";
+import { provisionBatch, range, writeProvisioning } from "../fleet/factory.js";
 import { withSender } from "../committee/client/ledger.js";
-import { nextBase, registerFleet } from "../ca/client/registrar/registrar.js";
-import { batchesFolder } from "../ca/client/registrar/registrar-folder.js";
+import { nextBase, registerFleet } from "../fleet/registrar.js";
+import { batchesFolder } from "../fleet/registrar-folder.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
 import { hasDataFolder, openDataFolder } from "../base/runtime/data-folder.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { DEVICE_CLASS, KEY_TYPE } from "../base/statements/cose.js";
 import { initialiseValidator, readAccount } from "../daemon/settings.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import { DEVICE_SCOPE, FLEET_POLICY, type Fleet, certify } from "./fleet-story.js";
 import { type LocalMesh, gatewayFolder, startGateway, patiently, until } from "../local/local-mesh.js";
 import { SCOPE } from "../local/validator-folders.js";

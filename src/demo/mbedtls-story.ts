@@ -9,8 +9,8 @@ import { promisify } from "node:util";
 
 import { deviceName, meshLabel } from "../base/encoding/x509/x509-names.js";
 import { PACKAGE_FOLDER } from "../base/runtime/package-folder.js";
-import type { Progress } from "../cli/shared/progress.js";
-import { type TlsMaterial, tlsMaterial } from "../device/tls.js";
+import type { Progress } from "../terminal/progress.js";
+import { type TlsMaterial, tlsMaterial } from "../device/tls/tls.js";
 import { publicFolder } from "../local/local-issuer.js";
 import { type LocalMesh, together, until } from "../local/local-mesh.js";
 import type { Certified, Fleet } from "./fleet-story.js";
@@ -44,7 +44,7 @@ async function twinOf({ running }: LocalMesh, { name, agent, keystore }: Certifi
 
 /** The gate is the server: mbed TLS needs a P-256 key in the leaf too, and the other devices have Ed25519 keys. */
 export async function verifyByMbedTls(local: LocalMesh, { gate }: Fleet, progress: Progress): Promise<void> {
-  // An earlier start has revoked it.
+  // Skip this step if an earlier run revoked the gate.
   if (await local.ledger.contracts.revocations.isRevoked(gate.index)) return;
   await progress.step("mbed TLS", async () => {
     const [client, { key, chain }] = await together(buildClient(local), twinOf(local, gate));

@@ -1,11 +1,11 @@
 /**
  * Demonstrates rotations: the committee changes automatically, and the gateway is drawn into it. The meter, which reads
- * no ledger, renews its certificate after each handover with the committee list signed by the swarm, under the pinned
- * key.
+ * no ledger, renews its certificate after each handover with the committee list signed by the swarm, which it verifies
+ * with the unchanged group key that it has pinned.
  */
 import { toHex0x } from "../base/encoding/hex.js";
 import { newestCeremony } from "../base/ledger/newest-ceremony.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import type { Fleet } from "./fleet-story.js";
 import { type LocalMesh, until } from "../local/local-mesh.js";
 
@@ -69,7 +69,10 @@ export async function tellRotationStory(
   await tellMeasurements(ledger, progress);
 }
 
-/** Prints the committees' measurements of the candidates; nothing if all rounds failed on a busy machine. */
+/**
+ * Prints the committee's latest quality measurements of the candidates. Prints nothing if no measurement succeeded, as
+ * can happen on a busy machine.
+ */
 async function tellMeasurements({ contracts }: LocalMesh["ledger"], progress: Progress): Promise<void> {
   const { measurement, reputation, registry } = contracts;
   const rounds = await measurement.queryFilter(measurement.filters.RoundSettled());

@@ -9,29 +9,30 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { fromHex0x } from "../base/encoding/hex.js";
 import { decodeHolders } from "../shards/core/shard-map.js";
-import type { DeviceShards } from "../shards/client/device/shards.js";
+import type { DeviceShards } from "../device/shards/shards.js";
 import { withSender } from "../committee/client/ledger.js";
-import { type Run, type ShardOrder } from "../shards/client/registrar/shard-folder.js";
+import { type Run, type ShardSettings } from "../shards/client/registrar/shard-folder.js";
 import { checkHolders, replaceHolders } from "../shards/client/registrar/shard-keeping.js";
-import { batchesFolder } from "../ca/client/registrar/registrar-folder.js";
+import { batchesFolder } from "../fleet/registrar-folder.js";
 import { openMaster } from "../shards/client/registrar/shard-master.js";
 import { type Generator, countOf, generateShards } from "../shards/client/registrar/shard-runs.js";
-import { invalidateShards } from "../shards/client/registrar/shard-terms.js";
+import { invalidateShards } from "../shards/client/registrar/map-changes.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { open, seal } from "../shards/keys/deterministic-aead.js";
 import { messageDigest, verifyOnce } from "../shards/keys/one-time-keys.js";
 import { SCHEME } from "../shards/keys/splitting.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import type { Fleet } from "./fleet-story.js";
 import { type LocalMesh, patiently, until } from "../local/local-mesh.js";
 
-export const ORDER: Omit<ShardOrder, "fleetId"> = {
+export const ORDER: Omit<ShardSettings, "fleetId"> = {
   scheme: SCHEME.shamir,
   threshold: 3,
   shards: 5,
   replicas: 3,
-  // Generated for the whole fleet in a second or two; a device that signs regularly would have a thousand.
+  // Few keys, so that generating them for the whole fleet takes a second or two. A device that signs regularly would
+  // have a thousand.
   oneTimeKeys: 16,
   oneTimeType: KEY_TYPE.ed25519,
   validSeconds: 86_400,
@@ -62,7 +63,7 @@ export async function tellShardStory(local: LocalMesh, fleet: Fleet, progress: P
   }
 }
 
-async function generate(generator: Generator, order: ShardOrder, progress: Progress): Promise<Run> {
+async function generate(generator: Generator, order: ShardSettings, progress: Progress): Promise<Run> {
   return progress.step("shards", async () => {
     const run = await patiently(() => generateShards(generator, order));
     const kept = decodeHolders(fromHex0x(run.holders)).length;
@@ -117,7 +118,7 @@ async function useKey(local: LocalMesh, shards: DeviceShards, run: Run, progress
 
 interface Rotating {
   readonly generator: Generator;
-  readonly order: ShardOrder;
+  readonly order: ShardSettings;
   readonly first: Run;
   readonly shards: DeviceShards;
 }

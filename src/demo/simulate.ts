@@ -1,7 +1,7 @@
 /**
- * `npm run simulate -- sybil`: probability that an attacker with a share of the weight halts or captures a committee.
- * `npm run simulate -- holders`: probability that shards are lost when holders fail.
- * `npm run simulate -- trust`: trust in custodians that lie about one another, cheat, or return under another name.
+ * `npm run simulate -- sybil`: probability that an attacker with a given fraction of the draw's total weight halts or
+ * captures a committee. `npm run simulate -- holders`: probability that shards are lost when holders fail. `npm run
+ * simulate -- trust`: trust in custodians that lie about one another, cheat, or return under another name.
  */
 import { join } from "node:path";
 
@@ -27,7 +27,7 @@ import { writeOutput } from "../base/runtime/output.js";
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../base/statements/quorum.js";
 import { parseCount } from "../base/runtime/option-values.js";
-import { action, asSwarmkeepError, renderError, usageError } from "../cli/shared/command.js";
+import { action, asSwarmkeepError, renderError, usageError } from "../terminal/command.js";
 
 const MAXIMUM_DRAWS = 1_000_000;
 const MAXIMUM_EPOCHS = 1_000_000_000;

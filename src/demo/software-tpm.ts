@@ -43,7 +43,10 @@ export class SoftwareTpm {
     this.authority = authority;
   }
 
-  /** @param folder an empty folder for its state, and for the authority unless `manufacturer` has one */
+  /**
+   * Creates a software TPM with an endorsement key and its certificate.
+   * @param folder an empty folder for its state, and for the authority unless `manufacturer` has one
+   */
   static async create(folder: string, manufacturer = join(folder, "manufacturer")): Promise<SoftwareTpm> {
     const state = join(folder, "state");
     await Promise.all([state, manufacturer].map((path) => mkdir(path, { recursive: true, mode: 0o700 })));
@@ -73,7 +76,7 @@ export class SoftwareTpm {
     return new SoftwareTpm(state, port, parseSinglePem(pem, "CERTIFICATE"));
   }
 
-  /** Its address for tpm2-tools. */
+  /** The TPM's address for tpm2-tools. */
   get tcti(): string {
     return `swtpm:host=127.0.0.1,port=${this.#port}`;
   }
@@ -82,14 +85,14 @@ export class SoftwareTpm {
     await run(name, args, { env: { ...process.env, TPM2TOOLS_TCTI: this.tcti } });
   }
 
-  /** Starts the machine, whose firmware and boot loader measure these stages: SHA-256 by register. */
+  /** Restarts the TPM and simulates a boot: extends each PCR in `stages` with the given SHA-256 digest. */
   async boot(stages: Readonly<Record<number, Uint8Array>>): Promise<void> {
     await this.off();
     const channel = (port: number): string => `type=tcp,port=${port},bindaddr=127.0.0.1`;
     const server = ["--server", channel(this.#port), "--ctrl", channel(this.#port + 1)];
     const flags = ["--flags", "not-need-init,startup-clear", "--tpmstate", `dir=${this.#state}`];
     const child = spawn("swtpm", ["socket", "--tpm2", ...server, ...flags], { stdio: "ignore" });
-    // It ends with this process, and does not keep it running.
+    // swtpm must neither keep this process alive nor outlive it.
     child.unref();
     this.#process = child;
     killAtExit(child);
@@ -105,12 +108,15 @@ export class SoftwareTpm {
     }
   }
 
-  /** @param isOrderly false for a power cut */
+  /**
+   * Stops the TPM.
+   * @param isOrderly false for a power cut
+   */
   async off(isOrderly = true): Promise<void> {
     const child = this.#process;
     this.#process = undefined;
     if (child === undefined || child.exitCode !== null) return;
-    // As firmware does: a TPM that loses power takes it for an attempt to guess passwords.
+    // Shut down as firmware does, because a TPM counts a power loss as a failed password attempt.
     if (isOrderly) await this.#tool("tpm2_shutdown", "-c");
     child.kill(isOrderly ? "SIGTERM" : "SIGKILL");
     await once(child, "exit");

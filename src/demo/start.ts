@@ -5,8 +5,9 @@ import type { Command } from "commander";
 
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { shellWord } from "../base/statements/shell.js";
-import { type CommandContext, action } from "../cli/shared/command.js";
-import { type Progress, progressOf } from "../cli/shared/progress.js";
+import { type CommandContext, action } from "../terminal/command.js";
+import { type Progress, progressOf } from "../terminal/progress.js";
+import { keepRenewing } from "../local/renewals.js";
 import { createKiosk, tellAttestationStory } from "./attestation-story.js";
 import { tellCustodyStory } from "./custody-story.js";
 import { createCustomer } from "../local/local-custody.js";
@@ -16,7 +17,7 @@ import { bringFleet, hasValidGrant } from "./fleet-story.js";
 import { enrolGateway, startCandidate } from "./gateway-story.js";
 import { tellRotationStory } from "./rotation-story.js";
 import { tellShardStory } from "./shard-story.js";
-import { keepIssuer, provideIssuer } from "../local/local-issuer.js";
+import { provideIssuer } from "../local/local-issuer.js";
 import { type LocalMesh, ROTATING, type Running, bringUp, holdEpoch, together } from "../local/local-mesh.js";
 import { programWords } from "../local/program-words.js";
 import { closeAll, runSession } from "../local/session.js";
@@ -59,7 +60,7 @@ async function start(context: CommandContext, options: StartOptions): Promise<vo
     begun: (local) => {
       const took = `Done in ${((performance.now() - began) / 1000).toFixed(0)} s.`;
       progress.say(once ? `\n${took}` : `\n${took} ${commandsToTry(local)}`);
-      if (!once) void keepIssuer(local, progress);
+      if (!once) void keepRenewing(local, progress);
     },
   });
   if (once && !isDone) throw stoppedEarly(workspace);
@@ -75,7 +76,8 @@ function stoppedEarly({ persist }: Workspace): SwarmkeepError {
 }
 
 async function tell(workspace: Workspace, running: Running, progress: Progress): Promise<LocalMesh> {
-  // A handover every 20 s takes most of two cores, and would make the other steps several times as long.
+  // Postpone committee rotation for now. A handover every 20 s takes most of two cores, and would make the other steps
+  // several times as long.
   holdEpoch(running, true);
   const local = await bringUp(workspace, running, progress, {
     parameters: ROTATING,
@@ -87,7 +89,8 @@ async function tell(workspace: Workspace, running: Running, progress: Progress):
   await enrolGateway(local, fleet, progress);
   const [, gateway] = await together(tellDeviceStory(local, fleet, progress), startCandidate(local, progress));
   if (await hasValidGrant(local, fleet, progress)) await tellShardStory(local, fleet, progress);
-  // An earlier version founded the mesh without a log of attestations, which has the fleets' policies.
+  // A mesh founded by an older version has no attestation log, which stores the fleets' appraisal policies. Skip the
+  // attestation demo there.
   const isLogged = local.mesh.attestationLog !== undefined;
   await together(
     isLogged ? tellAttestationStory(local, fleet, kiosk, progress) : undefined,

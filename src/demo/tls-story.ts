@@ -10,11 +10,11 @@ import { decodeCertsOnly } from "../ca/core/x509/cms.js";
 import { enrolmentAttribute, makeCertificateRequest } from "../ca/core/x509/csr-proofs.js";
 import { pem } from "../base/encoding/pem.js";
 import { decodeDeviceCertificate } from "../ca/core/x509/x509-leaf.js";
-import { DeviceTls, peerDevice } from "../device/tls.js";
+import { DeviceTls, peerDevice } from "../device/tls/tls.js";
 import { EST_TYPE } from "../base/net/est-body.js";
 import { writeAtomically } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError, systemCode } from "../base/runtime/errors.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import { type Certified, DEVICE_SCOPE, type Fleet } from "./fleet-story.js";
 import { type LocalMesh, until } from "../local/local-mesh.js";
 
@@ -142,16 +142,17 @@ async function manifestRequest({ agent, keystore }: Certified): Promise<Uint8Arr
   const { index, enrolment, scope } = agent.provisioning;
   const { key } = keystore.identity;
   const attributes = [enrolmentAttribute({ index, enrolment, scope })];
-  // Each start uses another request: validators accept an identical one only after half of a certificate's lifetime.
+  // Put the time into the name, so that each start sends a different request. Validators accept an identical one only
+  // after half of a certificate's lifetime.
   const fields = { commonName: `lamp at ${new Date().toISOString()}`, key, attributes };
   return makeCertificateRequest(fields, (message) => keystore.identity.sign(message));
 }
 
 interface Ask {
   readonly url: string;
-  /** Base64. */
+  /** The certificate request, in Base64. */
   readonly csr: string;
-  /** PEM. */
+  /** The root certificate, in PEM. */
   readonly root: string;
 }
 

@@ -6,10 +6,11 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { spawn } from "node:child_process";
 
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { HeadMemory, type HeadMark, nobleSignatures, verifyBundle, verifyPresentation } from "../api/verify.js";
 import { type Bls, nobleBls } from "../base/crypto/bls.js";
+import * as v from "../base/encoding/schema.js";
 
 /** Input of the verifier. */
 export interface Question {
@@ -23,16 +24,20 @@ export interface Question {
   readonly seen: HeadMark | undefined;
 }
 
-export type Verdict =
-  | {
-      readonly accepted: true;
-      readonly index: number;
-      readonly scope: string;
-      readonly head: HeadMark;
-      /** Duration of the complete check, including the bundle. */
-      readonly milliseconds: number;
-    }
-  | { readonly accepted: false; readonly code: string; readonly message: string; readonly milliseconds: number };
+const MARK = v.object({ number: v.number(), issued: v.number() });
+const QUESTION = v.object({
+  ...v.each(["rootFingerprint", "bundle", "presentation", "challenge"], v.bytes()),
+  audience: v.string(),
+  scope: v.string(),
+  seen: v.optional(MARK),
+});
+/** `milliseconds` is the duration of the complete check, including the bundle. */
+const VERDICT = v.union([
+  v.object({ accepted: v.literal(true), index: v.number(), scope: v.string(), head: MARK, milliseconds: v.number() }),
+  v.object({ accepted: v.literal(false), code: v.string(), message: v.string(), milliseconds: v.number() }),
+]);
+
+export type Verdict = v.InferOutput<typeof VERDICT>;
 
 /** Runs a verifier in a separate process. */
 export function askVerifier(question: Question): Promise<Verdict> {
@@ -42,7 +47,8 @@ export function askVerifier(question: Question): Promise<Verdict> {
     child.stdout.setEncoding("utf8").on("data", (part: string) => (answer += part));
     child.once("error", reject);
     child.once("close", (code) => {
-      if (code === 0) resolve(JSON.parse(answer) as Verdict);
+      const verdict = v.tryJson(VERDICT, answer);
+      if (code === 0 && verdict !== undefined) resolve(verdict);
       else reject(new Error(`the verifier ended with exit code ${code}`));
     });
     const fields = Object.entries(question).map(([name, value]) => [
@@ -62,20 +68,16 @@ async function loadBls(): Promise<Bls> {
 }
 
 function judge(input: string, bls: Bls): Verdict {
-  const fields = JSON.parse(input) as Record<string, string> & { seen?: HeadMark };
-  const bytes = (name: string): Uint8Array => hexToBytes(fields[name] ?? "");
+  const { bundle, rootFingerprint, seen, ...asked } = v.readJson(QUESTION, input, v.unexpected("the question"));
   const begun = performance.now();
   const checks = { bls, device: nobleSignatures };
   const now = Math.floor(Date.now() / 1000);
-  const trust = verifyBundle(bytes("bundle"), { rootFingerprint: bytes("rootFingerprint"), now }, checks);
+  const trust = verifyBundle(bundle, { rootFingerprint, now }, checks);
   const result = verifyPresentation({
     trust,
-    presentation: bytes("presentation"),
-    challenge: bytes("challenge"),
-    audience: fields["audience"] ?? "",
-    scope: fields["scope"] ?? "",
+    ...asked,
     now,
-    memory: new HeadMemory(fields.seen, () => undefined),
+    memory: new HeadMemory(seen, () => undefined),
     checks,
   });
   const milliseconds = performance.now() - begun;

@@ -1,23 +1,25 @@
 /** The interface of the device's agent, and its options. */
-import type { AnonymousCredentials } from "../attestation/client/anonymous/anonymous.js";
-import type { EvidenceSource, ObtainedRecord } from "../attestation/client/attestation.js";
+import type { AnonymousCredentials } from "./attestation/anonymous.js";
+import type { SwarmkeepError } from "../base/runtime/errors.js";
+import type { ObtainedRecord } from "./attestation/attestation.js";
 import type { Activate, MachineEvidence } from "../attestation/client/collectors/settings.js";
 import type { Clock } from "../base/runtime/clock.js";
 import type { GroupAlgorithm, KeyType, RevocationReason } from "../base/statements/cose.js";
 import type { RevocationReasonName } from "../base/statements/revocation-reason.js";
-import type { SignedAdmission } from "../ca/client/device/candidacy.js";
-import type { DeviceKeystore } from "../ca/client/device/keystore.js";
-import type { Provisioning } from "../ca/client/device/provisioning.js";
-import type { DeviceStore } from "../ca/client/device/store.js";
-import type { SigningChecks } from "../ca/client/device/swarm-signing.js";
-import type { Transport } from "../ca/client/device/transport.js";
-import type { DeviceTwins } from "../ca/client/issuer/device-twins.js";
+import type { SignedAdmission } from "./certificates/candidacy.js";
+import type { DeviceKeystore } from "../ca/client/provisioning/keystore.js";
+import type { Provisioning } from "../ca/client/provisioning/provisioning.js";
+import type { DeviceStore } from "./store.js";
+import type { SigningChecks } from "./mesh/swarm-signing.js";
+import type { Transport } from "./mesh/transport.js";
+import type { DeviceTwins } from "./certificates/device-twins.js";
 import type { MeshTrust } from "../ca/core/bundle.js";
 import type { Certificate } from "../ca/core/certificate.js";
 import type { SignedDrlHead } from "../ca/core/drl.js";
 import type { IssuerName } from "../ca/core/issuer/issuer-name.js";
-import type { Nearby, NeighbourOptions } from "../ca/nearby/nearby.js";
-import type { SealingShards } from "../sealing/client/device.js";
+import type { Nearby, NeighbourOptions } from "./nearby/nearby.js";
+import type { SealingShards } from "./sealing.js";
+import type { EvidenceSource } from "../attestation/client/evidence-source.js";
 
 export interface AgentOptions {
   readonly store: DeviceStore;
@@ -25,15 +27,20 @@ export interface AgentOptions {
   readonly transport: Transport;
   /** Local networks to ask (`openNearby`); give its transport as well, to use relays. Closed with the agent. */
   readonly nearby?: Nearby | undefined;
+  /** Addresses of HTTP caches in front of validators. They are asked first for CRLs, and last for heads and bundles. */
+  readonly mirrors?: readonly string[] | undefined;
   readonly checks: SigningChecks;
+  /** The machine's clock. If it is wrong, the agent uses the time of a quorum of validators. */
   readonly clock?: Clock;
+  /** Called with `device-clock-wrong` when the agent begins to use the validators' time, and with `mirror-failed`. */
+  readonly onWarning?: ((warning: SwarmkeepError) => void) | undefined;
   readonly random?: () => number;
-  /** How this machine shows what it runs, for fleets that require it for each certificate. */
+  /** Provides the machine's attestation evidence, for fleets that require attestation for each certificate. */
   readonly evidence?: (activate: Activate) => Promise<MachineEvidence>;
 }
 
 export interface AskOptions {
-  /** Number of rounds with too few valid answers before it gives up; 5 if not given. */
+  /** How often the members are asked before giving up, if too few answer validly. Defaults to 5. */
   readonly attempts?: number;
   readonly signal?: AbortSignal;
 }
@@ -89,7 +96,7 @@ export interface MessageOptions {
 
 export interface Agent {
   readonly provisioning: Provisioning;
-  /** Undefined before the first bundle. */
+  /** The verified contents of the trust bundle; undefined until the device has a bundle. */
   readonly trust: MeshTrust | undefined;
   certificate(): Promise<Certificate | undefined>;
   /**
@@ -101,12 +108,19 @@ export interface Agent {
   adoptBundle(bundle: Uint8Array, recovered?: Uint8Array): Promise<boolean>;
   /** Asks validators for a newer bundle, and returns whether there was one. @param recovered see `adoptBundle` */
   refreshBundle(validators?: readonly string[], signal?: AbortSignal, recovered?: Uint8Array): Promise<boolean>;
-  /** Requests a certificate with the manifest key, and stores it. */
+  /**
+   * Requests a certificate with the manifest key, and stores it. If the device has had a certificate, the same key is
+   * certified again by default.
+   */
   enrol(options?: EnrolOptions): Promise<Certificate>;
   /** Requests the next certificate with the current one's key, also within the fleet's grace after its expiry. */
   renew(options?: RenewOptions): Promise<Certificate>;
   /** When to renew the current certificate, seconds since 1970; the current time if there is none. */
   renewalTime(): Promise<number>;
+  /** Returns the time by which the agent works, in seconds since 1970: the machine's, unless validators have corrected it. */
+  now(): number;
+  /** Checks the clock, and enrols or renews if that is due. Returns the new certificate, if there is one. */
+  renewIfDue(signal?: AbortSignal): Promise<Certificate | undefined>;
   /** Renews on schedule, and enrols again if a renewal is refused, until `signal` is aborted. */
   keepCertified(signal: AbortSignal, onEvent?: (event: AgentEvent) => void): Promise<void>;
   /**
@@ -124,6 +138,13 @@ export interface Agent {
   head(signal?: AbortSignal): Promise<SignedDrlHead>;
   /** Returns the newest certificate revocation list for TLS software, verified, DER. */
   crl(signal?: AbortSignal): Promise<Uint8Array>;
+  /**
+   * Asks whether this device is revoked or held, and follows changes of the root and the group keys. A device that
+   * verifies no peers calls this every few hours instead of `crl`.
+   */
+  checkStanding(signal?: AbortSignal): Promise<{ readonly isListed: boolean }>;
+  /** Returns the last result of `crl`, also after a restart or its expiry. Makes no request. */
+  storedCrl(): Promise<Uint8Array | undefined>;
   /** Returns the stored files for TLS software, in PEM; undefined if the device has no X.509 certificate. */
   tlsFiles(): Promise<TlsFiles | undefined>;
   /** Returns the default issuer of the device's fleet, as members named it with the last certificate. Makes no request. */
@@ -144,7 +165,7 @@ export interface Agent {
    * proof only if the stored one is in the last quarter of its lifetime, or the device has learnt that it is revoked or held.
    */
   signMessage(content: Uint8Array | string, options: MessageOptions): Promise<Uint8Array>;
-  /** How this machine shows what it runs. @throws SwarmkeepError `no-evidence` */
+  /** Returns the machine's source of attestation evidence. @throws SwarmkeepError `no-evidence` */
   evidence(): Promise<MachineEvidence>;
   /**
    * Has the committee judge what this machine runs, and stores the record, also if its verdict is negative.

@@ -5,6 +5,11 @@
 import { randomBytes } from "@noble/hashes/utils.js";
 
 import type { MeshTrust } from "../ca/core/bundle.js";
+import { enrolmentProof } from "../ca/client/provisioning/code-proof.js";
+import { MeshClock, timeSince } from "./mesh/mesh-clock.js";
+import { keepCrl, storedCrl } from "./revocation/stored-crl.js";
+import { keyToEnrol, newKeyFor } from "./certified-key.js";
+import { dueTime, renewalSchedule } from "./schedule.js";
 import {
   type Certificate,
   checkCertificateSignature,
@@ -13,48 +18,44 @@ import {
 } from "../ca/core/certificate.js";
 import { type DrlHead, type SignedDrlHead, checkNotRevoked, decodeDrlProof } from "../ca/core/drl.js";
 import { HeadMemory } from "../ca/core/head-memory.js";
-import { verifyCertificateRequest } from "../ca/core/x509/pkcs10.js";
 import { makePresentation } from "../ca/core/presentation.js";
 import { MESSAGE_ID_LENGTH, signMessage } from "../ca/core/signed-message.js";
 import { keysOf } from "../committee/core/succession.js";
 import { equalBytes } from "../base/crypto/bytes.js";
 import { Refusal } from "../base/encoding/refusal.js";
-import { isSameKey } from "../base/encoding/same-key.js";
 import { CA_PATH } from "../ca/core/paths.js";
 import { GatherError } from "../committee/core/gather.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
 import { seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { COSE_ALG, type GroupAlgorithm, type KeyType } from "../base/statements/cose.js";
+import { COSE_ALG, type GroupAlgorithm } from "../base/statements/cose.js";
 import { revocationReason } from "../base/statements/revocation-reason.js";
-import type { AnonymousCredentials } from "../attestation/client/anonymous/anonymous.js";
-import { renewalTime } from "../ca/client/device/backoff.js";
-import { obtainAdmission } from "../ca/client/device/candidacy.js";
-import { openHeadMemory } from "../ca/client/device/head-file.js";
-import { type IssuanceOptions, obtainCertificate } from "../ca/client/device/issuance.js";
-import type { DeviceKeystore } from "../ca/client/device/keystore.js";
-import { Mesh } from "../ca/client/device/mesh.js";
-import { finalEnrolment } from "../ca/client/device/early-delivery.js";
-import { tooFewAnswers } from "../ca/client/device/refusals.js";
-import { CRL_LIMITS, proofPath, proofWithin, revocationReaders } from "../ca/client/device/revocation-data.js";
-import { LISTING_FILE, clearListing, readListing, recordListing } from "../ca/client/device/own-listing.js";
-import { revokeSelf } from "../ca/client/device/revocation.js";
-import type { SealingShards } from "../sealing/client/device.js";
-import { type PemFile, damagedFile } from "../ca/client/device/store.js";
-import { deviceCredentials, keepAuthority, namesIn, storedNames } from "../ca/client/device/x509-files.js";
-import { OfferedNames, obtainWithOwnNames } from "../ca/client/device/offered-names.js";
-import { DefaultIssuer } from "../ca/client/issuer/default-issuer.js";
-import type { DeviceTwins } from "../ca/client/issuer/device-twins.js";
+import type { AnonymousCredentials } from "./attestation/anonymous.js";
+import { obtainAdmission } from "./certificates/candidacy.js";
+import { openHeadMemory } from "./revocation/head-file.js";
+import { type IssuanceOptions, obtainCertificate } from "./certificates/issuance.js";
+import { Mesh } from "./mesh/mesh.js";
+import { finalEnrolment } from "../ca/client/provisioning/early-delivery.js";
+import { tooFewAnswers } from "./mesh/refusals.js";
+import { CRL_LIMITS, proofPath, proofWithin, revocationReaders } from "./revocation/revocation-data.js";
+import { LISTING_FILE, clearListing, readListing, recordListing } from "./revocation/own-listing.js";
+import { revokeSelf } from "./revocation/revocation.js";
+import type { SealingShards } from "./sealing.js";
+import { type PemFile, damagedFile } from "./store.js";
+import { deviceCredentials, keepAuthority, keepChain, namesIn, storedNames } from "./certificates/x509-files.js";
+import { OfferedNames, obtainWithOwnNames } from "./certificates/offered-names.js";
+import { DefaultIssuer } from "./certificates/default-issuer.js";
+import type { DeviceTwins } from "./certificates/device-twins.js";
 import type { Agent, AgentOptions, CertificateOptions } from "./agent-interface.js";
-import { expectDeviceKey } from "../base/encoding/certified-key.js";
+import { overlapPem } from "../ca/client/roots/device-roots.js";
+import { ListSource } from "./revocation/list-source.js";
+import { splitList } from "../ca/core/x509/list-changes.js";
 
 export type * from "./agent-interface.js";
 
 const DEFAULT_ATTEMPTS = 5;
-/** Refusals after which the machine has itself judged by the policy of its fleet. */
+/** Error codes after which the device attests under its fleet's appraisal policy. */
 const TO_BE_JUDGED: ReadonlySet<string> = new Set(["attestation-needed", "on-hold"]);
-/** Seconds between attempts of a long-running agent after an error. */
-const RETRY_SECONDS = 60;
 /**
  * Minimum remaining validity of a stapled proof, so that it does not expire before it is verified: a quarter of its
  * lifetime, but at most this many seconds. If heads are valid for 40 s, a device requests a newer one when 10 s are
@@ -65,6 +66,7 @@ const quarterOfLifetime = ({ issued, expires }: DrlHead): number => (expires - i
 const proofMargin = (head: DrlHead): number => Math.min(PROOF_MARGIN_SECONDS, quarterOfLifetime(head));
 
 /**
+ * Creates an agent from a store, a keystore and a transport.
  * @throws errors of reading the store
  * @example
  * ```ts
@@ -73,7 +75,18 @@ const proofMargin = (head: DrlHead): number => Math.min(PROOF_MARGIN_SECONDS, qu
  * ```
  */
 export async function createAgent(options: AgentOptions): Promise<Agent> {
-  const { store, keystore, transport, nearby, checks, clock = systemClock, random = Math.random } = options;
+  const { store, keystore, transport, nearby, checks, onWarning, random = Math.random } = options;
+  const mirrors = await Promise.all(
+    (options.mirrors ?? []).map(async (address) => new (await import("./mesh/mirrors.js")).Mirror(address, onWarning)),
+  );
+  const clock: MeshClock = new MeshClock({
+    machine: options.clock ?? systemClock,
+    transport,
+    checks,
+    random,
+    onWarning,
+    onAnswer: (seat, answer) => mesh.rootNews.note(seat, answer),
+  });
   const { provisioning } = store;
   const { preSharedKey } = keystore;
   const credentials = deviceCredentials(store, keystore, clock);
@@ -89,22 +102,43 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     credentials,
     transport,
     nearby,
+    mirrors,
     checks,
     clock,
     random,
     onAnswer,
+    checkClock: (trust, signal) => clock.check(trust, signal, true),
   });
+  const checkClock = async (signal?: AbortSignal): Promise<boolean> => {
+    const isAnswered =
+      (mesh.hasTrust && (await clock.check(mesh.trust, signal))) ||
+      ((await mesh.refresh([], signal)) && (await clock.check(mesh.trust, signal)));
+    // The members' time responses can report a new root. Follow it now, since a device that fetches no CRLs may make no
+    // other request for hours.
+    await mesh.followRoots(signal);
+    return isAnswered;
+  };
+  const fetched = <T>(work: () => Promise<T>): Promise<T> =>
+    clock.repeating(work).catch((error: unknown) => {
+      throw error instanceof GatherError ? tooFewAnswers(error) : error;
+    });
   const onDisk = await openHeadMemory(store.headPath);
   const memory = store.isShared === true ? new HeadMemory(onDisk.mark, () => undefined) : onDisk;
   const jitter = random();
   const listingPath = store.folder.file(LISTING_FILE);
   const newestCrl = await store.newestCrl();
-  const context = { store, mesh, checks, clock, random };
+  const context = { store, mesh, checks, clock, random, announced: { issuer: defaultIssuer, names: offeredNames } };
   const readers = revocationReaders(context, memory, newestCrl);
+  const lists = new ListSource(context, CA_PATH.crl, CRL_LIMITS);
 
   const certificate = async (): Promise<Certificate | undefined> => {
     const stored = await store.certificate();
     return stored === undefined ? undefined : decodeCertificate(stored);
+  };
+  const followRoots = async (signal: AbortSignal | undefined): Promise<void> => {
+    await mesh.followRoots(signal);
+    if (mesh.trust.roots === undefined || store.isShared === true) return;
+    if (await keepChain(store, timeSince(mesh.trust, clock))) await keepAuthority(store, mesh, checks.device, signal);
   };
   const needCertificate = async (): Promise<Uint8Array> => {
     const stored = await store.certificate();
@@ -115,7 +149,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       advice: "Run `swarmkeep device enroll` first.",
     });
   };
-  /** The certificate that was verified last, so that a message costs no pairing. */
+  /** Caches the last verified certificate, so that signing a message needs no pairing computation. */
   let intact: { readonly encoded: Uint8Array; readonly trust: MeshTrust } | undefined;
   const validCertificate = async (): Promise<Certificate & { readonly encoded: Uint8Array }> => {
     const encoded = await needCertificate();
@@ -156,17 +190,6 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       (graceSeconds) => storedProof(algorithm, () => -graceSeconds),
       signal,
     );
-  /** Returns the key of an unfinished request of this kind, so that a restart continues with it. */
-  const newKeyFor = async (
-    kind: IssuanceOptions["kind"],
-    type: KeyType | undefined,
-  ): ReturnType<DeviceKeystore["create"]> => {
-    const stored = await store.pendingRequest();
-    if (stored?.kind === kind && stored.key.type === type && !isSameKey(stored.key, keystore.identity.key)) {
-      return keystore.find(stored.key);
-    }
-    return keystore.create(type as KeyType);
-  };
   const common = ({ algorithm, lifetimeSeconds, scope, attempts, signal }: CertificateOptions, was?: Certificate) => ({
     algorithm: algorithm ?? was?.algorithm ?? COSE_ALG.bls,
     lifetimeSeconds: lifetimeSeconds ?? (was && was.expires - was.notBefore) ?? provisioning.lifetimeSeconds,
@@ -182,19 +205,42 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   /** Returns the shards if the device has ever used them: others do not load their code. */
   const usedShards = async (): Promise<SealingShards | undefined> =>
     (await readIfPresent(store.folder.file("shard-map.cbor"))) === undefined ? undefined : agent.shards();
-  /** Records the code `revoked`, which also stands for a hold. The request for a map tells them apart, and erases after a revocation. */
+  /**
+   * Records a `revoked` error, which can also mean a hold. Requesting the shard map distinguishes the two, and erases
+   * the shards after a revocation.
+   */
   const noteListing = async (signal: AbortSignal | undefined): Promise<void> => {
     if (store.isShared === true) return;
     await recordListing(listingPath, seconds(clock));
     await (await usedShards())?.map(signal && { signal }).catch(() => undefined);
   };
+  const fetchProof = async (given: Parameters<Agent["drlProof"]>[0], spare?: number): Promise<Uint8Array> => {
+    const { index = provisioning.index, algorithm = COSE_ALG.bls, graceSeconds, signal } = given ?? {};
+    await mesh.ensureCurrent([], signal);
+    const read = (body: Uint8Array): Uint8Array => readers.proof(body, index, algorithm, graceSeconds);
+    const proof = await fetched(() => mesh.fetch(proofPath(index, algorithm), read, signal, { spare }));
+    try {
+      checkNotRevoked(decodeDrlProof(proof), index);
+    } catch (error) {
+      // Replace the error's advice, which is written for verifiers, when this device itself is revoked.
+      if (index !== provisioning.index || !(error instanceof Refusal) || error.code !== "revoked") throw error;
+      await noteListing(signal);
+      const advice =
+        "A revocation is permanent: the device has to be registered again. A hold ends when the fleet's registrar releases it or, after a failed or missed attestation, with a repair and `swarmkeep device renew`.";
+      throw new Refusal("revoked", error.message, { advice, cause: error });
+    }
+    if (index !== provisioning.index) return proof;
+    await store.saveProof(proof);
+    if (store.isShared !== true) await clearListing(listingPath, decodeDrlProof(proof).head.issued);
+    return proof;
+  };
   const obtain = async (terms: IssuanceOptions): Promise<Uint8Array> => {
     try {
-      return await obtainCertificate(context, terms);
+      return await clock.repeating(() => obtainCertificate(context, terms));
     } catch (error) {
       if (error instanceof SwarmkeepError && error.code === "revoked") await noteListing(terms.signal);
       if (!(error instanceof SwarmkeepError) || !TO_BE_JUDGED.has(error.code)) throw error;
-      const { obtainAttestedCertificate } = await import("../attestation/client/attested-issuance.js");
+      const { obtainAttestedCertificate } = await import("./attestation/attested-issuance.js");
       const head = (): Promise<SignedDrlHead> => agent.head(terms.signal);
       const judging = { signer: keystore.identity, evidence: agent.evidence, head };
       return obtainAttestedCertificate(context, terms, error, judging);
@@ -203,11 +249,17 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const finish = async (terms: IssuanceOptions, signal: AbortSignal | undefined): Promise<Certificate> => {
     const issued = decodeCertificate(await obtainWithOwnNames(offeredNames, () => mesh.quorum.f, terms, obtain));
     await keystore.keepOnly([issued.key]);
+    if (provisioning.firstBoot === true) await keystore.keepCode?.(undefined);
     await clearListing(listingPath, Infinity);
-    await defaultIssuer.settle(mesh.quorum.f);
+    await defaultIssuer.storeAgreed(mesh.quorum.f);
     if (terms.x509.want !== "none") await keepAuthority(store, mesh, checks.device, signal);
     return issued;
   };
+
+  let hasReadTlsFiles = false;
+  /** Scheduled renewals omit the X.509 form if the device has none, and no part of this program has looked for one. */
+  const usesX509 = async (): Promise<boolean> =>
+    hasReadTlsFiles || ((await store.pemFile("certificate")) ?? (await store.pemFile("chain"))) !== undefined;
 
   let shards: SealingShards | undefined;
   let twins: DeviceTwins | undefined;
@@ -223,24 +275,18 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     async enrol(given = {}) {
       finalEnrolment(store.provisioning);
+      const proof = await enrolmentProof(provisioning, keystore);
       const messages = Number(given.algorithm === COSE_ALG.eddsa) + Number(given.x509 !== false);
       await mesh.ensureCurrent(given.validators, given.signal, messages);
       const { csr } = given;
-      const { identity } = keystore;
-      const certified =
-        csr !== undefined
-          ? await keystore.find(expectDeviceKey(verifyCertificateRequest(csr, checks.device).key))
-          : given.newKey !== undefined
-            ? await newKeyFor("enrol", given.newKey)
-            : identity;
-      const joinMethod = csr === undefined ? provisioning.joinMethod : "csr";
+      const keys = await keyToEnrol(options, given);
       const isNamed = given.x509 === false || given.names !== undefined;
       const asked = isNamed
         ? []
         : csr === undefined
           ? await storedNames(store, given.scope ?? provisioning.scope)
           : namesIn(csr, { ...provisioning, scope: given.scope ?? provisioning.scope });
-      const terms = { kind: "enrol", signer: identity, certified, joinMethod, csr, current: undefined } as const;
+      const terms = { kind: "enrol", ...proof, ...keys, current: undefined } as const;
       return finish({ ...terms, x509: x509Options(given, asked), ...common(given) }, given.signal);
     },
 
@@ -249,7 +295,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       await mesh.ensureCurrent([], given.signal);
       const was = decodeCertificate(current);
       const signer = await keystore.find(was.key);
-      const certified = given.newKey === undefined ? signer : await newKeyFor("renew", given.newKey);
+      const certified =
+        given.newKey === undefined ? (keystore.tokenKey ?? signer) : await newKeyFor(options, "renew", given.newKey);
       const { joinMethod } = provisioning;
       const terms = { kind: "renew", signer, certified, joinMethod, csr: undefined, current } as const;
       const x509 = x509Options(given, await storedNames(store, given.scope ?? was.scope));
@@ -258,24 +305,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     async renewalTime() {
       const current = await certificate();
-      return current === undefined ? seconds(clock) : renewalTime(current, jitter);
+      return current === undefined ? seconds(clock) : dueTime(current, agent.trust, jitter);
     },
 
-    async keepCertified(signal, onEvent = () => undefined) {
-      while (!signal.aborted) {
-        const due = (await agent.renewalTime()) - seconds(clock);
-        // In short steps, since a device's clock may be set, or stop while it sleeps.
-        if (due > 0) await clock.sleep(1000 * Math.min(due, RETRY_SECONDS), signal);
-        if (due > RETRY_SECONDS) continue;
-        try {
-          onEvent({ event: "certified", certificate: await renewOrEnrol(agent, signal) });
-        } catch (error) {
-          signal.throwIfAborted();
-          onEvent({ event: "failed", error, nextTry: seconds(clock) + RETRY_SECONDS });
-          await clock.sleep(1000 * RETRY_SECONDS, signal);
-        }
-      }
-    },
+    now: () => seconds(clock),
+    ...renewalSchedule(() => agent, clock, checkClock, usesX509),
 
     async revoke(nameOrNumber, given = {}) {
       const reason = revocationReason(nameOrNumber);
@@ -283,7 +317,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const current = await store.certificate();
       const signer = current === undefined ? keystore.identity : await keystore.find(decodeCertificate(current).key);
       const { attempts = DEFAULT_ATTEMPTS, signal } = given;
-      await revokeSelf(context, { signer, certificate: current, reason, attempts, signal });
+      await clock.repeating(() => revokeSelf(context, { signer, certificate: current, reason, attempts, signal }));
       await recordListing(listingPath, "revoked");
       await (await usedShards())?.erase();
     },
@@ -303,47 +337,59 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     async crl(signal) {
       await mesh.ensureCurrent([], signal);
-      const newest = await fetched(() => mesh.fetch(CA_PATH.crl, readers.crl, signal, CRL_LIMITS));
-      await newestCrl.raise(newest.time);
-      return newest.body;
+      const stored = await storedCrl(store).catch(() => undefined);
+      // Ignore a stored CRL that is dated after the newest one seen. It may be damaged, and members would reject the
+      // request.
+      const known = stored && splitList(stored).issued <= newestCrl.value ? stored : undefined;
+      const newest = await fetched(() => lists.newest(known, readers.crl, signal));
+      const { issued } = splitList(newest);
+      // A concurrent call has meanwhile stored a newer CRL, so start again instead of returning this one.
+      if (issued < newestCrl.value) return agent.crl(signal);
+      // Store the CRL before raising the rollback mark. Otherwise a crash in between would make the stored CRL
+      // unusable.
+      await keepCrl(store, newest);
+      await newestCrl.raise(issued);
+      // Ignore a failure to update the roots, so that the new CRL still takes effect. The next call tries again.
+      await followRoots(signal).catch(() => signal?.throwIfAborted());
+      return newest;
     },
 
+    async checkStanding(signal) {
+      const algorithm = (await certificate())?.algorithm ?? COSE_ALG.bls;
+      const isListed = await fetchProof({ algorithm, ...(signal && { signal }) }, 0).then(
+        () => false,
+        (error: unknown) => (error instanceof Refusal && error.code === "revoked") || Promise.reject(error),
+      );
+      await followRoots(signal);
+      return { isListed };
+    },
+
+    storedCrl: () => storedCrl(store, newestCrl.value),
+
     async tlsFiles() {
+      hasReadTlsFiles = true;
       const read = async (name: PemFile): Promise<string | undefined> => {
         const content = await store.pemFile(name);
         return content === undefined ? undefined : Buffer.from(content).toString("utf8");
       };
       const files = [await read("certificate"), await read("chain"), await read("ca")];
       const [own, chain, ca] = files;
-      return own === undefined || chain === undefined || ca === undefined ? undefined : { certificate: own, chain, ca };
+      if (own === undefined || chain === undefined || ca === undefined) return undefined;
+      return {
+        certificate: own,
+        chain,
+        ca: ca + (mesh.hasTrust ? overlapPem(mesh.trust, timeSince(mesh.trust, clock)) : ""),
+      };
     },
 
     defaultIssuer: () => defaultIssuer.name(),
 
     async twins() {
-      const { DeviceTwins } = await import("../ca/client/issuer/device-twins.js");
+      const { DeviceTwins } = await import("./certificates/device-twins.js");
       return (twins ??= new DeviceTwins(context));
     },
 
-    async drlProof({ index = provisioning.index, algorithm = COSE_ALG.bls, graceSeconds, signal } = {}) {
-      await mesh.ensureCurrent([], signal);
-      const read = (body: Uint8Array): Uint8Array => readers.proof(body, index, algorithm, graceSeconds);
-      const proof = await fetched(() => mesh.fetch(proofPath(index, algorithm), read, signal));
-      try {
-        checkNotRevoked(decodeDrlProof(proof), index);
-      } catch (error) {
-        // The refusal's own advice is for verifiers.
-        if (index !== provisioning.index || !(error instanceof Refusal) || error.code !== "revoked") throw error;
-        await noteListing(signal);
-        const advice =
-          "A revocation is permanent: the device has to be registered again. A hold ends when the fleet's registrar releases it or, after a failed or missed attestation, with a repair and `swarmkeep device renew`.";
-        throw new Refusal("revoked", error.message, { advice, cause: error });
-      }
-      if (index !== provisioning.index) return proof;
-      await store.saveProof(proof);
-      if (store.isShared !== true) await clearListing(listingPath, decodeDrlProof(proof).head.issued);
-      return proof;
-    },
+    drlProof: (given) => fetchProof(given),
 
     async prove(challenge, { audience, fresh = true, graceSeconds, signal } = {}) {
       const { encoded, key, algorithm } = await validCertificate();
@@ -388,19 +434,19 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
           advice: "Open the device with `openDevice`, or give `createAgent` the option `evidence`.",
         });
       }
-      const { activated } = await import("../attestation/client/activation.js");
+      const { activated } = await import("./attestation/activation.js");
       return options.evidence((wanted, signal) =>
         activated(context, { ...wanted, attempts: DEFAULT_ATTEMPTS, signal }),
       );
     },
 
     async attest(source, { policy: given, attempts = DEFAULT_ATTEMPTS, signal } = {}) {
-      const { obtainRecord } = await import("../attestation/client/attestation.js");
+      const { obtainRecord } = await import("./attestation/attestation.js");
       const { encodePolicy } = await import("../attestation/evidence/policy.js");
       const { parsePolicyFile } = await import("../attestation/evidence/policy-file.js");
       const certificate = await needCertificate();
       const file = given ?? (await store.attestationPolicy());
-      const { policyOfRecord } = await import("../attestation/client/attested-issuance.js");
+      const { policyOfRecord } = await import("./attestation/attested-issuance.js");
       const policy =
         file === undefined
           ? await policyOfRecord(context, signal)
@@ -415,56 +461,35 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     },
 
     async disclose(names, { attempts = DEFAULT_ATTEMPTS, signal } = {}) {
-      const { discloseClaims } = await import("../attestation/client/anonymous/disclosure.js");
+      const { discloseClaims } = await import("./attestation/disclosure.js");
       return discloseClaims(context, { names, source: (await agent.evidence()).source, attempts, signal });
     },
 
     async anonymous() {
-      const { createAnonymousCredentials } = await import("../attestation/client/anonymous/anonymous.js");
+      const { createAnonymousCredentials } = await import("./attestation/anonymous.js");
       const attest = async (signal?: AbortSignal): Promise<unknown> =>
         agent.attest((await agent.evidence()).source, signal && { signal });
       return (anonymous ??= createAnonymousCredentials({ ...context, keystore, attest }));
     },
 
     async shards() {
-      const { createSealingShards } = await import("../sealing/client/device.js");
+      const { createSealingShards } = await import("./sealing.js");
       shards ??= createSealingShards({ store, mesh, transport, checks, clock, keystore, credentials });
       return shards;
     },
 
     async serveNeighbours(given, signal) {
-      const { serveNeighbours } = await import("../ca/nearby/neighbour.js");
+      const { serveNeighbours } = await import("./nearby/neighbour.js");
       await serveNeighbours({ ...context, readers, own: nearby?.own }, given, signal);
     },
 
     async close() {
       shards?.close();
+      clock.close();
       mesh.close();
       keystore.close();
       await store.close();
     },
   };
   return agent;
-}
-
-/** Errors of a renewal after which the device enrols again with its manifest key. */
-const ENROL_AGAIN: ReadonlySet<string> = new Set(["grace-over", "generation-old"]);
-
-async function renewOrEnrol(agent: Agent, signal: AbortSignal): Promise<Certificate> {
-  if ((await agent.certificate()) === undefined) return agent.enrol({ signal });
-  try {
-    return await agent.renew({ signal });
-  } catch (error) {
-    const refused = error instanceof SwarmkeepError || error instanceof Refusal;
-    if (refused && ENROL_AGAIN.has(error.code)) return agent.enrol({ signal });
-    throw error;
-  }
-}
-
-async function fetched<T>(work: () => Promise<T>): Promise<T> {
-  try {
-    return await work();
-  } catch (error) {
-    throw error instanceof GatherError ? tooFewAnswers(error) : error;
-  }
 }

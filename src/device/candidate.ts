@@ -5,7 +5,7 @@ import { signatureStruct } from "../base/ledger/points.js";
 import type { Receipt, TransactionSender } from "../base/ledger/sender.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
-import { batchOfDevice } from "../ca/client/registrar/registrar.js";
+import { batchOfDevice } from "../fleet/registrar.js";
 
 export interface Applied {
   /** Index of the device in the mesh. */

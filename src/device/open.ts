@@ -10,22 +10,23 @@ import { parseEndpoint } from "../base/net/endpoint.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type Agent, type AgentOptions, createAgent } from "./agent.js";
-import { completeProvisioning } from "../ca/client/device/early-delivery.js";
-import type { DeviceIdentity } from "../ca/client/device/identity.js";
+import { completeProvisioning } from "../ca/client/provisioning/early-delivery.js";
+import type { DeviceIdentity } from "../ca/client/provisioning/identity.js";
 import type * as Settings from "../attestation/client/collectors/settings.js";
 import {
   type DeviceSecret,
   type SealedKeystore,
-  createSealedKeystore,
+  type KeystoreContent,
+  writeKeystore,
   manifestKeyOf,
   openSealedKeystore,
   type KeystoreOptions,
-} from "../ca/client/device/keystore.js";
-import type { Nearby } from "../ca/nearby/nearby.js";
-import type { Transport } from "../ca/client/device/transport.js";
-import type { Provisioning } from "../ca/client/device/provisioning.js";
-import { type DeviceStore, createDeviceStore, openDeviceStore } from "../ca/client/device/store.js";
-import type { SigningChecks } from "../ca/client/device/swarm-signing.js";
+} from "../ca/client/provisioning/keystore.js";
+import type { Nearby } from "./nearby/nearby.js";
+import type { Transport } from "./mesh/transport.js";
+import type { Provisioning } from "../ca/client/provisioning/provisioning.js";
+import { type DeviceStore, createDeviceStore, openDeviceStore } from "./store.js";
+import type { SigningChecks } from "./mesh/swarm-signing.js";
 
 /**
  * HTTP over TLS 1.3.
@@ -72,7 +73,18 @@ export async function initDevice(
   secret: DeviceSecret,
   options?: KeystoreOptions,
 ): Promise<void> {
-  if (!isSameKey(manifestKeyOf(secret), provisioning.enrolment.key)) {
+  await createDevice(path, passphrase, provisioning, { ...options, secret });
+}
+
+/** Like `initDevice`, but also supports hardware token keys and one-time enrolment codes. */
+export async function createDevice(
+  path: string,
+  passphrase: string,
+  provisioning: Provisioning,
+  content: KeystoreContent,
+): Promise<void> {
+  const key = content.secret === undefined ? content.token?.key : manifestKeyOf(content.secret);
+  if (key === undefined || !isSameKey(key, provisioning.enrolment.key)) {
     throw new SwarmkeepError("the device's key does not match its provisioning file", {
       kind: "usage",
       code: "wrong-device-key",
@@ -81,14 +93,12 @@ export async function initDevice(
     });
   }
   if (await completeProvisioning(path, provisioning)) return;
-  const store = await createDeviceStore(path, provisioning, async (folder) => {
-    (await createSealedKeystore(folder, passphrase, secret, options)).close();
-  });
+  const store = await createDeviceStore(path, provisioning, (folder) => writeKeystore(folder, passphrase, content));
   await store.close();
 }
 
-export interface OpenOptions {
-  /** How this machine collects evidence, from now on; by default as before, and at first with the TPM. */
+export interface OpenOptions extends Pick<AgentOptions, "onWarning" | "mirrors"> {
+  /** Replaces the stored settings for collecting evidence. A device without stored settings uses its TPM. */
   readonly evidence?: Settings.EvidenceSettings | undefined;
   /** Interfaces on which it asks for validators and neighbours, as for `openNearby`; by default none. */
   readonly discover?: readonly string[] | undefined;
@@ -96,7 +106,7 @@ export interface OpenOptions {
 
 /**
  * Lets an agent ask local networks for validators and neighbours. Nothing is sent until the agent needs them.
- * @param interfaces names or IPv4 addresses; `all` for every one except loopback
+ * @param interfaces names or addresses; `all` for every one except loopback
  * @throws SwarmkeepError `bad-interface`
  * @example
  * ```ts
@@ -106,7 +116,7 @@ export interface OpenOptions {
  * ```
  */
 export async function openNearby({ meshId }: Provisioning, interfaces: readonly string[]): Promise<Nearby> {
-  const { openLocalNetwork } = await import("../ca/nearby/local-network.js");
+  const { openLocalNetwork } = await import("./nearby/local-network.js");
   return openLocalNetwork(interfaces, meshId);
 }
 
@@ -128,7 +138,7 @@ export function withStoredEvidence(
   store: DeviceStore,
   sealed: SealedKeystore,
 ): { readonly keystore: SealedKeystore; readonly evidence: NonNullable<AgentOptions["evidence"]> } {
-  /** @param error of the sealed keystore, which stands unless the TPM has the key */
+  /** Looks for the key in the TPM. @param error the sealed keystore's error, rethrown unless the key is found */
   const inTpm = async (key: DeviceKey, error: unknown): Promise<DeviceIdentity> => {
     if (!(error instanceof SwarmkeepError) || error.code !== "key-missing") throw error;
     const found = await (await loadSettings()).hardwareKey(evidenceFile(store));
@@ -169,7 +179,7 @@ export function withStoredEvidence(
 export async function openDevice(
   path: string,
   passphrase: string,
-  { evidence: given, discover }: OpenOptions = {},
+  { evidence: given, discover, mirrors, onWarning }: OpenOptions = {},
 ): Promise<{ readonly agent: Agent; readonly keystore: SealedKeystore }> {
   const store = await openDeviceStore(path);
   try {
@@ -180,7 +190,15 @@ export async function openDevice(
     const transport = nearby?.transport ?? tlsTransport;
     return {
       keystore,
-      agent: await createAgent({ store, ...machine, transport, nearby, checks: await loadChecks() }),
+      agent: await createAgent({
+        store,
+        ...machine,
+        transport,
+        nearby,
+        mirrors,
+        onWarning,
+        checks: await loadChecks(),
+      }),
     };
   } catch (error) {
     await store.close();

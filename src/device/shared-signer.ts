@@ -1,7 +1,7 @@
 /** Signs messages while another process has the device's folder: without its lock, and without writing to it. */
 import { equalBytes } from "../base/crypto/bytes.js";
-import { openSealedKeystore } from "../ca/client/device/keystore.js";
-import { openDeviceStore } from "../ca/client/device/store.js";
+import { openSealedKeystore } from "../ca/client/provisioning/keystore.js";
+import { openDeviceStore } from "./store.js";
 import { type Agent, type AgentOptions, createAgent } from "./agent.js";
 import { type OpenOptions, loadChecks, openNearby, tlsTransport, withStoredEvidence } from "./open.js";
 

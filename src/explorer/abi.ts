@@ -8,27 +8,29 @@ import { BoundedMap } from "../base/collections/bounded-map.js";
 import { treeKeccak } from "../base/crypto/keccak.js";
 import type { Args, Json } from "./json.js";
 
-/** How values are written to the index. */
+/** Options for converting decoded values to the JSON that the explorer stores. */
 export interface Shown {
   readonly bytes: (hex: string) => string;
   readonly text: (text: string) => string;
-  /** Called for addresses and numbers, in order. */
+  /** Called for each address and number, in order, so that the caller can record which entities the data refers to. */
   readonly mention: (type: ParamType, value: string) => void;
-  /** Shown items of a list; the others are counted. */
+  /** Maximum number of list items to show. The remaining items are only counted. */
   readonly maximumItems: number;
 }
 
-/** Reads the value whose first word is at `at`; offsets count from `base`. Positions are digits of the data. */
+/**
+ * Reads the value whose first 32-byte word is at `at`. ABI offsets count from `base`. Both positions are in hex digits.
+ */
 type Read = (data: Data, at: number, base: number, shown: Shown) => Json;
 
 interface Type {
   readonly read: Read;
-  /** Digits in the head of an encoding. */
+  /** The size of this type's head in the ABI encoding, in hex digits. */
   readonly size: number;
   readonly isDynamic: boolean;
 }
 
-/** Thrown for an irregular encoding. */
+/** Thrown for data that is not in the standard ABI encoding, so that the caller falls back to ethers. */
 class Irregular extends Error {}
 
 const WORD = 64;
@@ -39,7 +41,7 @@ const MAXIMUM_SPELLINGS = 20_000;
 const MAXIMUM_TYPES = 4_096;
 const spellings = new BoundedMap<string, string>(MAXIMUM_SPELLINGS);
 
-/** The checksummed spelling (EIP-55), which takes a hash: most addresses occur many times. */
+/** Returns the checksummed address (EIP-55). Cached, since it needs a hash and most addresses recur. */
 function spelled(address: string): string {
   const known = spellings.get(address);
   if (known !== undefined) return known;
@@ -56,7 +58,10 @@ function spelled(address: string): string {
 
 class Data {
   readonly #digits: string;
-  /** Words left to read: in a regular encoding, nothing is read twice. */
+  /**
+   * How many more 32-byte words may be read. The standard encoding reads no word twice, so this stops crafted offsets
+   * from causing unbounded work.
+   */
   #words: number;
 
   constructor(digits: string) {
@@ -74,7 +79,7 @@ class Data {
     return this.#digits.slice(at, at + WORD);
   }
 
-  /** A number that counts bytes or items, in this data. */
+  /** Reads a length or offset, which must fit within the data. */
   count(at: number): number {
     const word = this.word(at);
     const value = Number.parseInt(word.slice(-12), 16);
@@ -92,7 +97,10 @@ class Data {
 /** Compiled types, which are few: those of the contracts' ABIs. */
 const compiled = new BoundedMap<ParamType, Type | undefined>(MAXIMUM_TYPES);
 
-/** @returns undefined for a type that this file does not read */
+/**
+ * Returns the cached reader for an ABI type.
+ * @returns undefined for a type that this file does not read
+ */
 function typeOf(type: ParamType): Type | undefined {
   if (!compiled.has(type)) compiled.set(type, compile(type));
   return compiled.get(type);
@@ -165,7 +173,8 @@ function listOf(child: ParamType, length: number): Type | undefined {
   const read: Read = (data, at, _, shown) => {
     const count = length < 0 ? data.count(at) : length;
     const start = length < 0 ? at + WORD : at;
-    // ethers also refuses a list with an unreadable item that is not shown.
+    // Leave a truncated list of dynamic items to ethers. It rejects a list with an unreadable item even beyond those
+    // that are shown, and those are not checked here.
     const isCut = count > shown.maximumItems && type.isDynamic;
     if (start + count * type.size > data.length || isCut) throw new Irregular();
     const items: Json[] = [];
@@ -203,7 +212,7 @@ export function argumentName(input: ParamType, index: number): string {
   return input.name || `value ${index + 1}`;
 }
 
-/** Returns undefined for an irregular encoding. */
+/** Decodes arguments from hex digits. Returns undefined if they are not in the standard encoding. */
 type Reader = (digits: string, shown: Shown) => Readonly<Record<string, Json>> | undefined;
 
 function readerFor(inputs: readonly ParamType[]): Reader | undefined {
@@ -219,7 +228,7 @@ function readerFor(inputs: readonly ParamType[]): Reader | undefined {
   };
 }
 
-/** Returns undefined if ethers has to decode the call. */
+/** Decodes a call's arguments. Returns undefined if the caller has to use ethers instead. */
 export type CallReader = (input: string, shown: Shown) => Args | undefined;
 
 export function callReader({ inputs }: FunctionFragment): CallReader {
@@ -227,7 +236,7 @@ export function callReader({ inputs }: FunctionFragment): CallReader {
   return (input, shown) => read?.(input.slice(10), shown);
 }
 
-/** Returns undefined if ethers has to decode the log. */
+/** Decodes a log's arguments. Returns undefined if the caller has to use ethers instead. */
 export type LogReader = (topics: readonly string[], data: string, shown: Shown) => Args | undefined;
 
 /** Types of which topics contain only the hash. */

@@ -1,6 +1,6 @@
 /**
- * Reads the records of attestation batches from the side ports of validators whose addresses the operator gives: the ledger has only
- * the roots, with which the records are compared.
+ * Downloads attestation records from the side ports of the configured validators. The ledger has only a Merkle root for
+ * each batch of records, against which the download is verified.
  */
 import { fromHex0x } from "../base/encoding/hex.js";
 import { BATCH_BYTES, contentWith } from "../attestation/core/attestation-batches.js";
@@ -11,9 +11,9 @@ import { type BatchRow, addRecords, nextUnread } from "./views/attestation/table
 
 export interface AttestationReaderOptions {
   readonly database: Database;
-  /** Addresses of validators' metrics. */
+  /** URLs of the validators' metrics, on their side ports. */
   readonly urls: readonly string[];
-  /** Whether the index has the tables of the view. */
+  /** Whether the attestation view is active, so that its database tables exist. */
   readonly isPresent: () => boolean;
   readonly everyMs: number;
 }
@@ -28,8 +28,8 @@ export class AttestationReader {
   readonly #options: AttestationReaderOptions;
   readonly #stop = new AbortController();
   /**
-   * By number of the batch. Validators do not have batches that are not final yet, or whose records have expired: the
-   * time between two requests doubles, since the ledger may have thousands of expired ones.
+   * Retry times by batch number. Validators lack batches that are not final yet or have expired. The delay doubles,
+   * since the ledger may list thousands of expired batches.
    */
   readonly #postponed = new Map<number, Postponed>();
 
@@ -37,7 +37,7 @@ export class AttestationReader {
     this.#options = options;
   }
 
-  /** Runs until `close`. */
+  /** Regularly downloads the batches whose records are still missing, until `close`. */
   async run(): Promise<void> {
     const { urls, isPresent, everyMs } = this.#options;
     const { signal } = this.#stop;
@@ -67,7 +67,10 @@ export class AttestationReader {
     }
   }
 
-  /** Returns whether the validator has the batch, with records that this version can decode. */
+  /**
+   * Downloads a batch from one validator and stores its records. Returns false if the validator lacks it, or if this
+   * version cannot decode it.
+   */
   async #read(url: string, batch: BatchRow): Promise<boolean> {
     try {
       const { href } = new URL(`/attestations/${batch.number}`, url);

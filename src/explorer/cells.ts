@@ -18,7 +18,7 @@ const TIMES: ReadonlySet<string> = new Set([
   "until",
   "at",
 ]);
-/** Names of fields with a sentence, whose parts are not items of a list. */
+/** Names of fields whose array is one sentence of text and links, and so must not be formatted as a list. */
 const SENTENCES: ReadonlySet<string> = new Set(["words", "devices"]);
 
 /** Flattens an item: fields of objects have names like "source.hash". */
@@ -53,8 +53,8 @@ function isoTime(seconds: number): string {
 }
 
 /**
- * Whether the cells contain each word of a search text. A number must be complete, since its digits occur in most
- * hashes; times have filters of their own.
+ * Whether the cells contain each word of a search text. A number matches only a whole number, since its digits would
+ * occur in most hashes. Times are not searched, because they have their own filters.
  */
 export function contains(cells: Cells, text: string, labels: Labels = new Map()): boolean {
   const all = [...cells]

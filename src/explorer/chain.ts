@@ -1,6 +1,8 @@
 /** Reads blocks, receipts and logs from the node and checks their format. */
 import { ZeroHash } from "ethers";
 
+import * as v from "../base/encoding/schema.js";
+import { readAnswer } from "../base/ledger/answers.js";
 import { sendAll } from "../base/ledger/batch.js";
 import type { Endpoint } from "../base/ledger/endpoint.js";
 import { LedgerError } from "../base/ledger/errors.js";
@@ -14,7 +16,7 @@ export interface ChainTransaction {
   /** Missing if the transaction creates a contract. */
   readonly to: string | undefined;
   readonly input: string;
-  /** Wei. */
+  /** The transferred amount, in wei. */
   readonly value: bigint;
 }
 
@@ -86,14 +88,17 @@ export class Chain {
     );
   }
 
-  /** Returns those of the blocks that exist. */
+  /** Fetches blocks by number, omitting blocks that do not exist. */
   async blocksAt(numbers: readonly number[]): Promise<readonly ChainBlock[]> {
     const lists = numbers.map((number) => [hexNumber(number), true]);
     const answers = await sendAll(this.endpoint, "eth_getBlockByNumber", lists);
     return answers.filter((answer) => answer !== null).map((answer) => blockOf(answer, this.endpoint.label));
   }
 
-  /** Returns undefined for an unknown block. @param id its hash, or its decimal number */
+  /**
+   * Fetches a block; undefined if the node does not know it.
+   * @param id its hash, or its decimal number
+   */
   async block(id: string): Promise<ChainBlock | undefined> {
     if (!id.startsWith("0x")) return (await this.blocksAt([Number(id)]))[0];
     const answer = await this.endpoint.send("eth_getBlockByHash", [id, true]);
@@ -106,25 +111,29 @@ export class Chain {
     return answer === null ? undefined : transactionOf(answer, 0, this.endpoint.label);
   }
 
-  /** Returns undefined unless a block has the transaction. */
+  /** Fetches a transaction's receipt, logs and block time; undefined if it is not mined. */
   async inclusion(id: string): Promise<Inclusion | undefined> {
     const { label } = this.endpoint;
-    const receipt = (await this.endpoint.send("eth_getTransactionReceipt", [id])) as Record<string, unknown> | null;
+    const receipt = readAnswer(
+      v.nullable(v.anyObject),
+      await this.endpoint.send("eth_getTransactionReceipt", [id]),
+      this.endpoint.label,
+    );
     if (receipt === null) return undefined;
     const header = await this.endpoint.send("eth_getBlockByHash", [receipt["blockHash"], false]);
     if (header === null) return undefined;
     return {
       ...receiptOf(receipt, id, label),
       block: count(receipt["blockNumber"], label, "blockNumber"),
-      time: count((header as Record<string, unknown>)["timestamp"], label, "timestamp"),
+      time: count(v.fieldsOf(header)["timestamp"], label, "timestamp"),
       logs: list(receipt["logs"], label, "logs").map((entry) => logOf(entry, label)),
     };
   }
 
-  /** Returns undefined if the chain has no such block. */
+  /** Returns the hash of the block with this number; undefined if there is none. */
   async hashOf(number: number): Promise<string | undefined> {
     const answer = await this.endpoint.send("eth_getBlockByNumber", [hexNumber(number), false]);
-    const hash = (answer as { hash?: unknown } | null)?.hash;
+    const hash = v.fieldsOf(answer)["hash"];
     return typeof hash === "string" ? hash.toLowerCase() : undefined;
   }
 
@@ -148,10 +157,11 @@ export class Chain {
 
 function receiptOf(answer: unknown, hash: string, label: string): Receipt {
   if (answer === null) throw new LedgerError("behind", `${label} has no receipt for ${hash}`, { hash });
-  const receipt = answer as Record<string, unknown>;
+  const receipt = v.fieldsOf(answer);
   const created = receipt["contractAddress"];
   return {
-    // Receipts have a status since Byzantium, long before EIP-2537.
+    // Every supported chain reports `status`: it came with the Byzantium fork, long before the BLS precompiles
+    // (EIP-2537) that a mesh needs.
     ok: receipt["status"] !== "0x0",
     gasUsed: count(receipt["gasUsed"], label, "gasUsed"),
     gasPrice: amount(receipt["effectiveGasPrice"] ?? "0x0", label, "effectiveGasPrice"),
@@ -159,9 +169,9 @@ function receiptOf(answer: unknown, hash: string, label: string): Receipt {
   };
 }
 
-/** @throws LedgerError `bad-answer` */
+/** Parses a block from a JSON-RPC response. @throws LedgerError `bad-answer` */
 export function blockOf(answer: unknown, label: string): ChainBlock {
-  const block = (answer ?? {}) as Record<string, unknown>;
+  const block = v.fieldsOf(answer);
   const transactions = list(block["transactions"], label, "transactions");
   return {
     number: count(block["number"], label, "number"),
@@ -175,7 +185,7 @@ export function blockOf(answer: unknown, label: string): ChainBlock {
 }
 
 function transactionOf(entry: unknown, position: number, label: string): ChainTransaction {
-  const transaction = (entry ?? {}) as Record<string, unknown>;
+  const transaction = v.fieldsOf(entry);
   const to = transaction["to"];
   return {
     hash: hash(transaction["hash"], label, "hash"),
@@ -188,7 +198,7 @@ function transactionOf(entry: unknown, position: number, label: string): ChainTr
 }
 
 function logOf(entry: unknown, label: string): ChainLog {
-  const log = (entry ?? {}) as Record<string, unknown>;
+  const log = v.fieldsOf(entry);
   return {
     address: matching(log["address"], /^0x[0-9a-f]{40}$/i, label, "address"),
     topics: list(log["topics"], label, "topics").map((topic) => hash(topic, label, "topic")),

@@ -1,6 +1,7 @@
 /**
- * An SQLite database in one file with a write-ahead log: the index, or the record of certificate requests. An index
- * with another format, mesh or chain is copied (`kept-index.ts`) and emptied.
+ * An SQLite database in one file with a write-ahead log. The explorer has two: its index of the chain, and hourly
+ * counts of certificate requests. An index with another format, mesh or chain is backed up (`kept-index.ts`) and
+ * emptied.
  */
 import { BoundedMap } from "../base/collections/bounded-map.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
@@ -12,7 +13,10 @@ export type Row = Readonly<Record<string, Value>>;
 const MAXIMUM_STATEMENTS = 500;
 /** Numbers of rows in one statement, largest first. The last one has to be 1, so that all rows are inserted. */
 const ROWS_OF_A_STATEMENT = [32, 8, 1];
-/** Pages of the log before they are copied into the file, 64 MB: building the index would otherwise wait for each copy. */
+/**
+ * Size of the write-ahead log in pages (64 MB) at which SQLite copies it into the database file. With a small log,
+ * building the index would often wait for that.
+ */
 const LOG_PAGES = 16_384;
 /** Page cache: 64 MB of the file are kept in memory. */
 const CACHE_KIB = 65_536;
@@ -29,7 +33,11 @@ export class Database {
     this.#database = database;
   }
 
-  /** @param path of the file, or `:memory:`. @throws SwarmkeepError `index-unusable` */
+  /**
+   * Opens a database, and creates it if necessary.
+   * @param path of the file, or `:memory:`.
+   * @throws SwarmkeepError `index-unusable`
+   */
   static async open(path: string): Promise<Database> {
     try {
       const database = await openSqlite(path);

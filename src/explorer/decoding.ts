@@ -11,12 +11,12 @@ import { type CallReader, type LogReader, type Shown, callReader, logReader, arg
 import type { Args, Json } from "./json.js";
 
 export interface Mention {
-  /** `address`, or a kind of `REFERENCES`. */
+  /** The kind of entity that an event or call refers to: `address`, or one of the values of `REFERENCES`. */
   readonly kind: string;
   readonly key: string;
 }
 
-/** Addresses of the contracts of a mesh, and of those beside them. */
+/** The addresses of a mesh's core contracts, and of its optional key directory and attestation log. */
 export type MeshContracts = MeshAddresses & { readonly directory?: string; readonly attestations?: string };
 
 export interface Decoded {
@@ -66,6 +66,7 @@ export class Decoder {
   readonly #releases: ReadonlyMap<string, Release>;
 
   /**
+   * Creates a decoder for the mesh's current, former and successor contracts.
    * @param others previous and next addresses of the mesh
    * @param releases of the contracts by their anchor; 1 if missing
    */
@@ -146,7 +147,10 @@ function unknown(contract: AnyContractName | undefined): Decoded {
   return { contract, name: undefined, args: {}, mentions: [] };
 }
 
-/** @param slow decodes with ethers what `read` does not */
+/**
+ * Decodes the arguments of an event or call, and collects the entities that they refer to.
+ * @param slow fallback that decodes with ethers when `read` cannot
+ */
 function decoded(
   contract: AnyContractName,
   { name, inputs }: EventFragment | FunctionFragment,
@@ -161,7 +165,7 @@ function decoded(
     const found: Mention[] = [];
     return { contract, name, args: fieldsOf(inputs, slow(), found), mentions: found };
   } catch {
-    // Shown undecoded: the bytes only resemble this function or event.
+    // The selector or topic matches, but the arguments do not decode. Treat the call or event as unknown.
     return unknown(contract);
   }
 }
@@ -179,7 +183,10 @@ export function fieldsOf(inputs: readonly ParamType[], values: Result, mentions:
   );
 }
 
-/** ethers reports values that it could not decode on access; invalid UTF-8 is shown as empty text. */
+/**
+ * Returns one decoded value. ethers throws on access to a value that it could not decode; invalid UTF-8 is shown as
+ * empty text.
+ */
 function valueAt(values: Result, index: number): unknown {
   try {
     return values[index];

@@ -8,7 +8,7 @@ export type DownloadFormat = "csv" | "json";
 
 /** Maximum number of items in a file. */
 export const MAXIMUM_ITEMS = 100_000;
-/** Items whose fields become the columns of a CSV file; those of others that none of them has are left out. */
+/** The CSV columns are taken from this many initial items. Fields that appear only in later items are omitted. */
 const SAMPLE = 1_000;
 
 /** Returns the page after `cursor`. */

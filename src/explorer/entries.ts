@@ -1,4 +1,7 @@
-/** Decodes the `entries` of the revocation list's events, 36 bytes for each word, to device indexes. */
+/**
+ * Decodes the argument `entries` of the revocation list's events to device indexes. Each entry has 36 bytes: a word's
+ * number, and a bitmask of its 256 devices.
+ */
 import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { WORD_BITS, drlPosition, isListed } from "../ca/core/drl.js";
@@ -12,7 +15,10 @@ export interface Entry {
 const DIGITS = 72;
 const WORD_DIGITS = 8;
 
-/** @param entries in hexadecimal; an incomplete entry at the end is ignored */
+/**
+ * Yields the word number and bitmask of each entry.
+ * @param entries in hexadecimal; an incomplete entry at the end is ignored
+ */
 export function* entriesOf(entries: string): Generator<Entry> {
   for (let at = 2; at + DIGITS <= entries.length; at += DIGITS) {
     yield {

@@ -1,9 +1,12 @@
-/** The explorer of one mesh: starts index, follower and server, and stops them in order. */
+/**
+ * The explorer of one mesh: starts index, follower and server, and stops them in order. The index is the explorer's
+ * SQLite database of the mesh's blocks, transactions and events.
+ */
 import { fileURLToPath } from "node:url";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import { Endpoint } from "../base/ledger/endpoint.js";
+import type { Endpoint } from "../base/ledger/endpoint.js";
 import type { MoveEvidence } from "../base/ledger/places.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
 import { type CompanionAddresses, companionsOf } from "../base/runtime/mesh-file.js";
@@ -15,6 +18,7 @@ import { Follower } from "./follower.js";
 import { FundsReader, watchedAccounts } from "./funds-reader.js";
 import { HealthReader } from "./health-reader.js";
 import type { Labels } from "./labels.js";
+import { askMembers } from "./member-reader.js";
 import { Live } from "./live.js";
 import { RegistrarAccess, type WithAnswers } from "./registrar-access.js";
 import { RequestRecord } from "./requests/record.js";
@@ -22,24 +26,31 @@ import { contextOf, startExplorerServer } from "./server.js";
 import { readStaticFiles } from "./static-files.js";
 import type { IndexStatus } from "./status.js";
 import { loadViews } from "./views/index.js";
+import { type Trust, openCommandEndpoints, sameAddress } from "../base/ledger/endpoints/group.js";
 
-export interface ExplorerOptions extends CompanionAddresses {
-  /** `http(s)://` or `ws(s)://` of a node. */
-  readonly rpc: string;
-  /** Announces new blocks; default: the same address as WebSocket, or polling every second if there is none. */
+export interface ExplorerOptions extends CompanionAddresses, Trust {
+  /** `http(s)://` or `ws(s)://` of a node, or of several, of which a quorum has to agree. */
+  readonly rpc: string | readonly string[];
+  /**
+   * WebSocket URL on which the node announces new blocks. Defaults to `rpc` with a WebSocket scheme; if that does not
+   * work, the node is polled every second.
+   */
   readonly webSocket?: string;
   /** Address of the TrustAnchor. */
   readonly anchor: string;
-  /** From the mesh file. */
+  /** The mesh file's data for authenticating the successor contracts to which the mesh has moved. */
   readonly moveEvidence?: MoveEvidence | undefined;
   readonly chainId: bigint;
   /** First block of the index: no event of the mesh may be older. */
   readonly firstBlock?: number;
-  /** Number of newest blocks, heads and checkpoints to keep. */
+  /**
+   * How many of the newest blocks, revocation heads and checkpoints the index keeps, counted separately for each. Older
+   * blocks with other activity of the mesh are kept too.
+   */
   readonly retained?: number | undefined;
   /** Folder of the index; in memory if not given. */
   readonly folder?: Pick<DataFolder, "file">;
-  /** Default: loopback. */
+  /** The address to listen on. Defaults to loopback. */
   readonly host?: string;
   readonly port: number;
   /** Polling interval in milliseconds without a WebSocket. */
@@ -50,18 +61,20 @@ export interface ExplorerOptions extends CompanionAddresses {
   /** Folder of the built pages. */
   readonly pages?: string;
   readonly labels?: Labels;
+  /** Whether it asks validators for their state at the addresses in the registry. */
+  readonly asksValidators?: boolean;
   readonly alerts?: AlertSettings;
-  /** Addresses of validators' metrics. */
+  /** URLs of the validators' metrics, on their side ports. */
   readonly metrics?: readonly string[];
   /** Source of a registrar's private data; the explorer then listens only on loopback. */
   readonly registrar?: WithAnswers | undefined;
-  /** Called for problems with the delivery of alerts, and with metrics. */
+  /** Called for problems with the delivery of alerts, with metrics, and with one of several endpoints. */
   readonly onProblem?: (message: string) => void;
 }
 
 export interface RunningExplorer {
   readonly url: string;
-  /** Address of the registrar's inventory, with the key in its fragment; undefined without a registrar. */
+  /** Address of the registrar's inventory, with the access key in its fragment; undefined without a registrar. */
   readonly inventoryUrl: string | undefined;
   status(): IndexStatus;
   close(): Promise<void>;
@@ -71,14 +84,20 @@ const INDEX_FILE = "index.sqlite";
 const ALERTS_FILE = "alerts.json";
 const REQUESTS_FILE = "requests.sqlite";
 const DEFAULT_POLL = 1_000;
-/** Polls of the ledger between two of the validators' health. */
+/** Validators' health is read once per this many ledger polls. */
 const POLLS_PER_HEALTH = 5;
 const FUNDS_MILLISECONDS = 60_000;
 
 export async function startExplorer(options: ExplorerOptions): Promise<RunningExplorer> {
   const { rpc, anchor, chainId, folder, firstBlock = 0, pollMs = DEFAULT_POLL, onStatus } = options;
-  const webSocketUrl = options.webSocket ?? rpc.replace(/^http/, "ws");
-  const endpoint = new Endpoint({ url: rpc, webSocketUrl, chainId });
+  const endpoint = openCommandEndpoints(
+    { ...options, rpc: [rpc].flat(), chainId },
+    {
+      // A subscription's connection carries requests only if it has the address of its endpoint.
+      webSocketOf: (url) => options.webSocket ?? sameAddress(url),
+      log: { warn: (_state, message) => options.onProblem?.(message) },
+    },
+  );
   const database = await Database.open(folder?.file(INDEX_FILE) ?? ":memory:");
   const live = new Live();
   const views = await loadViews();
@@ -98,7 +117,11 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
     },
   });
   const { host = "127.0.0.1", port, now, labels = new Map() } = options;
-  const health = new HealthReader(options.metrics ?? [], now);
+  const health = new HealthReader(
+    options.metrics ?? [],
+    now,
+    options.asksValidators ? (time) => askMembers(database, time) : undefined,
+  );
   const funds = new FundsReader(endpoint, () => (follower.status.phase === "live" ? watchedAccounts(database) : []));
   const registrar = options.registrar && new RegistrarAccess(options.registrar);
   let requests: RequestRecord | undefined;
@@ -122,7 +145,7 @@ export async function startExplorer(options: ExplorerOptions): Promise<RunningEx
     });
     const watch = await watchOf(options, { url: server.url, database, follower, endpoint, health, funds }).catch(
       async (error: unknown) => {
-        // An open server would keep the process running, without an index.
+        // Close the server, which would otherwise keep the process alive after this failed start.
         await server.close();
         throw error;
       },

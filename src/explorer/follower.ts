@@ -1,12 +1,15 @@
 /**
  * Follows the chain continuously: updates the index with each new block, and reports problems as a status. The mesh's
- * addresses are read from its anchor, and again after an outage, since the node may then serve another chain.
+ * addresses are read from its anchor, and again after an outage, since the node may then serve another chain. The index
+ * is the explorer's SQLite database of the mesh's blocks, transactions and events.
  */
 import { isDeepStrictEqual } from "node:util";
 
+import * as v from "../base/encoding/schema.js";
+import { MESH_ADDRESSES } from "../base/ledger/address-schema.js";
 import type { MeshAddresses } from "../base/ledger/contracts.js";
 import type { Endpoint } from "../base/ledger/endpoint.js";
-import { LedgerError, isPassing } from "../base/ledger/errors.js";
+import { LedgerError, isTransientLedgerError } from "../base/ledger/errors.js";
 import { HeadSignal } from "../base/ledger/heads.js";
 import { type Places, type MoveEvidence, placesOf } from "../base/ledger/places.js";
 import { type Release, releaseOf } from "../base/ledger/release.js";
@@ -20,15 +23,16 @@ import { keepCopy } from "./kept-index.js";
 import { ROOT_KEY, readRootKey } from "./root-key.js";
 import { CORE_TABLES, INDEX_FORMAT, NAMED_SUCCESSOR, readMeta, writeMeta, eventsFrom } from "./schema.js";
 import type { IndexStatus, Phase } from "./status.js";
+import { storedJson } from "./stored-json.js";
 import type { IndexedEvent, ViewServer } from "./view.js";
 import { isHistoryMissing } from "../base/ledger/pruning.js";
-import { type DatedSnapshot, type SnapshotOptions, newestSnapshot } from "../committee/client/mesh/mesh-snapshot.js";
+import { type DatedSnapshot, type SnapshotOptions, newestSnapshot } from "../committee/client/mesh-snapshot.js";
 import { startOf } from "./snapshot-start.js";
 
 export interface FollowerOptions extends Pick<SnapshotOptions, "servers"> {
   readonly endpoint: Endpoint;
   readonly anchor: string;
-  /** From the mesh file. */
+  /** The mesh file's data for authenticating the successor contracts to which the mesh has moved. */
   readonly moveEvidence?: MoveEvidence | undefined;
   readonly companions?: CompanionAddresses;
   readonly database: Database;
@@ -43,14 +47,14 @@ export interface FollowerOptions extends Pick<SnapshotOptions, "servers"> {
 /** The current, former and next contracts of a mesh. */
 interface KnownContracts {
   readonly addresses: MeshContracts;
-  /** Addresses of the first place. */
+  /** The contract addresses of the original deployment, before any move. */
   readonly first: MeshAddresses;
   readonly others: readonly MeshAddresses[];
-  /** By anchor. */
+  /** The contract release of each deployment, keyed by anchor address. */
   readonly releases: Readonly<Record<string, Release>>;
 }
 
-/** Data of a mesh that was found. */
+/** The contracts and views of the mesh, once they have been found on the chain. */
 export interface FoundMesh {
   readonly addresses: MeshContracts;
   readonly first: MeshAddresses;
@@ -109,7 +113,7 @@ export class Follower {
     this.#stop.abort();
   }
 
-  /** Runs until `close`. */
+  /** Indexes each new block, and retries after errors, until `close`. */
   async run(): Promise<void> {
     const { signal } = this.#stop;
     const heads = new HeadSignal([this.#options.endpoint], this.#options.pollMs);
@@ -126,7 +130,7 @@ export class Follower {
     }
   }
 
-  /** Returns whether there is more to do immediately. */
+  /** Indexes the next blocks, and updates the status. Returns whether there is more to do immediately. */
   async #step(): Promise<boolean> {
     const indexer = await this.#ready();
     const { blocks, events, newest, wentBackTo, head } = await indexer.advance();
@@ -144,13 +148,16 @@ export class Follower {
     const block = newest?.number ?? this.#status.block;
     const blockTime = newest?.time ?? this.#status.blockTime;
     const phase: Phase = block >= head ? "live" : "indexing";
-    // Read again in the next step.
+    // During a move, read the contract addresses again in the next step.
     if (this.#isMoving || events.some(({ name }) => MOVING.has(name))) this.#forgetMesh();
     if (blocks > 0 || phase !== this.#status.phase) this.#set({ phase, block, blockTime, head }, events);
     return blocks > 0;
   }
 
-  /** Begins again with the swarm's snapshot if the node lacks the next blocks. @throws the error unless that helps */
+  /**
+   * Restarts the index from the committee's snapshot if the node has pruned the needed blocks. Otherwise rethrows
+   * `error`.
+   */
   async #startAfter(error: unknown): Promise<true> {
     const [indexer, mesh] = [this.#indexer, this.#mesh];
     if (!isHistoryMissing(error) || indexer === undefined || mesh === undefined) throw error;
@@ -162,7 +169,7 @@ export class Follower {
     } catch (cause) {
       throw new LedgerError(error.code, `${error.message}; ${(cause as Error).message}`, error.details, cause);
     }
-    // An index is replaced only by a later state.
+    // Use the snapshot only if it is newer than what the index already has.
     if (snapshot.block.number <= (indexer.tip()?.number ?? (eventsFrom(database) ?? 0) - 1)) throw error;
     await indexer.startAt(startOf(snapshot, mesh.addresses));
     this.#set({ phase: "indexing", block: snapshot.block.number, blockTime: snapshot.time }, []);
@@ -177,7 +184,7 @@ export class Follower {
     const known = await contractsOf(places, endpoint, this.#options.companions);
     const rootKey = await readRootKey(known.first.anchor, endpoint);
     const before = knownIn(database);
-    // The index lacks earlier events of contracts that were unknown at the time.
+    // The set of contracts has changed, and the index lacks the past events of the new ones. Back it up and rebuild it.
     if (before !== undefined && !isDeepStrictEqual(identifying(before), identifying(known))) {
       keepCopy(database);
       database.clear();
@@ -213,10 +220,11 @@ export class Follower {
       error instanceof LedgerError
         ? error
         : new LedgerError("bad-answer", `the node's answer is invalid: ${String(error)}`);
-    // Read again after the outage, since the node may have been replaced by another one.
+    // Forget the contract addresses, so that they are read again after the outage: the node may then serve another
+    // chain.
     this.#forgetMesh();
     const phase: Phase = code === "wrong-chain" ? "wrong-network" : code === "no-mesh" ? "no-mesh" : "rpc-gone";
-    if (!isPassing(error) && phase === "rpc-gone" && this.#stop.signal.aborted) return;
+    if (!isTransientLedgerError(error) && phase === "rpc-gone" && this.#stop.signal.aborted) return;
     this.#set({ phase, problem: { message, advice } }, []);
   }
 
@@ -230,10 +238,17 @@ export class Follower {
   }
 }
 
+const KNOWN = v.object({
+  addresses: MESH_ADDRESSES,
+  first: MESH_ADDRESSES,
+  others: v.array(MESH_ADDRESSES),
+  releases: v.record(v.custom<Release>(Number.isInteger, "the number of a release")),
+});
+
 /** The contracts from which an index was built. */
 function knownIn(database: Database): KnownContracts | undefined {
   const text = readMeta(database, CONTRACTS);
-  return text === undefined ? undefined : (JSON.parse(text) as KnownContracts);
+  return text === undefined ? undefined : storedJson(KNOWN, text);
 }
 
 /** Addresses whose change makes an index incomplete. */

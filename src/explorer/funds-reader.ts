@@ -1,13 +1,18 @@
-/** Reads the balances of validators from the node: the index has events, and transfers emit none. */
+/**
+ * Reads the balances of validators from the node. They cannot be derived from indexed events, because ether transfers
+ * emit none.
+ */
 import type { Endpoint } from "../base/ledger/endpoint.js";
 import { pause } from "../base/runtime/clock.js";
 import { inParallel } from "../base/runtime/in-parallel.js";
-import { balanceOf, gasPriceOf } from "../committee/client/mesh/running-costs.js";
+import { balanceOf, gasPriceOf } from "../committee/client/running-costs.js";
 import type { Database } from "./database.js";
 import { listOf, newest } from "./records.js";
 import { isNobody } from "./wording.js";
 
-/** More than any committee and its reserves; an open mesh may have thousands of candidates. */
+/**
+ * Limit on watched accounts. It covers any committee and its reserves; an open mesh may have thousands of candidates.
+ */
 const MOST_ACCOUNTS = 128;
 const IN_PARALLEL = 4;
 
@@ -34,11 +39,11 @@ export class FundsReader {
     return this.#balances;
   }
 
-  /** Runs until `close`. Until the first balances are read, it looks every `pollMs`. */
+  /** Reads the balances every `everyMs` until `close`; every `pollMs` until the first reading succeeds. */
   async run(pollMs: number, everyMs: number): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
-      // The follower reports a node that fails.
+      // Ignore errors: the follower already reports node failures.
       await this.read().catch(() => undefined);
       await pause(this.#balances === undefined ? pollMs : everyMs, signal);
     }

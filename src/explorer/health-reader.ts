@@ -1,14 +1,19 @@
 /**
- * Reads what the ledger does not have from `/health` of the validators whose addresses the operator gives: whether they
- * run and sign, and the state of the P-256 issuer and of the roots' CRLs.
+ * Polls `/health` of the configured validators for facts that are not on the ledger: whether they run and sign, and the
+ * state of the P-256 issuer and the roots' CRLs.
  */
-import { pause } from "../base/runtime/clock.js";
-import { DEADLINE_NAMES, type RootDeadline } from "../ca/core/issuer/root-deadlines.js";
+import * as v from "../base/encoding/schema.js";
+import { DOCUMENT_SUBJECTS, type RootDeadline } from "../ca/core/issuer/root-deadlines.js";
+import { pause, untilAborted } from "../base/runtime/clock.js";
+import { type Condition, conditionIn, isOfHandover } from "../committee/core/condition.js";
 import { shownText } from "./decoding.js";
 import { fetched } from "./requests/fetched.js";
 
 export interface IssuerState {
-  /** For each subject the latest end that a validator knows: the others have not received that document yet. */
+  /**
+   * For each certificate or CRL, the latest expiry that any validator reports. The others may not have received its
+   * renewal yet.
+   */
   readonly deadlines: readonly RootDeadline[];
   /** Warnings about keys, such as after a failed handover, each once. */
   readonly warnings: readonly string[];
@@ -16,15 +21,21 @@ export interface IssuerState {
 
 /** The newest result for one address. */
 export interface Report {
-  /** Origin of the address. */
+  /** Scheme, host and port at which the validator was asked. */
   readonly address: string;
-  /** In lower case; undefined if the address has never answered with one. */
+  /** The validator's account in lower case; undefined if this address has never reported an account. */
   readonly account?: string | undefined;
   /** Time of the first of the requests that failed in a row, seconds since 1970; undefined if it answers. */
   readonly awaySince?: number;
-  /** Its own reason for not signing. */
+  /** Set if the validator was asked at its registered endpoint, which devices use, and not at a side port. */
+  readonly isRegistered?: true;
+  /** Whether the validator has only just started waiting for a handover, which does not warrant an alert. */
+  readonly isPassing?: boolean;
+  /** The state that the validator reports. Versions before 0.4.0 report only `refusal` and `withoutShare`. */
+  readonly condition?: Condition | undefined;
+  /** The reason that the validator gives for not signing. */
   readonly refusal?: string | undefined;
-  /** The committee of which it knows, if it has no share of that one's keys. */
+  /** Set if the validator has no key share: identifies the committee that it knows about. */
   readonly withoutShare?: { readonly generation: unknown; readonly epoch: unknown } | undefined;
 }
 
@@ -39,22 +50,24 @@ const isSentence = (value: unknown): value is string =>
   typeof value === "string" && value.length <= MAXIMUM_WARNING_LENGTH;
 
 function isDeadline(value: unknown): value is RootDeadline {
-  const { subject, ends, warnsFrom, warning } = (value ?? {}) as Record<string, unknown>;
-  const isKnown = typeof subject === "string" && Object.hasOwn(DEADLINE_NAMES, subject);
+  const { subject, ends, warnsFrom, warning } = v.fieldsOf(value);
+  const isKnown = DOCUMENT_SUBJECTS.some((known) => known === subject);
   return isKnown && [ends, warnsFrom].every(Number.isSafeInteger) && (warning === undefined || isSentence(warning));
 }
 
 /** Returns the valid parts of the field `issuer`. */
 function stateIn(health: Fields): IssuerState {
-  const { issuer } = health as { issuer?: { deadlines?: unknown; warnings?: unknown } };
+  const issuer = v.fieldsOf(health["issuer"]);
   const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
-  const deadlines = listOf(issuer?.deadlines).filter(isDeadline);
-  const warnings = listOf(issuer?.warnings).filter(isSentence);
+  const deadlines = listOf(issuer["deadlines"]).filter(isDeadline);
+  const warnings = listOf(issuer["warnings"]).filter(isSentence);
   return { deadlines, warnings: warnings.filter((text) => !deadlines.some(({ warning }) => warning === text)) };
 }
 
-function reportIn(address: string, { ok, account, silence, seat, generation, epoch }: Fields): Report {
+function reportIn(address: string, health: Fields): Report {
+  const { ok, account, silence, seat, generation, epoch } = health;
   return {
+    condition: conditionIn(health),
     address,
     account: typeof account === "string" && /^0x[0-9a-f]{40}$/i.test(account) ? account.toLowerCase() : undefined,
     refusal: ok !== false ? undefined : isSentence(silence) ? shownText(silence) : "it gives no reason",
@@ -62,34 +75,50 @@ function reportIn(address: string, { ok, account, silence, seat, generation, epo
   };
 }
 
+/**
+ * Completes a report from the validator's previous one: since when it is unreachable, and whether its wait for a
+ * handover has just begun.
+ */
+function following(before: Report | undefined, report: Report): Report {
+  if (report.awaySince !== undefined) return { ...report, awaySince: before?.awaySince ?? report.awaySince };
+  return { ...report, isPassing: isOfHandover(report.condition) && !isOfHandover(before?.condition) };
+}
+
 export class HealthReader {
   readonly #addresses: readonly string[];
   readonly #now: () => number;
   readonly #stop = new AbortController();
   readonly #reports = new Map<string, Report>();
+  readonly #askMembers: ((now: number) => Promise<readonly Report[]>) | undefined;
+  #ofMembers: readonly Report[] = [];
   #issuer = NONE;
 
   /** @param urls addresses of validators' metrics @param now seconds since 1970 */
-  constructor(urls: readonly string[], now: () => number = () => Date.now() / 1000) {
+  constructor(
+    urls: readonly string[],
+    now: () => number = () => Date.now() / 1000,
+    askMembers?: (now: number) => Promise<readonly Report[]>,
+  ) {
+    this.#askMembers = askMembers;
     this.#addresses = [...new Set(urls.map((url) => new URL(url).origin))];
     this.#now = now;
   }
 
-  /** Returns the last state that was read. */
+  /** Returns the last known state of the P-256 issuer and the roots' CRLs. */
   issuer(): IssuerState {
     return this.#issuer;
   }
 
   /** Returns one report for each address that was asked. */
   reports(): readonly Report[] {
-    return this.#addresses.flatMap((address) => this.#reports.get(address) ?? []);
+    return [...this.#addresses.flatMap((address) => this.#reports.get(address) ?? []), ...this.#ofMembers];
   }
 
-  /** Runs until `close`. */
+  /** Polls the validators every `everyMs`, until `close`. */
   async run(everyMs: number): Promise<void> {
     const { signal } = this.#stop;
-    while (this.#addresses.length > 0 && !signal.aborted) {
-      await this.read();
+    while ((this.#addresses.length > 0 || this.#askMembers !== undefined) && !signal.aborted) {
+      await untilAborted(Promise.all([this.read(), this.#readMembers()]), signal).catch(() => undefined);
       await pause(everyMs, signal);
     }
   }
@@ -98,7 +127,7 @@ export class HealthReader {
     this.#stop.abort();
   }
 
-  /** Asks all validators once. Without an answer the state of the issuer stays. */
+  /** Polls all side ports once. If none answers, the last known state of the issuer is kept. */
   async read(): Promise<void> {
     const states = (await Promise.all(this.#addresses.map((address) => this.#ask(address)))).flat();
     if (states.length === 0) return;
@@ -109,12 +138,18 @@ export class HealthReader {
     };
   }
 
+  async #readMembers(): Promise<void> {
+    const before = new Map(this.#ofMembers.map((report) => [report.account, report]));
+    const reports = (await this.#askMembers?.(this.#now())) ?? [];
+    this.#ofMembers = reports.map((report) => following(before.get(report.account), report));
+  }
+
   async #ask(address: string): Promise<IssuerState[]> {
     try {
       // A validator that may not sign gives its reason with status 503.
       const body = await fetched(`${address}/health`, MAXIMUM_BYTES, this.#stop.signal, [503]);
-      const health = JSON.parse(body.toString("utf8")) as Fields;
-      this.#reports.set(address, reportIn(address, health));
+      const health = v.readJson(v.anyObject, body, v.unexpected(address));
+      this.#reports.set(address, following(this.#reports.get(address), reportIn(address, health)));
       return [stateIn(health)];
     } catch {
       const { account, awaySince = this.#now() } = this.#reports.get(address) ?? {};

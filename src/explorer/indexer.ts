@@ -1,7 +1,7 @@
 /**
- * Keeps the index equal to the chain. Each block contains its parent's hash, so a reorganisation is detected with the
- * next block: the index then returns to the last common block and continues from there. A chain without a common block
- * is treated as a new one.
+ * Keeps the index, the explorer's database of the mesh's blocks, transactions and events, in step with the chain. Each
+ * block contains its parent's hash, so a reorganisation is detected with the next block: the index then returns to the
+ * last common block and continues from there. A chain without a common block is treated as a new one.
  *
  * All data of a block is written in one transaction, so the process may stop at any moment.
  */
@@ -25,18 +25,21 @@ export interface IndexerOptions {
   readonly views: readonly ViewServer[];
   /** First block that can have events of the mesh. */
   readonly firstBlock: number;
-  /** Number of newest blocks, heads and checkpoints to keep (`retention.ts`). */
+  /**
+   * How many of the newest blocks, revocation heads and checkpoints the index keeps, counted separately for each. Older
+   * blocks with other activity of the mesh are kept too.
+   */
   readonly retained?: number | undefined;
 }
 
-/** The state at the end of a block, as logs that lead to it. */
+/** A snapshot's state at the end of a block, expressed as synthetic event logs that would produce it. */
 export interface IndexStart {
   readonly block: number;
   readonly logs: readonly LedgerLog[];
   timeOf(block: number): number;
 }
 
-/** Result of a step. */
+/** The result of one call of `advance`. */
 export interface Advance {
   /** Number of added blocks. */
   readonly blocks: number;
@@ -51,9 +54,12 @@ export interface Advance {
 
 /** Maximum number of blocks in a step, if the node accepts as many. */
 const MAXIMUM_RANGE = 512;
-/** Old rows are removed in this many steps, by one of which the index exceeds its limit. */
+/**
+ * Old rows are deleted this many times in every `retained` blocks. In between, the index may exceed its limit by an
+ * eighth.
+ */
 const TRIMS = 8;
-/** More blocks than a reorganisation replaces. */
+/** A rollback deeper than this many blocks is not an ordinary reorganisation. */
 const DEEP = 1_000;
 const SECONDS_PER_DAY = 86_400;
 
@@ -73,7 +79,7 @@ export class Indexer {
     return this.#options.database.get("SELECT number, hash, time FROM blocks ORDER BY number DESC LIMIT 1");
   }
 
-  /** Replaces the index by a state: it continues with the block after it. */
+  /** Replaces the index with a snapshot's state. Indexing continues at the next block. */
   async startAt({ block, logs, timeOf }: IndexStart): Promise<void> {
     const { database, views } = this.#options;
     await loadWasmKeccak();
@@ -99,7 +105,7 @@ export class Indexer {
    */
   async advance(): Promise<Advance> {
     const { chain, database, firstBlock } = this.#options;
-    // For the spelling of addresses, and for draws.
+    // Address checksums and draws need a fast Keccak.
     await loadWasmKeccak();
     const head = await chain.head();
     const tip = this.tip();
@@ -113,7 +119,8 @@ export class Indexer {
     const [first] = fetched.blocks;
     if (tip !== undefined && first !== undefined && first.parent !== tip.hash) {
       const common = await this.#goBack();
-      // A node that has the tip, but returns a block that does not follow it, is asked again at its next block.
+      // If the node still has the newest indexed block, its answer was inconsistent and nothing was rolled back. Try
+      // again at the next block.
       return { ...nothing, wentBackTo: common === tip.number ? undefined : common };
     }
     // After a reorganisation during the step, consistent blocks are stored, and the rest is read again.
@@ -146,7 +153,7 @@ export class Indexer {
 
   #request(from: number, head: number): void {
     const fetched = this.#fetch(from, Math.min(head, from + this.#ranges.size - 1));
-    // Reported by the step that takes the blocks.
+    // Avoid an unhandled rejection. The step that awaits these blocks reports the error.
     fetched.catch(() => undefined);
     this.#requested = { from, fetched };
   }
@@ -160,10 +167,11 @@ export class Indexer {
     let [low, high] = [bounds?.low ?? 0, bounds?.high ?? -1];
     const tip = high;
     let common = -1;
-    // Growing steps from the tip, until a common block is found: the node may have dropped the old ones.
+    // Search backwards in doubling steps until a common block is found, and then bisect. Bisecting from the start could
+    // ask for old blocks that the node has pruned.
     for (let step = 1; low <= high; step *= 2) {
       const middle = common < 0 ? Math.max(low, high + 1 - step) : low + ((high - low) >> 1);
-      // Old blocks without activity were removed.
+      // Take the nearest stored block, since old blocks without activity have been deleted from the index.
       const sql = "SELECT number, hash FROM blocks WHERE number <= ? ORDER BY number DESC LIMIT 1";
       const known = database.get<{ number: number; hash: string }>(sql, middle);
       if (known !== undefined && (await chain.hashOf(known.number)) === known.hash) {
@@ -183,8 +191,9 @@ export class Indexer {
   }
 
   /**
-   * Fetches blocks first, then their content: if a reorganisation happens in between, these blocks no longer exist, and
-   * the next step returns to a block before them, whatever was read from the other chain.
+   * Fetches blocks first, and then their logs and receipts. If a reorganisation happens in between, the stored block
+   * hashes are those of the abandoned chain. The next step then detects that and rolls back, which also discards any
+   * mismatched content.
    */
   async #fetch(from: number, to: number): Promise<Fetched> {
     const { chain, decoder } = this.#options;
@@ -204,7 +213,7 @@ export class Indexer {
     return { blocks, logs, receipts: new Map(receipts.map((receipt, i) => [String(ours[i]), receipt])) };
   }
 
-  /** Writes the tables of every mesh first, then those of views, event by event. */
+  /** Writes the core tables first, and then the views' tables event by event. */
   #write(blocks: readonly ChainBlock[], { logs, receipts }: Fetched): IndexedEvent[] {
     const { database, views } = this.#options;
     const byBlock = new Map<string, LedgerLog[]>();
@@ -302,9 +311,9 @@ export class Indexer {
   }
 }
 
-/** Rows for the tables of every mesh, in the order of their columns. */
+/** Rows for the core tables, in column order. */
 type CoreRows = Readonly<Record<"blocks" | "transactions" | "events" | "mentions", Value[][]>> & {
-  /** Number of the newest transaction of each sender. */
+  /** Row id of each sender's newest transaction. */
   readonly senders: Map<string, number>;
 };
 
@@ -330,7 +339,7 @@ interface Fetched {
   readonly receipts: ReadonlyMap<string, Receipt>;
 }
 
-/** The first blocks that follow one another. */
+/** Returns the leading blocks that form a chain, by number and parent hash. */
 function linkedPrefix(blocks: readonly ChainBlock[]): readonly ChainBlock[] {
   const end = blocks.findIndex((block, i) => {
     const before = blocks[i - 1];

@@ -1,4 +1,7 @@
-/** Keeps a copy of an index before it is emptied or cut back: nodes drop history, so it may be the only record of it. */
+/**
+ * Backs up an index before it is emptied or truncated. Nodes prune old blocks, so the index may be the only remaining
+ * record of that history. The index is the explorer's SQLite database of the mesh's blocks, transactions and events.
+ */
 import { existsSync, renameSync, rmSync } from "node:fs";
 
 import { SwarmkeepError } from "../base/runtime/errors.js";

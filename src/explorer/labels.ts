@@ -1,8 +1,12 @@
 /** Names that an operator gives to validators, tenants and fleets, from a file. They are not on the ledger. */
+import { dirname } from "node:path";
+
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { parseJsonObject } from "../base/statements/json.js";
-import { decodeText } from "../base/statements/text.js";
+import { decodeText, visibleText } from "../base/statements/text.js";
+import { foundingMembers } from "../operator/mesh/founders.js";
+import { parseMember } from "../operator/mesh/genesis.js";
 
 /** Names by account in lower case, or by "fleet 3". */
 export type Labels = ReadonlyMap<string, string>;
@@ -11,10 +15,13 @@ const MAXIMUM_BYTES = 2 << 20;
 const MAXIMUM_LABELS = 10_000;
 const MAXIMUM_LENGTH = 60;
 const KEY = /^(0x[0-9a-f]{40}|fleet [0-9]{1,15})$/;
-/** As in texts from the chain: control, invisible and direction-changing characters. */
+/** Control, invisible and bidirectional formatting characters, which are also filtered from on-chain text. */
 const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u;
 
-/** @throws SwarmkeepError `labels-invalid` with the line and the value, and those of files */
+/**
+ * Reads and validates the file of labels.
+ * @throws SwarmkeepError `labels-invalid` with the line and the value, and those of files
+ */
 export async function readLabels(path: string): Promise<Labels> {
   const refuse = (problem: string): SwarmkeepError =>
     new SwarmkeepError(`${path} is not a valid file of labels: ${problem}`, {
@@ -40,6 +47,14 @@ export async function readLabels(path: string): Promise<Labels> {
       return [key, label];
     }),
   );
+}
+
+/** Returns operator names by validator account, from the members' files. The ledger has only the hash of each name. */
+export async function operatorLabels(meshFile: string | undefined, memberFiles: readonly string[]): Promise<Labels> {
+  const members = meshFile === undefined ? [] : [...(await foundingMembers(dirname(meshFile)))];
+  for (const path of memberFiles) members.push(parseMember(decodeText(await readLimited(path, MAXIMUM_BYTES)), path));
+  const shown = (name: string): string => [...visibleText(name)].slice(0, MAXIMUM_LENGTH).join("");
+  return new Map(members.flatMap(({ account, name }) => (name ? [[account.toLowerCase(), shown(name)] as const] : [])));
 }
 
 /** Addresses and fleets whose label contains `text`, at most `limit`. */

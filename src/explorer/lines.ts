@@ -27,7 +27,7 @@ export interface TransactionLine extends Source {
   readonly gasUsed: number;
   readonly gasPrice: string;
   readonly purpose: string;
-  /** Description of the sender's action, without the sender. */
+  /** The transaction's action in words, to be displayed after the sender's address. */
   readonly words: Sentence;
 }
 
@@ -39,10 +39,10 @@ export interface PlainTransaction extends Pick<TransactionLine, "hash" | "sender
   readonly selector: string | null;
 }
 
-/** A transaction that the index does not keep. */
+/** A transaction that does not concern the mesh, so that the explorer reads it from the node instead of storing it. */
 export interface UnindexedLine extends PlainTransaction, Source {}
 
-/** A transaction as evidence: of a validator that runs, or of a swarm that signs. */
+/** A transaction that shows that a validator is running or that the committee can sign. */
 export interface Seen {
   /** Description without the sender: "posted head 12 of the revocation list". */
   readonly words: Sentence;

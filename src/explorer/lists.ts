@@ -1,7 +1,7 @@
 /**
- * Lists in pages. All lists have the same parameters: search text, time range, account, fleet and order. Filters without
- * an index are applied to a limited number of rows for each request, so that no request takes long; a page may then
- * have fewer items than its limit, or none, and `next` continues the search.
+ * Lists in pages. All lists have the same parameters: search text, time range, account, fleet and order. Filters
+ * without a database index are applied to a limited number of rows for each request, so that no request takes long; a
+ * page may then have fewer items than its limit, or none, and `next` continues the search.
  */
 import { cellsOf, contains } from "./cells.js";
 import type { Database } from "./database.js";
@@ -15,21 +15,21 @@ import type { Value } from "../base/runtime/sqlite.js";
 /** Maximum number of rows that a request searches. */
 const SEARCHED_ROWS = 2_000;
 const ROWS_AT_ONCE = 200;
-/** Maximum number of labels that a word of a search stands for. */
+/** The maximum number of labels that a search term is expanded to. */
 const LABELS = 50;
 
 export interface ListRequest<R, T> {
-  /** Query without an order. */
+  /** The SQL query, without ORDER BY. */
   readonly sql: string;
   readonly values?: readonly Value[];
   /** Column with a unique number, by which rows are ordered. */
   readonly key: string;
-  /** What `key` counts, if it grows with the blocks: numbers of rows or of blocks. */
+  /** Whether `key` is a row id or a block number. Set only if the key increases with the chain. */
   readonly counts?: "rows" | "blocks";
   /** Maximum number of rows to search, if items are expensive. */
   readonly searched?: number;
   item(row: R): T;
-  /** A condition without an index. */
+  /** An additional filter that runs in JavaScript on each row read. */
   matches?(row: R): boolean;
   /** Whether a row concerns the account or fleet, if the route defines these filters. */
   isOfAccount?(row: R, item: T, account: string): boolean;
@@ -124,7 +124,10 @@ export function isMentioned(
   return database.get(sql, kind, key, id, source) !== undefined;
 }
 
-/** Events or transactions: all, or those that mention the account or fleet of the query, which have an index. */
+/**
+ * Returns the query for a list of events or transactions. If the request filters by account or fleet, the table
+ * `mentions` selects the rows that refer to it.
+ */
 export function mentioning<R extends { readonly id: number }>(
   database: Database,
   table: Mentioning,
@@ -144,7 +147,7 @@ export function mentioning<R extends { readonly id: number }>(
       : fleetId !== undefined
         ? ["fleet", String(fleetId)]
         : undefined;
-  // Rows in another order are filtered while they are read: sorting all that mention the subject may take long.
+  // With a custom sort order, filter rows while reading them: sorting all rows that mention the subject could be slow.
   if (subject === undefined || query.text("sort") !== undefined)
     return { ...filters, sql: `SELECT * FROM ${table}`, values: [], key: "id" };
   const sql = `SELECT t.* FROM mentions m JOIN ${table} t ON t.id = m.id WHERE m.kind = ? AND m.key = ? AND m.source = ?`;
@@ -168,7 +171,10 @@ function rangeOf(database: Database, query: Query, counts: "rows" | "blocks" | u
   return { start: from === undefined ? 0 : placeOf(from), end: to === undefined ? Infinity : placeOf(to) };
 }
 
-/** Number of the first block that is not older than `time`; by bisection, since times grow with the numbers. A removed block counts as the next. */
+/**
+ * Number of the first block that is not older than `time`; by bisection, since times grow with the numbers. For a block
+ * that was deleted from the database, the next stored block's time is used.
+ */
 export function blockSince(database: Database, time: number): number {
   const end = (which: "min" | "max"): number | null | undefined =>
     database.get<{ number: number | null }>(`SELECT ${which}(number) AS number FROM blocks`)?.number;

@@ -25,7 +25,7 @@ export class Live {
     return this.#listeners.size >= MAXIMUM_LISTENERS;
   }
 
-  /** Uses the response of a request for the stream. */
+  /** Keeps this HTTP response open as an event stream, starting with the current status. */
   add(response: ServerResponse, status: IndexStatus): void {
     response.write(`retry: 1000\n\n${line({ status, events: [] })}`);
     this.#listeners.add(response);

@@ -1,4 +1,4 @@
-/** Headings of the menu, by what people come for. */
+/** Menu headings, grouped by the reader's task. */
 export const GROUPS = ["Health", "Devices", "Secrets", "Committees", "Ledger", "Developers"] as const;
 
 /** Description of a view for server and pages. */
@@ -9,8 +9,8 @@ export interface Manifest {
   readonly group?: (typeof GROUPS)[number];
   /** Position in the menu, from 0. */
   readonly order?: number;
-  /** Set if it exists only with a registrar's folder, and answers only requests with the explorer's key. */
+  /** Set if the view needs a registrar's folder and requires the explorer's access key. */
   readonly isPrivate?: true;
-  /** Paths of its pages, in the order of matching; `:name` stands for one segment. */
+  /** The view's page paths, in matching order. `:name` matches one path segment. */
   readonly paths: readonly string[];
 }

@@ -7,14 +7,14 @@ import type { ListFilter, Source } from "./lines.js";
 import { newest, textOf } from "./records.js";
 
 export interface Parameter {
-  /** Meaning: "number of the fleet". */
+  /** The parameter's description, such as "number of the fleet". */
   readonly about: string;
-  /** Valid values as errors name them: "a whole number". */
+  /** Describes the valid values, for error messages: "a whole number". */
   readonly wanted: string;
   readonly accepts: (value: string) => boolean;
   /** Value if it is not given. */
   readonly otherwise?: string;
-  /** A value that occurs in this mesh; undefined if there is none yet. */
+  /** Returns an example value from this mesh for the API page; undefined if there is none yet. */
   readonly example?: (database: Database) => string | undefined;
 }
 
@@ -63,7 +63,10 @@ function time(about: string): Parameter {
   };
 }
 
-/** Seconds since 1970. @param value accepted by `time` */
+/**
+ * Converts a time parameter to seconds since 1970.
+ * @param value accepted by `time`
+ */
 export function secondsOf(value: string): number {
   return SECONDS.test(value) ? Number(value) : Date.parse(value) / 1000;
 }
@@ -96,9 +99,9 @@ export const TRANSACTION = matching("hash of the transaction", {
     database.get<Pick<Source, "hash">>("SELECT hash FROM transactions ORDER BY id DESC LIMIT 1")?.hash,
 });
 
-/** Orders and filters of a list. */
+/** The sort orders and filters that a list supports. */
 export interface ListOptions {
-  /** Further orders by name, with their columns, which have an index. */
+  /** Additional sort orders: maps each name to a column that has a database index. */
   readonly sorts?: Readonly<Record<string, string>>;
   readonly filters?: readonly ListFilter[];
   /** Default: newest first. */
@@ -149,7 +152,7 @@ export function listParameters({ sorts = {}, filters = [], isOldestFirst = false
   };
 }
 
-/** Whether a parameter is only defined to refuse it. */
+/** Whether a parameter is unsupported on this route, and defined only so that using it gives a clear error. */
 export function isRefused({ about }: Parameter): boolean {
   return about === "";
 }

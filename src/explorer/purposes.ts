@@ -1,4 +1,4 @@
-/** Purposes of gas: each call of the mesh's contracts has one, by contract and function. */
+/** Assigns each call of the mesh's contracts to a gas spending category, by contract and function. */
 import type { AnyContractName } from "../base/ledger/contracts.js";
 
 const BY_METHOD: Readonly<Record<string, string>> = {
@@ -25,7 +25,7 @@ const BY_METHOD: Readonly<Record<string, string>> = {
   postCheckpoint: "checkpoints",
 };
 
-/** For contracts with a single purpose; unknown functions are assigned by their contract. */
+/** The fallback category per contract, for functions that `BY_METHOD` does not list. */
 const BY_CONTRACT: Readonly<Record<string, string>> = {
   ceremony: "key ceremonies",
   rotation: "draws",

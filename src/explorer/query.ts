@@ -32,7 +32,7 @@ export interface Parametrized {
 
 /** All parameters of a route by name. */
 export function parametersOf({ parameters = {}, list }: Parametrized): Parameters {
-  // Paths of lists may have parameters with the name of a filter.
+  // The route's own parameters come last, so that a path parameter overrides a list filter with the same name.
   return { ...(list === undefined ? NO_LIST : listParameters(list)), ...parameters };
 }
 
@@ -47,7 +47,7 @@ export class Query {
   readonly #values: Readonly<Record<string, string>>;
   /** Body of a POST; otherwise undefined. */
   readonly body: unknown;
-  /** Names by which a list can be searched. */
+  /** The operator's display names for accounts and fleets, which a search also matches. */
   readonly labels: Labels;
 
   constructor(
@@ -96,7 +96,7 @@ export class Query {
     return this.text(name) === undefined ? undefined : this.number(name);
   }
 
-  /** Seconds since 1970. */
+  /** Returns a time parameter in seconds since 1970. */
   time(name: string): number | undefined {
     const value = this.text(name);
     return value === undefined ? undefined : secondsOf(value);
@@ -111,7 +111,7 @@ export class Query {
     return Math.min(this.number("limit"), this.list.most ?? Infinity);
   }
 
-  /** End of the previous page. */
+  /** The pagination cursor: the key of the previous page's last row. */
   get cursor(): number | undefined {
     return this.optionalNumber("cursor");
   }

@@ -1,8 +1,10 @@
-/** Rows of the index that several views use. */
+/** Reads the stored events and transactions, for several views. */
+import * as v from "../base/encoding/schema.js";
 import { isJsonObject } from "../base/statements/json.js";
 import type { Args, Json } from "./json.js";
 import type { Database } from "./database.js";
 import type { EventLine, Seen, Source, TransactionLine } from "./lines.js";
+import { storedJson } from "./stored-json.js";
 import { eventInWords, callInWords } from "./words.js";
 
 export interface EventRow {
@@ -33,9 +35,12 @@ export interface TransactionRow {
   readonly purpose: string;
 }
 
-/** Written by the index, so it is an object. */
+/** The fields of an event may have any JSON values. */
+const ARGS = v.custom<Args>(isJsonObject, "an object");
+
+/** Parses the stored arguments of an event or call. */
 export function argsOf(row: { readonly args: string }): Args {
-  return JSON.parse(row.args) as Args;
+  return storedJson(ARGS, row.args);
 }
 
 /** The transaction of a row. */
@@ -89,7 +94,10 @@ export function newest(database: Database, name: string): { readonly row: EventR
   return row === undefined ? undefined : { row, args: argsOf(row) };
 }
 
-/** The newest events with a name that mention an entity, newest first. @param before number of an event */
+/**
+ * The newest events with a name that mention an entity, newest first.
+ * @param before considers only events with a lower row id
+ */
 export function newestAbout(
   database: Database,
   name: string,

@@ -5,19 +5,22 @@
 import { randomBytes } from "node:crypto";
 
 import { equalBytes } from "../base/crypto/bytes.js";
-import type { FleetAnswers } from "../ca/client/registrar/answers/answers.js";
+import type { FleetAnswers } from "../fleet/answers/answers.js";
 
-/** Runs `work` with new answers of the registrar. */
+/** Runs `work` with a fresh view of the registrar's data. */
 export type WithAnswers = (work: (answers: FleetAnswers) => Promise<void>) => Promise<void>;
 
-/** Seconds for which requests share one set of answers, so that open pages do not keep the validators busy. */
+/**
+ * Seconds for which requests share one view of the registrar's data. Building it queries the validators, which open
+ * pages should not keep busy.
+ */
 const SHARED_SECONDS = 10;
-/** Answers that took long are kept longer: large fleets then take at most a fifth of the time. */
+/** Slow results are cached longer, so that querying a large fleet takes at most a fifth of the time. */
 const KEPT_PER_SECOND_OF_WORK = 5;
 
 interface Snapshot {
   readonly answers: Promise<FleetAnswers>;
-  /** Resolves when it is closed, after `release`. */
+  /** Resolves once this view of the registrar's data has been released and closed. */
   readonly closed: Promise<void>;
   readonly release: () => void;
   readonly opened: number;
@@ -27,7 +30,7 @@ interface Snapshot {
 }
 
 export class RegistrarAccess {
-  /** New with each start. */
+  /** The access key, generated at each start. */
   readonly key = randomBytes(24).toString("base64url");
   readonly #withAnswers: WithAnswers;
   readonly #now: () => number;
@@ -39,12 +42,18 @@ export class RegistrarAccess {
     this.#now = now;
   }
 
-  /** @param authorization a request's header */
+  /**
+   * Whether a request has the access key as its bearer token.
+   * @param authorization a request's header
+   */
   admits(authorization = ""): boolean {
     return equalBytes(Buffer.from(authorization), Buffer.from(`Bearer ${this.key}`));
   }
 
-  /** Runs `work` with recent answers. They stay in memory, and are never written to the explorer's folder. */
+  /**
+   * Runs `work` with a recent view of the registrar's data. It stays in memory, and is never written to the explorer's
+   * folder.
+   */
   async use<T>(work: (answers: FleetAnswers) => Promise<T>): Promise<T> {
     const begun = this.#now();
     const snapshot = this.#recent(begun);

@@ -1,20 +1,25 @@
 /**
- * Limits the index. Blocks without activity, heads and checkpoints grow with time alone and are nearly all of its rows,
- * so only the newest are kept. SQLite uses the freed pages again.
+ * Limits the size of the index, the explorer's database. Nearly all its rows are empty blocks, revocation heads and
+ * checkpoints, which accumulate even in an idle mesh, so only the newest of these are kept. SQLite reuses the freed
+ * pages.
  */
 import type { Database } from "./database.js";
 import { readMeta, rowNumber, writeMeta } from "./schema.js";
 
 /** Number of newest blocks, heads and checkpoints that are kept: two years of a head every ten minutes. */
 export const USUAL_RETAINED = 100_000;
-/** Name of the block below which heads and checkpoints were removed. */
+/** Metadata key for the block below which heads and checkpoints were removed. */
 const REMOVED_BELOW = "removedBelow";
 const ROUTINE = [
   ["HeadPosted", "postHead"],
   ["CheckpointPosted", "postCheckpoint"],
 ] as const;
 
-/** @param tip number of the newest block */
+/**
+ * Deletes all but the newest `retained` heads and checkpoints, and older blocks that have no other activity of the
+ * mesh.
+ * @param tip number of the newest block
+ */
 export function removeRoutine(database: Database, tip: number, retained: number): void {
   database.transaction(() => {
     for (const [name, method] of ROUTINE) {
@@ -24,11 +29,15 @@ export function removeRoutine(database: Database, tip: number, retained: number)
     }
     database.run("DELETE FROM blocks WHERE number <= ? AND ours = 0 AND events = 0", tip - retained);
   });
-  // The log would otherwise grow to the 64 MB that suit the building of an index.
+  // Flush SQLite's write-ahead log now. Otherwise it would grow to its limit of 64 MB, which is useful only while the
+  // index is first built.
   database.exec("PRAGMA wal_checkpoint(PASSIVE)");
 }
 
-/** Removes the events with a name before a block, and the transactions with a method, also failed ones. */
+/**
+ * Deletes, in blocks below `before`, the events called `name` and the transactions that call `method`, including failed
+ * ones.
+ */
 function removePostings(database: Database, name: string, method: string, before: number): void {
   const from = Number(readMeta(database, `${REMOVED_BELOW} ${name}`) ?? 0);
   const ids = [rowNumber(from, 0, "transaction"), rowNumber(before, 0, "transaction")] as const;

@@ -1,8 +1,11 @@
-/** The root CA's key, which no event contains. The index keeps it, so that certificates can be verified without the node. */
+/**
+ * The root CA's key, which no event contains. The index keeps it, so that certificates can be verified without the
+ * node. The index is the explorer's SQLite database of the mesh's blocks, transactions and events.
+ */
 import { TrustAnchor__factory } from "../../typechain-types/factories/TrustAnchor__factory.js";
 import type { Endpoint } from "../base/ledger/endpoint.js";
 
-/** Name under which the index stores it. */
+/** Metadata key for the root CA's public key. */
 export const ROOT_KEY = "root key";
 
 /** Returns the P-256 key in hexadecimal, SEC 1 compressed. */

@@ -1,6 +1,7 @@
 /**
- * The tables of every mesh: blocks, the mesh's transactions, its events, and the entities that each of them mentions.
- * Views add their own tables. Each row belongs to a block, so that a reorganisation removes exactly the affected rows.
+ * The core tables: blocks, the mesh's transactions and events, and the entities that they mention. Views add their own
+ * tables. Each row belongs to a block, so that a reorganisation removes exactly the affected rows. The index is the
+ * explorer's SQLite database of the mesh's blocks, transactions and events.
  */
 import type { Database } from "./database.js";
 
@@ -18,8 +19,8 @@ export function rowNumber(block: number, place: number, source: "event" | "trans
 }
 
 /**
- * Calls with a signature of the swarm that was made shortly before: unlike those of grants and admissions, which may be
- * submitted days later, they show that the swarm can sign.
+ * SQL condition for calls that carry a fresh committee signature, and so show that the committee can sign. Grants and
+ * admissions are left out, since they may be submitted days after signing.
  */
 const SIGNED =
   "ok = 1 AND method IN ('postHead', 'postCheckpoint', 'postBeacon', 'revoke', 'activate', 'activateRekey', 'activateRecovery')";
@@ -73,7 +74,7 @@ export function forgetAbove(database: Database, block: number): void {
   if (block < 0) database.run("DELETE FROM meta WHERE name = ? OR name LIKE 'removedBelow %'", EVENTS_FROM);
 }
 
-/** Name of the first block after the snapshot with which an index begins. */
+/** Metadata key for the first block after the snapshot from which the index started. */
 export const EVENTS_FROM = "eventsFrom";
 
 /** Returns the first block whose events are in the index, if it begins with a snapshot. */
@@ -90,5 +91,5 @@ export function writeMeta(database: Database, name: string, value: string): void
   database.run("INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)", name, value);
 }
 
-/** Name under which the index stores the result of the check of a named successor, as JSON. */
+/** Metadata key for the result, as JSON, of authenticating the successor contracts that the mesh has named. */
 export const NAMED_SUCCESSOR = "successor";

@@ -13,7 +13,10 @@ export type LinkKind =
   | "ceremony"
   | "epoch"
   | "contract"
-  /** Fleet and subject, and optionally the version: "1/0", "1/0/2". */
+  /**
+   * A shard map: fleet, subject (0 for the whole fleet, or a device's index + 1) and optionally version, as in "1/0" or
+   * "1/0/2".
+   */
   | "shards"
   /** Customer and key: "0x.../0x...". */
   | "key";

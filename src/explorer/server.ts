@@ -1,7 +1,8 @@
 /**
  * The explorer's server: pages, a JSON API below `/api`, and notifications at `/api/live`. It reads the index and its
  * node, connects to no address from the chain, and changes nothing. On loopback it only answers requests addressed to a
- * loopback name, so that pages of other sites cannot read it. With a registrar's data it listens only on loopback.
+ * loopback name, so that pages of other sites cannot read it. With a registrar's data it listens only on loopback. The
+ * index is the explorer's SQLite database of the mesh's blocks, transactions and events.
  */
 import { type AddressInfo, isIPv4 } from "node:net";
 import { Readable } from "node:stream";
@@ -102,7 +103,10 @@ export function routeGroups(views: readonly ViewServer[]): readonly RouteGroup[]
   return [...groups, { title: "Explorer", routes: OWN_ROUTES }];
 }
 
-/** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown`, `private-on-network` */
+/**
+ * Starts the HTTP server for the pages and the API.
+ * @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown`, `private-on-network`
+ */
 export async function startExplorerServer(options: ExplorerServerOptions): Promise<RunningExplorerServer> {
   const { host, port, live, follower } = options;
   if (options.registrar !== undefined) expectLoopback(host);
@@ -159,7 +163,11 @@ function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127."));
 }
 
-/** The server has no TLS, so neither the key nor the data may cross a network. @throws SwarmkeepError `private-on-network` */
+/**
+ * Checks that an explorer with a registrar's data listens on loopback. The server has no TLS, so neither the access key
+ * nor the data may cross a network.
+ * @throws SwarmkeepError `private-on-network`
+ */
 export function expectLoopback(host: string): void {
   if (isLoopback(host)) return;
   throw new SwarmkeepError(`an explorer with a registrar's data listens only on loopback, not on ${host}`, {
@@ -190,7 +198,7 @@ function viewNames(options: ViewOptions): string[] {
   return viewsOf(options).map(({ manifest }) => manifest.name);
 }
 
-/** Adds the registrar's data to the context if the request has the key. */
+/** Adds the registrar's data to the context if the request has the access key. */
 function contextFor(options: ExplorerServerOptions, { headers }: FastifyRequest): ViewContext {
   const { registrar } = options;
   return {
@@ -199,7 +207,10 @@ function contextFor(options: ExplorerServerOptions, { headers }: FastifyRequest)
   };
 }
 
-/** @throws HttpError `mesh-unknown` if the mesh has not been found yet */
+/**
+ * Collects the data and connections that the views' routes use.
+ * @throws HttpError `mesh-unknown` if the mesh has not been found yet
+ */
 export function contextOf(
   options: ViewOptions &
     Pick<ExplorerServerOptions, "database" | "endpoint" | "labels" | "requests" | "health" | "funds" | "now">,
@@ -274,7 +285,7 @@ async function sendList(
     const position: Record<string, string> = cursor === undefined ? {} : { cursor: String(cursor) };
     return (await ask(query.with({ limit: String(MAXIMUM_LIMIT), ...position }))) as Page<unknown>;
   };
-  // Invalid parameters are reported before the file begins.
+  // Read the first page before sending anything, so that invalid parameters still get an error response.
   const first = await read(undefined);
   let isFirst = true;
   const file = fileOf(format, async (cursor) => {
@@ -336,7 +347,7 @@ async function search(options: ExplorerServerOptions, request: FastifyRequest): 
     )
   ).flat();
   if (own.length + others.length === 0 && TRANSACTION.accepts(wanted)) {
-    // The search also answers while the node is unavailable, which the status bar reports.
+    // Ignore errors, so that the search also answers while the node is unavailable. The status bar reports that outage.
     const answers = await Promise.allSettled(
       views.map(async (view) => view.searchNode?.(context, wanted.toLowerCase())),
     );
@@ -345,7 +356,7 @@ async function search(options: ExplorerServerOptions, request: FastifyRequest): 
   return [...own, ...others.filter(({ path }) => !own.some((one) => one.path === path))].slice(0, MAXIMUM_FOUND);
 }
 
-/** Paths that are not files return the page, which does its own routing. */
+/** Serves a static file. Any other path gets `index.html`, whose script selects the page. */
 function sendFile({ files }: ExplorerServerOptions, request: FastifyRequest, reply: FastifyReply): FastifyReply {
   const path = new URL(request.url, "http://explorer").pathname;
   const named = files.get(path);
@@ -419,11 +430,11 @@ function wrongHost(): HttpError {
 }
 
 function busy(): HttpError {
-  return new HttpError("too many pages are connected", {
+  return new HttpError("too many browser tabs are connected", {
     status: 503,
     kind: "network",
     code: "overloaded",
-    advice: "Try again in some seconds.",
+    advice: "Try again in a few seconds.",
     retryAfter: 5,
   });
 }

@@ -1,25 +1,26 @@
 /**
  * Describes the state in a snapshot by events that lead to it, so that all views fill their tables from a snapshot as
- * they do from the chain. Each event has its real block if the snapshot knows it, and otherwise that of the genesis.
+ * they do from the chain. Each event has its real block if the snapshot knows it, and otherwise the block in which the
+ * mesh was founded.
  */
 import { type ParamType, ZeroAddress, ZeroHash, toBeHex } from "ethers";
 
-import { AttestationBook } from "../attestation/ledger/attestation-book.js";
+import { AttestationLogState } from "../attestation/ledger/attestation-log-state.js";
 import { INTERFACES } from "../base/ledger/contracts.js";
 import type { LedgerEvent } from "../base/ledger/events.js";
 import { MeshRecords } from "../base/ledger/mesh-records.js";
 import type { Projection } from "../base/ledger/projection.js";
 import type { LedgerLog } from "../base/ledger/source.js";
 import { WORD_BITS } from "../ca/core/drl.js";
-import { ShardBook } from "../shards/ledger/shard-book.js";
+import { ShardMapState } from "../shards/ledger/shard-map-state.js";
 import type { MeshContracts } from "./decoding.js";
 
 type Values = Readonly<Record<string, unknown>>;
-/** Arguments that are left out are zero. */
+/** A synthetic event. Arguments that `args` omits are encoded as zero. */
 type Fact = readonly [contract: LedgerEvent["contract"], name: LedgerEvent["name"], args: object, block?: number];
 
-/** States of parts that `logsOfState` needs. */
-export const SHOWN_PARTS = [MeshRecords, ShardBook, AttestationBook] as const;
+/** The ledger state modules that `logsOfState` reads. */
+export const SHOWN_PARTS = [MeshRecords, ShardMapState, AttestationLogState] as const;
 
 /**
  * Returns logs in the order of their blocks, without a transaction.
@@ -80,7 +81,7 @@ function* fleets(projection: Projection): Generator<Fact> {
     yield ["fleets", "FleetRegistered", fleet];
     for (const batch of fleet.batches) yield ["fleets", "BatchAppended", batch, batch.blockNumber];
   }
-  for (const policy of projection.stateOf(AttestationBook).save().policies.values()) {
+  for (const policy of projection.stateOf(AttestationLogState).save().policies.values()) {
     yield ["attestations", "PolicyChanged", policy];
   }
 }
@@ -99,6 +100,8 @@ function* keys(projection: Projection): Generator<Fact> {
   for (const [generation, certificate] of projection.certificates) {
     yield ["anchor", "KeysCertified", { generation, certificate }, generationBlocks.get(generation) ?? 0];
   }
+  for (const change of projection.rootChanges)
+    yield ["anchor", "isSpare" in change ? "RootReplaced" : "RootRenewed", change, 0];
   if (successor !== undefined) yield ["anchor", "SuccessorNamed", successor, successorNamedIn ?? 0];
 }
 
@@ -121,7 +124,7 @@ function* listings(projection: Projection, last: number): Generator<Fact> {
     }
     for (const { fact, mask } of groups.values()) {
       const entries = toBeHex(word, 4) + toBeHex(mask, 32).slice(2);
-      // A digest of zero would mark a copy of a move.
+      // Use a non-zero digest, because zero marks an entry that was copied during a move.
       yield [fact[0], fact[1], { ...fact[2], digest: toBeHex(1, 32), entries }, fact[3] ?? 0];
     }
   }
@@ -134,7 +137,7 @@ function heldBy({ fleets: all }: Projection, fleetId: bigint): object {
 }
 
 function* shardMaps(projection: Projection): Generator<Fact> {
-  const book = projection.stateOf(ShardBook);
+  const book = projection.stateOf(ShardMapState);
   for (const { fleetId, subject, map, holders, invalidated } of book.all()) {
     yield ["shards", "MapRotated", { fleetId, subject, terms: map, holders }];
     if (invalidated) yield ["shards", "MapInvalidated", { fleetId, subject, version: map.version }];

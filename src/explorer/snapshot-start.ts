@@ -1,12 +1,18 @@
-/** The beginning of an index whose node lacks the mesh's history. */
+/**
+ * Builds an index's initial state from a snapshot, for a node that has pruned the mesh's history. The index is the
+ * explorer's SQLite database of the mesh's blocks, transactions and events.
+ */
 import { Projection } from "../base/ledger/projection.js";
 import { restoreSnapshot } from "../base/ledger/snapshot-making.js";
 import type { MeshContracts } from "./decoding.js";
 import type { IndexStart } from "./indexer.js";
 import { SHOWN_PARTS, logsOfState } from "./snapshot-events.js";
-import type { DatedSnapshot } from "../committee/client/mesh/mesh-snapshot.js";
+import type { DatedSnapshot } from "../committee/client/mesh-snapshot.js";
 
-/** @throws Refusal `malformed`; RangeError if the snapshot lacks a part */
+/**
+ * Converts a snapshot to the synthetic logs and block times with which the index starts.
+ * @throws Refusal `malformed`; RangeError if the snapshot lacks a part
+ */
 export function startOf(snapshot: DatedSnapshot, addresses: MeshContracts): IndexStart {
   const projection = new Projection();
   for (const part of SHOWN_PARTS) projection.register(part);

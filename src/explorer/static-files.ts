@@ -12,7 +12,7 @@ export interface StaticFile {
   readonly plain: Buffer;
   readonly brotli: Buffer;
   readonly gzip: Buffer;
-  /** Whether its name contains a hash of its content. */
+  /** Whether the file name contains a content hash. */
   readonly hashed: boolean;
 }
 

@@ -1,4 +1,7 @@
-/** Status of the index, as shown on every page. */
+/**
+ * Status of the index, as shown on every page. The index is the explorer's SQLite database of the mesh's blocks,
+ * transactions and events.
+ */
 
 /**
  * - `connecting`: no answer from the node yet.
@@ -21,7 +24,9 @@ export interface IndexStatus {
   /** The newest indexed block; -1 for none. */
   readonly block: number;
   readonly blockTime: number;
-  /** The first block whose events it has, if the node lacked earlier ones: their result is from the swarm's snapshot. */
+  /**
+   * The first block with indexed events, if the node had pruned earlier blocks. Earlier state comes from a snapshot.
+   */
   readonly eventsFrom?: number;
   /** The newest block reported by the node. */
   readonly head: number;

@@ -1,6 +1,7 @@
 /**
  * Transactions that the index does not keep, such as calls of a user's own contract. They are read from the node when a
- * page needs them, so that the index does not grow with the traffic of a public chain.
+ * page needs them, so that the index does not grow with the traffic of a public chain. The index is the explorer's
+ * SQLite database of the mesh's blocks, transactions and events.
  */
 import { HttpError } from "../base/net/error-body.js";
 import type { ChainBlock, SentTransaction } from "./chain.js";

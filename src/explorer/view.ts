@@ -38,19 +38,19 @@ export interface ViewContext {
   readonly database: Database;
   readonly endpoint: Endpoint;
   readonly addresses: MeshContracts;
-  /** Addresses of the first place, by which devices know the mesh. */
+  /** The contract addresses of the original deployment, by which devices identify the mesh. */
   readonly first: MeshAddresses;
   readonly decoder: Decoder;
-  /** The operator's names. */
+  /** Display names that the operator has given to accounts and fleets. */
   readonly labels: Labels;
   /** Names of the available views. */
   readonly views: ReadonlySet<string>;
   /** Answered certificate requests, if the operator gave the addresses of validators' metrics. */
   readonly requests?: Pick<RequestRecord, "served">;
-  /** State of the validators and of the P-256 issuer, from the same addresses. */
+  /** State of the validators and of the P-256 issuer, as the validators report it. */
   readonly health?: Pick<HealthReader, "reports" | "issuer"> | undefined;
   readonly funds?: Pick<FundsReader, "balances"> | undefined;
-  /** Set only for a request that has the key for a registrar's data. */
+  /** Set only for a request that has the access key for a registrar's data. */
   readonly registrar?: Pick<RegistrarAccess, "use"> | undefined;
   /** All available routes by subject. */
   readonly routes: readonly RouteGroup[];
@@ -61,13 +61,13 @@ export interface ViewContext {
 
 /** Definition of a route, by which the server checks requests, and from which the page of the API is generated. */
 export interface RouteDefinition extends Parametrized {
-  /** Below `/api`. */
+  /** The path, relative to `/api`. */
   readonly path: string;
-  /** What it returns, for the page of the API. */
+  /** Describes the response on the API reference page. */
   readonly about: string;
   /** POST is used only for arguments that do not fit into a path; it changes nothing. */
   readonly method?: "GET" | "POST";
-  /** When it returns 404; undefined if it never does. */
+  /** Describes when the route returns 404; undefined if it never does. */
   readonly missing?: string;
   /** Body of a POST. */
   readonly body?: { readonly about: string; readonly example: unknown };
@@ -90,16 +90,19 @@ export interface ViewServer {
   present?(addresses: MeshContracts): boolean;
   /** `CREATE TABLE IF NOT EXISTS` statements for its tables. */
   readonly tables?: string;
-  /**
-   * Adds an event to the tables of the view. Those of every mesh already contain later events, up to some hundred
-   * blocks.
-   */
+  /** Adds an event to the view's tables. The core tables may already be several hundred blocks ahead. */
   apply?(database: Database, event: IndexedEvent): void;
-  /** Called after the events of some blocks. @param newest number of the newest transaction of each sender */
+  /**
+   * Called after the events of some blocks.
+   * @param newest row id of the newest transaction of each sender
+   */
   noteSenders?(database: Database, newest: ReadonlyMap<string, number>): void;
   /** Removes data from blocks above `block`. */
   forgetAbove?(database: Database, block: number): void;
-  /** Removes old data that grows with time alone. @param time of the newest block */
+  /**
+   * Deletes old rows that accumulate even in an idle mesh.
+   * @param time of the newest block
+   */
   trim?(database: Database, time: number): void;
   readonly routes: readonly ViewRoute[];
   /** Results for a search text. */

@@ -28,7 +28,7 @@ export function isNobody(account: string): boolean {
 }
 
 interface Member {
-  /** 0 for none. */
+  /** The member's seat; 0 if it has none. */
   readonly seat: number;
   readonly account: string;
 }
@@ -57,7 +57,7 @@ export function fleetNamed(fleetId: number, labels: ReadonlyMap<string, string>)
   return `fleet ${fleetId}${label === undefined ? "" : ` (${label})`}`;
 }
 
-/** The failure itself, without its consequence. */
+/** Returns the text up to its first comma or semicolon, which describes a failure without its consequence. */
 export function firstClause(words: string): string {
   return words.split(/[,;]/)[0] ?? words;
 }
@@ -67,7 +67,7 @@ export function capital(text: string): string {
   return /^[a-z]+:\/\//.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-/** Whether a fact is from the snapshot with which the index begins, and not from a transaction. */
+/** Whether a fact is from the snapshot from which the explorer started, and not from a transaction. */
 export function isOfSnapshot({ hash }: { readonly hash: string }): boolean {
   return /^0x0{64}$/.test(hash);
 }

@@ -77,7 +77,10 @@ const ceremony = (args: Args): Part[] => {
 };
 const fleet = (args: Args): Part => link("fleet", text(args["fleetId"]), `fleet ${text(args["fleetId"])}`);
 const epoch = (args: Args): Part => link("epoch", text(args["epoch"]), `epoch ${text(args["epoch"])}`);
-/** Formats "version 2 of the shards of device 7 of fleet 1"; `terms` if the version is in a map's terms. */
+/**
+ * Formats "version 2 of the shards of device 7 of fleet 1". Pass `terms` if the version number is in that struct
+ * instead of in `args`.
+ */
 const shards = (args: Args, terms?: Json): Part[] => {
   const subject = text(args["subject"]);
   const version = text((terms as Args | undefined)?.["version"] ?? args["version"]);
@@ -91,7 +94,7 @@ const sharing = (terms: Args): string => {
   const rebuilt = terms["scheme"] === "2" ? `any ${threshold} of ${all} shards` : `all ${all} segments`;
   return `${rebuilt} rebuild a key, and ${replicas === "1" ? "one holder keeps" : `${replicas} holders keep`} each`;
 };
-/** For calls whose batch argument contains the device. */
+/** Links to the device that a call identifies by its `index` argument. */
 const deviceIn = (args: Args): Part => link("device", text(args["index"]), `device ${text(args["index"])}`);
 const fleetIn = (args: Args): Part => fleet((args["batch"] ?? {}) as Args);
 const subjectOfDevice = (args: Args): Args => ({
@@ -107,7 +110,10 @@ export function devices(entries: Json | undefined): Part[] {
   return devicesIn(list, { count, most: RUNS, isCut: text(entries).includes("…") });
 }
 
-/** @param most maximum number of ranges that are named; `count` is the number of all devices */
+/**
+ * Describes the devices in changed words of the revocation list, such as "devices 3, 7 and 10 to 12".
+ * @param most maximum number of ranges that are named; `count` is the number of all devices
+ */
 export function devicesIn(
   list: readonly Entry[],
   { count, most, isCut = false }: { readonly count: number; readonly most: number; readonly isCut?: boolean },
@@ -131,7 +137,10 @@ const seats = (bitmap: Json | undefined): string => {
   return list.length === 0 ? "none" : list.join(", ");
 };
 
-/** Separates the scopes of a grant: those of devices, and the domains and ranges of addresses that others encode. */
+/**
+ * Splits a grant's scopes into device scopes and the name spaces (such as domains and IP ranges) that the remaining
+ * scopes encode.
+ */
 export function splitScopes(scopes: readonly string[]): { deviceScopes: string[]; names: string[] } {
   return {
     deviceScopes: scopes.filter((scope) => nameSpaceOfScope(scope) === undefined),
@@ -146,7 +155,10 @@ function rights(args: Args): string {
   return names.length === 0 ? register : deviceScopes.length === 0 ? name : `${register}, and ${name}`;
 }
 
-/** Whether contracts copied a revocation or hold from their predecessor (contracts/interfaces/IRevocationList.sol). */
+/**
+ * Whether a revocation or hold was copied from the previous contracts during a move
+ * (contracts/interfaces/IRevocationList.sol).
+ */
 export function isCopy(args: Args): boolean {
   return /^0x0{64}$/.test(text(args["digest"])) || args["fleetId"] === "0";
 }
@@ -157,6 +169,11 @@ const present = (value: Json | undefined): number =>
 const EVENTS: Readonly<Record<string, Tell>> = {
   GenesisAccepted: () => say`The mesh started: its genesis document, signed by the root CA, was accepted`,
   KeysCertified: (args) => say`The root CA certified the group keys of generation ${text(args["generation"])}`,
+  RootRenewed: () => say`The root CA renewed its certificate`,
+  RootReplacementRequested: (args) =>
+    say`The committee agreed that a spare key becomes root key ${text(args["number"])} after the waiting time`,
+  RootReplacementCancelled: () => say`The committee cancelled the replacement of the root`,
+  RootReplaced: (args) => say`The root was replaced by key ${text(args["number"])}`,
   RekeyStarted: (args) =>
     say`The committee in office started to generate the group keys of generation ${text(args["generation"])}, in ${ceremony(args)}`,
   RecoveryStarted: (args) =>
@@ -294,11 +311,15 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   HolderRemoved: (args) => say`${deviceIn(args)} no longer offers to keep shards of ${fleet(args)}`,
 };
 
-/** Actions of the sender, to follow its address. */
+/** Descriptions of contract calls, displayed after the sender's address. */
 const CALLS: Readonly<Record<string, Tell>> = {
   submitGenesis: () => say`submitted the genesis document`,
   certifyKeys: (args) =>
     say`published the root CA's certificate for the keys of generation ${text(args["generation"])}`,
+  renewRoot: () => say`published a renewed certificate of the root CA`,
+  replaceRoot: () => say`submitted the signatures that replace the root`,
+  completeRootReplacement: () => say`put the spare key of the root in force`,
+  cancelRootReplacement: () => say`submitted the committee's statement that cancels the replacement of the root`,
   renewNaming: () => say`submitted the committee's statement that renews the naming of the successor`,
   nameSuccessor: () => say`submitted the committee's statement with the successor of the mesh`,
   admitDevice: (args) =>

@@ -4,6 +4,7 @@ import { closeSync, openSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
+import * as v from "../base/encoding/schema.js";
 import { killAtExit } from "../base/runtime/children.js";
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
@@ -22,20 +23,20 @@ export interface DaemonOptions {
    * indefinitely.
    */
   readonly signal: AbortSignal;
-  /** Reaches the process before it begins its work. */
+  /** An IPC message that the process receives before it starts working. */
   readonly firstMessage?: OwnerMessage;
 }
 
 export interface DaemonProcess {
   readonly name: string;
   readonly pid: number;
-  /** Arguments of the command that starts it again. */
+  /** The command-line arguments for restarting the process. */
   readonly words: readonly string[];
-  /** Its output when it was ready, as printed by `--json`. */
+  /** The JSON output that the process printed on becoming ready. */
   readonly ready: Readonly<Record<string, unknown>>;
   /** Resolves when the process exits: with undefined after `stop`, otherwise with the reason. */
   readonly ended: Promise<SwarmkeepError | undefined>;
-  /** Does nothing if the process has exited. */
+  /** Sends an IPC message to the process. Does nothing if it has exited. */
   send(message: OwnerMessage): void;
   /** Stops the process, and resolves after its exit. */
   stop(): Promise<void>;
@@ -48,7 +49,7 @@ export interface ExplorerProcess extends DaemonProcess {
 
 /** Milliseconds for an orderly shutdown before the process is killed. */
 const PATIENCE_MILLISECONDS = 8_000;
-/** As in deploy/systemd/swarmkeep-validator.service. */
+/** Limits glibc to one malloc arena to save memory, like deploy/systemd/swarmkeep-validator.service. */
 const ONE_ARENA = { MALLOC_ARENA_MAX: "1" } as const;
 export const MAIN = fileURLToPath(new URL("../cli/main.js", import.meta.url));
 
@@ -56,15 +57,15 @@ export const MAIN = fileURLToPath(new URL("../cli/main.js", import.meta.url));
 export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess> {
   const { name, words, logFile, signal } = options;
   const log = openSync(logFile, "a", 0o600);
-  // In its own process group, so that ^C at a terminal reaches only this process, which stops the others in order. It
-  // exits by itself if this process is killed.
+  // Start the child in its own process group, so that ^C at a terminal reaches only this process, which then stops its
+  // children in order. The child exits by itself if this process is killed.
   const child = spawn(process.execPath, [MAIN, ...words, "--json"], {
     stdio: ["ignore", "pipe", log, "ipc"],
     env: { ...ONE_ARENA, ...process.env, ...OWNED_ENVIRONMENT },
     detached: true,
   });
   closeSync(log);
-  // With a callback, a closed channel is not an error of the process; `ended` reports the exit.
+  // Pass a callback, so that sending on a closed channel emits no `error` event. `ended` reports the exit.
   const send = (message: OwnerMessage): void => void child.send(message, () => undefined);
   if (options.firstMessage !== undefined && child.pid !== undefined) send(options.firstMessage);
   let stopping = false;
@@ -72,7 +73,9 @@ export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess
     child.once("error", (cause) => resolve(endedError(options, "cannot be started", cause)));
     child.once("exit", (code, signal) => {
       if (stopping) return resolve(undefined);
-      void lastError(logFile).then((line) =>
+      // Read no error from the log if a signal killed the process: it wrote none, and the log may end with an earlier
+      // process's error.
+      void (signal === null ? lastError(logFile) : Promise.resolve("")).then((line) =>
         resolve(endedError(options, `ended with ${signal ?? `exit code ${code}`}${line}`)),
       );
     });
@@ -111,7 +114,8 @@ function readiness(child: ChildProcess): Promise<Readonly<Record<string, unknown
   return new Promise((resolve) => {
     if (child.stdout === null) return;
     createInterface({ input: child.stdout }).on("line", (line) => {
-      if (line.includes('"ready":true')) resolve(JSON.parse(line) as Record<string, unknown>);
+      const ready = line.includes('"ready":true') ? v.tryJson(v.anyObject, line) : undefined;
+      if (ready !== undefined) resolve(ready);
     });
   });
 }
@@ -126,17 +130,16 @@ function endedError({ name, logFile, endCode }: DaemonOptions, how: string, caus
   });
 }
 
-/** Returns the command's last message, in the format of `--json`; lines of the log begin differently. */
+/**
+ * Returns the last error that the command wrote to its log file in `--json` format. Ordinary log lines begin
+ * differently, and are skipped.
+ */
 async function lastError(logFile: string): Promise<string> {
   const text = await readLimited(logFile, 1 << 26).then(
     (content) => Buffer.from(content).toString("utf8"),
     () => "",
   );
   const line = text.split("\n").findLast((candidate) => candidate.startsWith('{"error":{'));
-  if (line === undefined) return "";
-  try {
-    return `: ${(JSON.parse(line) as { error: { message: string } }).error.message}`;
-  } catch {
-    return "";
-  }
+  const failure = v.tryJson(v.object({ error: v.object({ message: v.string() }) }), line);
+  return failure === undefined ? "" : `: ${failure.error.message}`;
 }

@@ -4,21 +4,25 @@
  */
 import { toQuantity } from "ethers";
 
+import * as v from "../base/encoding/schema.js";
+import { readAnswer } from "../base/ledger/answers.js";
 import { expectDevelopmentChain } from "../base/ledger/development-chain.js";
 import { Endpoint } from "../base/ledger/endpoint.js";
-import { LedgerError, isPassing } from "../base/ledger/errors.js";
+import { LedgerError, isTransientLedgerError } from "../base/ledger/errors.js";
 import type { LocalNode } from "../base/ledger/local-node.js";
 import { pause, seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { retry } from "../base/runtime/retry.js";
 import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
-import { minesOnDemand } from "../committee/client/mesh/deployment-blocks.js";
+import { minesOnDemand } from "../operator/mesh/deployment-blocks.js";
 
 const BLOCK_MILLISECONDS = 1_000;
 const MAXIMUM_URL_LENGTH = 256;
 /** Failed requests in a row, a second apart, after which the node counts as stopped. */
 const ATTEMPTS = 4;
-/** Time without a block after which the node's timer counts as switched off, as by another mesh that has stopped. */
+/**
+ * After this long without a block, assume that interval mining was disabled, for example by another mesh's shutdown.
+ */
 const TIMER_PATIENCE_SECONDS = 3;
 const START_AGAIN = "Restart the node and repeat this command, which then founds a new mesh.";
 
@@ -46,7 +50,8 @@ interface Block extends Omit<NodeMark, "url"> {
 export function checkedNodeUrl(text: string): string {
   const url = text.length <= MAXIMUM_URL_LENGTH && URL.canParse(text) ? new URL(text) : undefined;
   if (url !== undefined && /^https?:$/.test(url.protocol) && url.username + url.password === "") {
-    // Both nodes listen on IPv4 only, and Hardhat's own configuration uses both spellings.
+    // Use 127.0.0.1 for localhost. Hardhat and anvil listen only on IPv4, and Hardhat's configuration uses both
+    // spellings for the same node.
     if (url.hostname === "localhost") url.hostname = "127.0.0.1";
     return url.href.replace(/\/$/, "");
   }
@@ -58,7 +63,11 @@ export function checkedNodeUrl(text: string): string {
   });
 }
 
-/** Mines a block as the mark, since two runs of a node can have the same genesis block. @throws as `connect` does */
+/**
+ * Mines a block by which this run of the node can be recognised later. Block 0 would not do, since a restarted node can
+ * have the same one.
+ * @throws as `connect` does
+ */
 export async function markNode(url: string): Promise<NodeMark> {
   const endpoint = await connect(url);
   try {
@@ -110,7 +119,10 @@ export async function attachNode(url: string, say: (text: string) => void): Prom
   }
 }
 
-/** @throws LedgerError `refused` and others of the connection; SwarmkeepError `not-development-chain` */
+/**
+ * Connects to the node, and checks that it is a development chain.
+ * @throws LedgerError `refused` and others of the connection; SwarmkeepError `not-development-chain`
+ */
 async function connect(url: string): Promise<Endpoint> {
   const chainId = await Endpoint.chainIdAt(url).catch((cause: unknown) => {
     if (!(cause instanceof LedgerError) || cause.code !== "refused") throw cause;
@@ -127,12 +139,19 @@ async function connect(url: string): Promise<Endpoint> {
 }
 
 async function blockAt(endpoint: Endpoint, tag: string): Promise<Block | undefined> {
-  const block = (await endpoint.send("eth_getBlockByNumber", [tag, false])) as Record<string, unknown> | null;
+  const block = readAnswer(
+    v.nullable(v.anyObject),
+    await endpoint.send("eth_getBlockByNumber", [tag, false]),
+    endpoint.label,
+  );
   if (block === null) return undefined;
   return { number: Number(block["number"]), hash: String(block["hash"]), timestamp: Number(block["timestamp"]) };
 }
 
-/** @throws SwarmkeepError `chain-clock-ahead` if validators would refuse to sign at the block's time */
+/**
+ * Returns the newest block, after checking that its timestamp is not too far ahead of this machine's clock.
+ * @throws SwarmkeepError `chain-clock-ahead` if validators would refuse to sign at the block's time
+ */
 async function newestBlock(endpoint: Endpoint): Promise<Block> {
   const block = await blockAt(endpoint, "latest");
   if (block === undefined) throw new LedgerError("bad-answer", `${endpoint.label} did not return its newest block`);
@@ -160,7 +179,8 @@ async function mineAtRealTime(endpoint: Endpoint): Promise<Block> {
 function repeatsTimestamps(endpoint: Endpoint): Promise<boolean> {
   return besideOtherMiners(async () => {
     const { number, timestamp } = await newestBlock(endpoint);
-    // Hardhat adds a second instead of refusing the request.
+    // Ask for the same timestamp again, and look at the result: if Hardhat does not allow that, it silently adds a
+    // second.
     await endpoint.send("evm_mine", [timestamp]);
     return (await blockAt(endpoint, toQuantity(number + 1)))?.timestamp === timestamp;
   });
@@ -168,13 +188,13 @@ function repeatsTimestamps(endpoint: Endpoint): Promise<boolean> {
 
 /** Repeats `mine`, whose timestamp the node refuses if another block was mined after it was chosen. */
 function besideOtherMiners<T>(mine: () => Promise<T>): Promise<T> {
-  return retry(mine, { attempts: ATTEMPTS, delayAfter: (error) => (isPassing(error) ? 0 : undefined) });
+  return retry(mine, { attempts: ATTEMPTS, delayAfter: (error) => (isTransientLedgerError(error) ? 0 : undefined) });
 }
 
 /**
- * Replaces a block for each transaction by a block every second. Each further block within a second would put the
- * node's clock a second ahead for good, and a founding alone would use up most of the tolerated clock skew. The node's
- * own timer mines, so that the node stays usable if this process is killed.
+ * Switches the node from mining a block for each transaction to mining one every second. On a node that cannot repeat
+ * timestamps, each extra block within a second puts its clock a second ahead for good; founding a mesh would use up
+ * most of the tolerated clock skew. The node's own timer mines, so that it stays usable if this process is killed.
  * @returns a function that restores mining for each transaction
  */
 async function mineByInterval(endpoint: Endpoint, say: (text: string) => void): Promise<() => Promise<void>> {
@@ -213,7 +233,8 @@ async function watch(
     if (idle >= patience) await endpoint.send("evm_mine");
     last = await newestBlock(endpoint);
   };
-  const delayAfter = (error: unknown): number | undefined => (isPassing(error) ? BLOCK_MILLISECONDS : undefined);
+  const delayAfter = (error: unknown): number | undefined =>
+    isTransientLedgerError(error) ? BLOCK_MILLISECONDS : undefined;
   try {
     await pause(BLOCK_MILLISECONDS, signal);
     while (!signal.aborted) {
@@ -223,7 +244,7 @@ async function watch(
     return undefined;
   } catch (cause) {
     if (signal.aborted) return undefined;
-    if (cause instanceof SwarmkeepError && !isPassing(cause)) return cause;
+    if (cause instanceof SwarmkeepError && !isTransientLedgerError(cause)) return cause;
     return new LedgerError("node-ended", `the node at ${endpoint.label} no longer answers`, {}, cause, START_AGAIN);
   }
 }

@@ -1,15 +1,19 @@
 /** Runs the explorer of the demonstration's mesh: `swarmkeep explorer` as a separate process. */
+import * as v from "../base/encoding/schema.js";
 import { portsOrFree } from "../base/net/free-ports.js";
 import { httpRequest } from "../base/net/http-request.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import { type ExplorerProcess, startDaemon } from "./daemon-process.js";
 import { type Running, until } from "./local-mesh.js";
 import type { Workspace } from "./workspace.js";
 
-/** Its port, unless another program uses it. */
+/** The explorer's port, if it is free. */
 const PREFERRED_PORT = 8480;
-/** Idle blocks, heads and checkpoints in its index: over five hours of heads. */
+/**
+ * Number of newest blocks, revocation heads and checkpoints that the explorer's index retains: over five hours of
+ * heads.
+ */
 export const RETAINED = 2_000;
 
 /**
@@ -34,7 +38,7 @@ export async function startExplorerProcess(
     }
     const daemon = await startDaemon({
       name: "the explorer",
-      words: [...words, "--keep", String(RETAINED), "--data", folder.file("explorer")],
+      words: [...words, "--ask-validators", "--keep", String(RETAINED), "--data", folder.file("explorer")],
       logFile: folder.file("logs", "explorer.log"),
       endCode: "explorer-ended",
       signal: running.stop.signal,
@@ -50,7 +54,7 @@ export async function startExplorerProcess(
 async function isLive(url: string): Promise<boolean> {
   try {
     const { body } = await httpRequest(`${url}/api/status`, { maximumBytes: 65_536, milliseconds: 60_000 });
-    const answer = JSON.parse(body.toString("utf8")) as { status: { phase: string } };
+    const answer = v.readJson(v.object({ status: v.object({ phase: v.string() }) }), body, v.unexpected(url));
     return answer.status.phase === "live";
   } catch (cause) {
     throw new SwarmkeepError(`the explorer at ${url} does not respond`, {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { type RegistrarFolder, batchesFolder } from "../ca/client/registrar/registrar-folder.js";
+import { type RegistrarFolder, batchesFolder } from "../fleet/registrar-folder.js";
 import { shellWord } from "../base/statements/shell.js";
 import { SERVERS_BATCH } from "./local-acme.js";
 import type { LocalMesh } from "./local-mesh.js";
@@ -13,7 +13,7 @@ import { programWords } from "./program-words.js";
 
 const AUDIENCE = "front door";
 
-/** Returns commands for another device each time, since batches are never overwritten. */
+/** Returns the shell commands. Each call uses a new device name, since an existing batch is never overwritten. */
 export async function firstDeviceSteps(
   { workspace, mesh, running }: LocalMesh,
   registrar: RegistrarFolder,
@@ -21,7 +21,7 @@ export async function firstDeviceSteps(
 ): Promise<readonly string[]> {
   const { folder, passphraseFile } = workspace;
   const batches = batchesFolder(registrar);
-  // There are none at the first start.
+  // The folder does not exist at the first start.
   const earlier = await readdir(batches).catch(() => []);
   const name = `device-${earlier.filter((one) => one !== SERVERS_BATCH).length + 1}`;
   const device = folder.file("devices", name);

@@ -9,11 +9,11 @@ import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { readMeshFile } from "../base/runtime/mesh-file.js";
 import type { RevocationReasonName } from "../base/statements/revocation-reason.js";
 import { shellWord } from "../base/statements/shell.js";
-import { register as deviceCommands } from "../ca/cli/device/device.js";
-import { register as fleetCommands } from "../ca/cli/fleet/fleet.js";
-import { register as revokeCommand } from "../ca/cli/revoke.js";
-import { register as shardCommands } from "../cli/shards.js";
-import { type CommandContext, contextOf, perform, renderError } from "../cli/shared/command.js";
+import { register as deviceCommands } from "../commands/device/device.js";
+import { register as fleetCommands } from "../commands/fleet/fleet.js";
+import { register as revokeCommand } from "../commands/certificates/revoke.js";
+import { register as shardCommands } from "../commands/shards/index.js";
+import { type CommandContext, contextOf, perform, renderError } from "../terminal/command.js";
 import { withLedger } from "../committee/client/ledger.js";
 import type { DeployModule } from "../committee/client/module-deployer.js";
 import { nothingRunning, untilRead } from "./local-mesh.js";
@@ -54,7 +54,7 @@ export interface RunLocalMeshOptions {
 export interface RegisteredDevice {
   readonly index: number;
   readonly fleet: number;
-  /** For `openDevice`, like the passphrase. */
+  /** The device's data folder. Pass it to `openDevice` together with the passphrase. */
   readonly folder: string;
   readonly passphrase: string;
 }

@@ -3,21 +3,23 @@ import { join } from "node:path";
 
 import { ZeroAddress } from "ethers";
 
+import * as v from "../base/encoding/schema.js";
 import { httpRequest } from "../base/net/http-request.js";
 import { readIfPresent, readLimited, writeAtomically } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
+import { type Deadline, deadlineOf } from "../base/statements/deadlines.js";
 import { shellWord } from "../base/statements/shell.js";
-import { provisioningContext } from "../ca/cli/fleet/batches.js";
-import { JOIN_METHOD_BITS } from "../ca/client/device/provisioning.js";
-import { type AcmeCredential, makeAcmeCredential } from "../ca/client/registrar/acme-credential.js";
-import { type BatchFolder, openBatchFolder } from "../ca/client/registrar/batch-folder.js";
-import { provisionBatch, rebaseBatch } from "../ca/client/registrar/factory.js";
-import { grantInForce, grantsAndFleets } from "../ca/client/registrar/grants.js";
-import { nextBase, registerFleet } from "../ca/client/registrar/registrar.js";
-import { type RegistrarFolder, batchesFolder } from "../ca/client/registrar/registrar-folder.js";
-import type { Progress } from "../cli/shared/progress.js";
+import { provisioningContext } from "../commands/fleet/batches.js";
+import { JOIN_METHOD_BITS } from "../ca/client/provisioning/provisioning.js";
+import { type AcmeCredential, makeAcmeCredential } from "../fleet/acme-credential.js";
+import { type BatchFolder, openBatchFolder } from "../fleet/batch-folder.js";
+import { provisionBatch, rebaseBatch } from "../fleet/factory.js";
+import { grantInForce, grantsAndFleets } from "../fleet/grants.js";
+import { nextBase, registerFleet } from "../fleet/registrar.js";
+import { type RegistrarFolder, batchesFolder } from "../fleet/registrar-folder.js";
+import type { Progress } from "../terminal/progress.js";
 import { withSender } from "../committee/client/ledger.js";
 import { publicFolder } from "./local-issuer.js";
 import { type LocalMesh, until, untilRead } from "./local-mesh.js";
@@ -27,12 +29,12 @@ import { programWords } from "./program-words.js";
 export const SERVERS_BATCH = "acme-servers";
 const CREDENTIAL_FILE = "acme-credential.json";
 const DAY = 86_400;
-/** Each lends its quota to the certificates of one credential. */
+/** Number of devices in the server fleet. Each ACME credential uses the certificate quota of one device. */
 const SERVERS = 64;
-/** As many certificates of a day as the revocation list takes for one device. */
+/** The daily quota is the highest that the revocation list supports for one device. */
 const TERMS = { maximumLifetime: DAY, quota: 8, graceSeconds: DAY, joinMethods: JOIN_METHOD_BITS["identity-key"] };
 const CREDENTIAL_SECONDS = { lifetime: 365 * DAY, leastLeft: 30 * DAY } as const;
-/** Their remedies need a running mesh. */
+/** Errors that must not abort the start, because fixing them requires a running mesh. */
 const GRANT_ERRORS: readonly string[] = ["no-grant", "grant-used-up", "grant-cancelled"];
 
 export interface LocalAcme {
@@ -48,7 +50,10 @@ export interface LocalAcme {
   readonly next: readonly [string, string];
 }
 
-/** @returns undefined if the fleet of servers has no grant */
+/**
+ * Sets up ACME: registers the fleet of servers, and provides a credential for it.
+ * @returns undefined if the fleet of servers has no grant
+ */
 export async function provideAcme(
   local: LocalMesh,
   registrar: RegistrarFolder,
@@ -90,7 +95,7 @@ export async function provideAcme(
 }
 
 /** Registers the fleet, unless an earlier start has. @throws SwarmkeepError with a code of `GRANT_ERRORS` */
-async function serversOf(
+export async function serversOf(
   { ledger, workspace }: LocalMesh,
   registrar: RegistrarFolder,
   scope: string,
@@ -114,7 +119,7 @@ async function serversOf(
           deliveries: 0,
         });
   if (made.facts.registered !== undefined) {
-    // The fleet is missing while a migration is incomplete.
+    // The fleet is missing on the ledger while a move to new contracts is incomplete.
     const fleet = (await grantsAndFleets(ledger)).fleets.get(BigInt(made.facts.registered.fleetId));
     if (fleet?.registrar === ZeroAddress) await grantInForce(ledger, fleet.grantId);
     return made;
@@ -126,18 +131,58 @@ async function serversOf(
   ).batch;
 }
 
-/** Keeps the credential from one start to the next, since it stands in the settings of clients. */
+/** Replaces the ACME credential if it expires soon. @returns a message for the user if it was replaced */
+export async function renewCredential(local: LocalMesh, registrar: RegistrarFolder): Promise<string | undefined> {
+  const path = local.workspace.folder.file(CREDENTIAL_FILE);
+  const before = new TextDecoder().decode(await readIfPresent(path));
+  const { keyId } = await credentialOf(
+    local,
+    registrar,
+    await openBatchFolder(join(batchesFolder(registrar), SERVERS_BATCH)),
+  );
+  return before.includes(keyId) ? undefined : `New accounts of ACME need the renewed credential in ${path}.`;
+}
+
+/** Returns the end of the stored credential, if there is one. */
+export async function credentialDeadline({ workspace }: LocalMesh): Promise<Deadline | undefined> {
+  const path = workspace.folder.file(CREDENTIAL_FILE);
+  const kept = await storedCredential(path);
+  if (kept === undefined) return undefined;
+  return deadlineOf("acme-credential", kept.expiry, {
+    name: `the credential for ACME in ${path}`,
+    warnsFrom: kept.expiry - CREDENTIAL_SECONDS.leastLeft,
+    commands: ["up --acme"],
+  });
+}
+
+const CREDENTIAL = v.looseObject({
+  ...v.each(["keyId", "hmacKey", "scope"], v.string()),
+  expiry: v.safeInteger,
+  /** The generation of the group keys for which the credential was made. Swarmkeep 0.3.0 did not store it. */
+  generation: v.optional(v.number()),
+});
+type StoredCredential = v.InferOutput<typeof CREDENTIAL>;
+
+/**
+ * Reads the stored ACME credential.
+ * @returns undefined if the file is missing or damaged
+ */
+async function storedCredential(path: string): Promise<StoredCredential | undefined> {
+  try {
+    return v.tryJson(CREDENTIAL, await readLimited(path));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Reuses the stored credential across restarts, since ACME clients are configured with it. */
 async function credentialOf(local: LocalMesh, registrar: RegistrarFolder, batch: BatchFolder): Promise<AcmeCredential> {
   const { ledger, workspace } = local;
   const path = workspace.folder.file(CREDENTIAL_FILE);
-  // New group keys cannot open it.
+  // A credential is encrypted to the group keys, so a new key generation invalidates it.
   const generation = Number(await ledger.contracts.groupKeys.generation());
-  try {
-    const kept = JSON.parse(Buffer.from(await readLimited(path)).toString()) as AcmeCredential & { generation: number };
-    if (kept.generation === generation && kept.expiry > Date.now() / 1_000 + CREDENTIAL_SECONDS.leastLeft) return kept;
-  } catch {
-    // There is none, or it is damaged.
-  }
+  const kept = await storedCredential(path);
+  if (kept?.generation === generation && kept.expiry > Date.now() / 1_000 + CREDENTIAL_SECONDS.leastLeft) return kept;
   const order = { index: batch.facts.base, lifetimeSeconds: CREDENTIAL_SECONDS.lifetime };
   const made = await makeAcmeCredential(ledger, registrar.wallet, batch, order);
   await writeAtomically(path, `${JSON.stringify({ ...made, generation })}\n`);

@@ -1,8 +1,8 @@
-/** The named context of a mesh of `swarmkeep up`. */
+/** Creates the context of a `swarmkeep up` mesh: a saved set of paths that commands select by name with `--context`. */
 import { existsSync } from "node:fs";
 
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { type NamedContext, OWN_MESH, contextNames, findContext, writeContext } from "../cli/shared/contexts.js";
+import { type NamedContext, OWN_MESH, contextNames, findContext, writeContext } from "../terminal/contexts.js";
 import { KEYS_ROLE } from "../custody/client/key-folder.js";
 import { customerFolder } from "./local-custody.js";
 import type { Workspace } from "./workspace.js";

@@ -13,22 +13,22 @@ import type { MeshFile } from "../base/runtime/mesh-file.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { shellWord } from "../base/statements/shell.js";
 import { DEFAULT_QUOTA_BYTES, HOLDER_ROLE, initialiseHolder } from "../daemon/holder-folder.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import { startDaemon } from "./daemon-process.js";
 import { type LocalMesh, type Running } from "./local-mesh.js";
 import { programWords } from "./program-words.js";
 import type { Workspace } from "./workspace.js";
 
-/** Of the first key. */
+/** The number of custodians and the threshold of the first key. */
 const [CUSTODIANS, THRESHOLD] = [5, 3];
 const CUSTOMER = "customer";
-/** In the folder of the client; written last, so that it marks a complete one. */
+/** Written last into the client's folder, so its presence shows that the setup is complete. */
 const CANDIDATES_FILE = "candidates";
 
 export interface Customer {
-  /** In hexadecimal. */
+  /** The client's TLS pin, in hex. */
   readonly pin: string;
-  /** Names of its keys. */
+  /** The names of the customer's keys. */
   readonly keys: readonly string[];
   /** Whether it still lacks the mesh file and funds. */
   readonly isNew: boolean;
@@ -48,7 +48,7 @@ export function customerFolder({ folder }: Workspace): string {
 
 /**
  * Creates the customer's client, and returns the pin by which custodians know it.
- * @param mesh once it is founded
+ * @param mesh the mesh file; undefined before the mesh is founded
  */
 export async function createCustomer(workspace: Workspace, mesh?: MeshFile): Promise<string> {
   const folder = await openDataFolder(customerFolder(workspace), KEYS_ROLE);
@@ -103,7 +103,7 @@ export async function startCustodian(
   }
 }
 
-/** Completes the client, and returns commands for a key whose name is still free. */
+/** Gives a new client its mesh file and funds, and returns the commands that create a key under an unused name. */
 export async function firstKeySteps(
   { workspace, mesh, ledger, running }: LocalMesh,
   customer: Customer,

@@ -1,4 +1,6 @@
-/** Grants of the local mesh. All operators are the same person, who approves them for each. */
+/**
+ * Gives grants in the local mesh. One person operates all validators, so a grant is approved in each validator's name.
+ */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 
@@ -7,10 +9,10 @@ import { getAddress } from "ethers";
 import { toHex0x } from "../base/encoding/hex.js";
 import { makeFolder } from "../base/runtime/atomic-file.js";
 import { withSender } from "../committee/client/ledger.js";
-import { GRANT, type GrantProposal } from "../committee/client/proposals/kinds/grant.js";
+import { GRANT, type GrantProposal } from "../operator/proposals/kinds/grant.js";
 import { approve } from "../committee/node/signing/approvals.js";
 import { type LocalMesh, patiently } from "./local-mesh.js";
-import { validatorFolder } from "./validator-folders.js";
+import { validatorFolder, validatorName } from "./validator-folders.js";
 
 /** Approves a grant for each validator, and submits it. @param lifetime in seconds */
 export async function giveLocalGrant(
@@ -27,7 +29,8 @@ export async function giveLocalGrant(
     expiry: BigInt(Math.floor(Date.now() / 1000) + lifetime),
     salt: toHex0x(randomBytes(32)),
   };
-  for (const [i] of running.validators.entries()) {
+  for (const i of workspace.validatorPorts.keys()) {
+    if (!running.validators.some(({ name }) => name === validatorName(i + 1))) continue;
     const approvals = join(validatorFolder(workspace, i + 1), "approvals");
     await makeFolder(approvals);
     await approve(approvals, GRANT.digest(grant), GRANT.proposed(grant).request);

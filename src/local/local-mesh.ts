@@ -3,24 +3,20 @@ import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { certifyGroupKeys } from "../committee/client/mesh/certification.js";
+import { certifyGroupKeys } from "../operator/mesh/certification.js";
 import { fundFromNode } from "../committee/client/dev-account.js";
-import { foundMesh } from "../committee/client/mesh/founding.js";
-import { type GenesisMember } from "../committee/client/mesh/genesis.js";
+import { foundMesh } from "../operator/mesh/founding.js";
+import { type GenesisMember } from "../operator/mesh/genesis.js";
 import {
   type MeshLedger,
   VALIDATOR_STATES,
-  firstEndpoint,
   openMeshLedger,
   withSender,
+  blockTime,
 } from "../committee/client/ledger.js";
-import {
-  type OperatorFolder,
-  createOperatorFolder,
-  openOperatorFolder,
-} from "../committee/client/mesh/operator-folder.js";
-import { LOCAL_PARAMETERS, type MeshParameters } from "../committee/client/mesh/parameters.js";
-import { type Validators, openValidators } from "../committee/client/swarm-signature.js";
+import { type OperatorFolder, createOperatorFolder, openOperatorFolder } from "../operator/mesh/operator-folder.js";
+import { LOCAL_PARAMETERS, type MeshParameters } from "../committee/client/parameters.js";
+import { type Validators, openValidators } from "../ca/client/swarm-signature.js";
 import type { DeployModule } from "../committee/client/module-deployer.js";
 import { expectAnvil } from "../base/ledger/anvil-program.js";
 import { Endpoint } from "../base/ledger/endpoint.js";
@@ -33,44 +29,44 @@ import { type MeshFile, fingerprintOf } from "../base/runtime/mesh-file.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { retry } from "../base/runtime/retry.js";
 import { SETTINGS_FILE, readAccount } from "../daemon/settings.js";
-import { documentHolders } from "../ca/client/issuer/document-holders.js";
+import { documentHolders } from "../operator/issuer/document-holders.js";
 import { PATH, decodeStatus } from "../committee/core/api.js";
-import type { AcmeSettings } from "../ca/node/acme/settings.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { AcmeSettings } from "../acme/node/settings.js";
+import type { Progress } from "../terminal/progress.js";
+import { chainClock } from "./chain-time.js";
+import { quorumOf } from "../base/statements/quorum.js";
+import { Absences } from "./absences.js";
+import { type RunningValidators, startLocalValidator } from "./local-validators.js";
 import { startKeptChain } from "./chain/kept-chain.js";
 import type { DaemonProcess, ExplorerProcess } from "./daemon-process.js";
 import { type RunningChain, attachNode } from "./development-node.js";
 import { startGethNode } from "./geth/geth-node.js";
 import { awaitLostRevocations, expectFinalBlocks } from "./lost-blocks.js";
-import { initialiseAll, validatorFolder, validatorsElsewhere } from "./validator-folders.js";
+import { obstacleAt } from "./obstacle.js";
+import { initialiseAll, validatorFolder, validatorName, validatorsElsewhere } from "./validator-folders.js";
 import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
 import type { Workspace } from "./workspace.js";
 
 const ETHER = 10n ** 18n;
 /** Parameters with a committee term that is short enough to show two handovers. */
 export const ROTATING: Partial<MeshParameters> = { epochSeconds: 20, probationHeads: 1 };
-/** Time for a person to repeat holds that the chain has lost. */
+/** How long startup waits for the user to reapply the holds that the chain has lost. */
 const HOLD_SECONDS = 3_600;
 const PHASES = ["waiting", "collecting receiving keys", "dealing", "complaining", "acknowledging", "done"] as const;
 
-/** Running parts, so that they can be stopped in order in any case. */
-export interface Running {
+/** The running processes and open resources, tracked so that they can be stopped in order even after an error. */
+export interface Running extends RunningValidators {
   node: RunningChain | undefined;
-  validators: ValidatorProcess[];
   explorer?: ExplorerProcess | undefined;
   /** A validator on a gateway of the fleet, in addition to the founding ones. */
   gateway?: ValidatorProcess | undefined;
   /** A custodian in addition to the validators. */
   custodian?: DaemonProcess | undefined;
-  /** Set by `holdEpoch`, for validators that are started later. */
-  holdsEpoch?: boolean;
   closers: (() => Promise<void> | void)[];
-  /** Aborted for a shutdown: nothing more is started, and processes that are not ready yet are stopped. */
-  readonly stop: AbortController;
 }
 
 export function nothingRunning(): Running {
-  return { node: undefined, validators: [], closers: [], stop: new AbortController() };
+  return { node: undefined, validators: [], absences: new Absences(), closers: [], stop: new AbortController() };
 }
 
 export interface LocalMesh {
@@ -79,16 +75,18 @@ export interface LocalMesh {
   readonly mesh: MeshFile;
   readonly ledger: MeshLedger;
   /**
-   * Clients of the committee in office; opened when first needed, since its list is signed shortly after it took
-   * office.
+   * Returns connections to the committee in office. They are opened on first use, since the committee list is signed
+   * only shortly after the committee takes office.
    */
   validators(): Promise<Validators>;
   readonly running: Running;
   /** Numbers of the founding validators that have moved to other machines. */
   readonly elsewhere: readonly number[];
+  /** Why the mesh could not issue certificates when it started, and how to fix that. */
+  readonly obstacle?: string | undefined;
 }
 
-/** Has the validators leave the epoch running beyond its time, or end it again when it is due. */
+/** Tells the validators to postpone committee rotation, or to resume it. */
 export function holdEpoch(running: Running, holdsEpoch: boolean): void {
   running.holdsEpoch = holdsEpoch;
   for (const validator of [...running.validators, running.gateway]) validator?.send({ holdsEpoch });
@@ -117,7 +115,7 @@ export async function startGateway(workspace: Workspace, running: Running): Prom
  */
 async function hasGateway(workspace: Workspace, { contracts }: MeshLedger): Promise<boolean> {
   const path = gatewayFolder(workspace);
-  // The last file that is written.
+  // The settings file is written last, so its absence means that the setup is incomplete.
   if ((await readIfPresent(join(path, SETTINGS_FILE))) === undefined) return false;
   const { address } = await readAccount(path, workspace.passphrase);
   return (await contracts.registry.validator(address)).state > 0n;
@@ -126,6 +124,8 @@ async function hasGateway(workspace: Workspace, { contracts }: MeshLedger): Prom
 export interface LocalMeshOptions {
   /** Differences from the parameters of local chains. */
   readonly parameters?: Partial<MeshParameters>;
+  /** The lifetime of a new root, in seconds. */
+  readonly rootLifetime?: number | undefined;
   readonly deployModule?: DeployModule | undefined;
   /** Called when the validators run, while they generate the group keys. */
   readonly afterStart?: () => Promise<unknown>;
@@ -137,6 +137,8 @@ export interface LocalMeshOptions {
   readonly name?: string;
   /** Whether the validators may continue on a chain that has lost final blocks. */
   readonly acceptsLostBlocks?: boolean;
+  /** Whether a mesh that was founded earlier starts without up to f of its validators. */
+  readonly toleratesFaults?: boolean;
 }
 
 export async function bringUp(
@@ -145,12 +147,14 @@ export async function bringUp(
   progress: Progress,
   {
     parameters,
+    rootLifetime,
     deployModule,
     afterStart = async () => undefined,
     customers,
     acme,
     name,
     acceptsLostBlocks = false,
+    toleratesFaults = false,
   }: LocalMeshOptions = {},
 ): Promise<LocalMesh> {
   const { folder } = workspace;
@@ -171,6 +175,7 @@ export async function bringUp(
       ? await openOperatorFolder(path, workspace.passphrase)
       : await createOperatorFolder(path, workspace.passphrase, {
           rootName: "Local root CA",
+          rootLifetime,
           parameters: { ...LOCAL_PARAMETERS, ...parameters, committeeSize: workspace.validatorPorts.length },
           now: Math.floor(Date.now() / 1000),
           cost: LIGHT_KDF,
@@ -181,11 +186,14 @@ export async function bringUp(
     return { detail: `${what}, SHA-256 ${fingerprint}...`, value: opened };
   });
 
+  if (toleratesFaults && (await readIfPresent(operator.folder.file("mesh.json"))) !== undefined)
+    running.absences = new Absences(quorumOf(workspace.validatorPorts.length).f, progress.say);
   const elsewhere = await validatorsElsewhere(workspace);
   const members = await initialiseAll(
     workspace,
     elsewhere,
     { ...acme, ...(customers && { customers }), name },
+    running.absences,
     progress,
   );
   const mesh = await found(node, operator, [...members.values()], deployModule, progress);
@@ -196,9 +204,13 @@ export async function bringUp(
   await expectFinalBlocks(ledger.endpoint, [...folders, gatewayFolder(workspace)], acceptsLostBlocks);
   await startAll(workspace, running, ledger, members, progress);
   await together(afterStart(), generateKeys(running, ledger, progress));
-  if (workspace.continues) {
+  const obstacle = workspace.continues
+    ? obstacleAt(Math.floor(Date.now() / 1000), await blockTime(ledger.endpoint), operator.root.certificate)
+    : undefined;
+  if (obstacle !== undefined) progress.say(`warning: ${obstacle}`);
+  else if (workspace.continues) {
     await awaitLostRevocations(
-      running.validators,
+      () => running.validators.filter((one) => !running.absences.names.has(one.name)),
       (what, check) => until(running, what, HOLD_SECONDS, check),
       progress,
     );
@@ -213,10 +225,10 @@ export async function bringUp(
   running.closers.push(async () => {
     for (const opened of clients.values()) (await opened.catch(() => undefined))?.close();
   });
-  // The chain has to run whether or not other machines answer.
-  if (elsewhere.length === 0)
+  // Skip this if validators run on other machines: the local chain has to start whether or not they answer.
+  if (elsewhere.length === 0 && obstacle === undefined)
     await certify({ operator, ledger, validators }, name === undefined ? [] : [name], progress);
-  return { workspace, operator, mesh, ledger, validators, running, elsewhere };
+  return { workspace, operator, mesh, ledger, validators, running, elsewhere, obstacle };
 }
 
 async function startChain(
@@ -224,10 +236,10 @@ async function startChain(
   { say }: Progress,
 ): Promise<RunningChain> {
   if (rpc !== undefined) return attachNode(rpc.url, say);
-  if (node === "geth") return startGethNode({ folder: folder.file("geth"), port });
+  if (node === "geth") return startGethNode({ folder: folder.file("geth"), port, clock: chainClock(say) });
   if (!persist) return startLocalNode({ port, eager: true });
   await expectAnvil();
-  return startKeptChain({ folder: folder.path, port });
+  return startKeptChain({ folder: folder.path, port, clock: chainClock(say) });
 }
 
 async function found(
@@ -245,7 +257,7 @@ async function found(
       return { detail: `as before, trust anchor ${mesh.anchor}`, value: mesh };
     }
     const chainId = await Endpoint.chainIdAt(node.url);
-    const endpoint = await firstEndpoint([node.url], chainId);
+    const endpoint = new Endpoint({ url: node.url, chainId });
     try {
       await fundFromNode(endpoint, [operator.address, ...members.map(({ account }) => account)], 100n * ETHER);
     } finally {
@@ -273,29 +285,22 @@ async function startAll(
   progress: Progress,
 ): Promise<void> {
   const { contracts } = ledger;
-  const members = [...numbered.values()];
   await progress.step("processes", async () => {
     const gateway = (await hasGateway(workspace, ledger)) ? [startGateway(workspace, running)] : [];
     // Wait for all starts, so that every running process is known and can be stopped.
     const starts = await Promise.allSettled([
       ...gateway,
-      ...[...numbered.keys()].map(async (number) => {
-        const started = await startValidatorProcess({
-          name: `validator ${number}`,
-          dataFolder: validatorFolder(workspace, number),
-          meshFile: workspace.folder.file("operator", "mesh.json"),
-          passphraseFile: workspace.passphraseFile,
-          logFile: workspace.folder.file("logs", `validator-${number}.log`),
-          signal: running.stop.signal,
-          holdsEpoch: running.holdsEpoch,
-        });
-        running.validators.push(started);
-      }),
+      ...[...numbered.keys()].map((number) =>
+        startLocalValidator(workspace, running, number).catch((error: unknown) =>
+          running.absences.tolerate(validatorName(number), error),
+        ),
+      ),
     ]);
     const failed = starts.find((start) => start.status === "rejected");
     if (failed !== undefined) throw failed.reason;
-    // They are ready in any order, and users keep the address of the first one.
-    running.validators.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+    const members = [...numbered].flatMap(([number, member]) =>
+      running.absences.names.has(validatorName(number)) ? [] : member,
+    );
     let leaving = 0;
     await until(running, "all validators are in the registry", 60, async () => {
       const entries = await Promise.all(members.map(({ account }) => contracts.registry.validator(account)));
@@ -348,7 +353,10 @@ async function certify(
   });
 }
 
-/** Validators serve a bundle once they have read the certificate, and their list once they have signed it. */
+/**
+ * Connects to the committee once it serves a complete trust bundle. Validators first have to read the cross-certificate
+ * from the ledger, and sign the committee list.
+ */
 async function openWhenReady(running: Running, ledger: MeshLedger, epoch: bigint): Promise<Validators> {
   let found: Validators | undefined;
   let last: unknown;
@@ -368,7 +376,9 @@ async function openWhenReady(running: Running, ledger: MeshLedger, epoch: bigint
   return found as Validators;
 }
 
-/** Waits until the members have read the newest block, since a client may order at once. */
+/**
+ * Waits until the members have read the newest block, since a client may request a certificate immediately afterwards.
+ */
 export async function untilRead({ ledger, running }: Pick<LocalMesh, "ledger" | "running">): Promise<void> {
   const block = await ledger.endpoint.provider.getBlockNumber();
   const members = await documentHolders(ledger, "committee");
@@ -378,7 +388,10 @@ export async function untilRead({ ledger, running }: Pick<LocalMesh, "ledger" | 
   });
 }
 
-/** Waits for both, also if one fails: a process that the other starts has to be known before everything is stopped. */
+/**
+ * Like `Promise.all` for two values, but waits for both even if one fails. The other may be starting a process, which
+ * has to be registered before everything is stopped.
+ */
 export async function together<A, B>(first: Promise<A> | A, second: Promise<B>): Promise<[A, B]> {
   const outcomes = await Promise.allSettled([first, second]);
   const failed = outcomes.find(({ status }) => status === "rejected");
@@ -387,7 +400,7 @@ export async function together<A, B>(first: Promise<A> | A, second: Promise<B>):
 }
 
 /**
- * Repeats `check` until it returns true, while all processes run.
+ * Repeats `check` until it returns true, while all required processes run.
  * @param state returns the progress for the message of a timeout
  * @throws SwarmkeepError `too-slow`, or the reason why a process exited
  */
@@ -398,12 +411,11 @@ export async function until(
   check: () => Promise<boolean>,
   state?: () => Promise<string>,
 ): Promise<void> {
-  const { node, validators, gateway } = running;
-  const processes = [node?.ended, gateway?.ended, ...validators.map(({ ended }) => ended)].filter(
-    (ended) => ended !== undefined,
-  );
-  const ended = Promise.race(processes).then((failure) => {
-    throw failure ?? stopped();
+  const { node, validators, gateway, absences } = running;
+  const ended = new Promise<never>((_, reject) => {
+    for (const one of [node, gateway]) void one?.ended.then((failure) => reject(failure ?? stopped()));
+    for (const one of validators)
+      one.ended.then((failure) => (failure ? absences.tolerate(one.name, failure) : reject(stopped()))).catch(reject);
   });
   ended.catch(() => undefined);
   const deadline = performance.now() + maximumSeconds * 1000;

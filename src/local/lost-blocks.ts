@@ -1,19 +1,22 @@
-/** The remedy of `up` for a chain that lacks final blocks, as after a restore of an older copy of it. */
+/** Detects and handles a local chain that has lost final blocks, for example after an old backup was restored. */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import * as v from "../base/encoding/schema.js";
 import type { Endpoint } from "../base/ledger/endpoint.js";
 import { LedgerError } from "../base/ledger/errors.js";
 import { LedgerSource } from "../base/ledger/source.js";
 import { httpRequest } from "../base/net/http-request.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { LossReport } from "../ca/node/revocation/lost-revocations.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import { HistoryMark } from "../committee/node/chain/history-mark.js";
 import type { DaemonProcess } from "./daemon-process.js";
 import { programWords } from "./program-words.js";
 
 /**
- * Compares the chain with the last final block of each validator. A validator would wait for a missing block, and then exit.
+ * Checks that the chain still has the last final block that each validator has seen. Without this check, a validator
+ * would wait for the missing block, and then exit.
  * @param accepts whether validators may continue on a chain that lacks it
  * @throws LedgerError `reorganised`
  */
@@ -28,6 +31,9 @@ export async function expectFinalBlocks(
     try {
       await new HistoryMark(path).check(source);
     } catch (error) {
+      // Ignore a damaged file with a validator's last final block. It stops only that validator, which reports the file
+      // when starting.
+      if (error instanceof SwarmkeepError && error.code === "history-mark-damaged") continue;
       if (!(error instanceof LedgerError) || (error.code !== "reorganised" && error.code !== "behind")) throw error;
       if (accepts) await rm(path);
       else {
@@ -41,17 +47,22 @@ export async function expectFinalBlocks(
 }
 
 /**
- * Lists the revocations and holds that the validators miss on the chain, and waits until it has them again.
+ * Prints the revocations and holds that the validators know but the chain has lost, and waits until they are on the
+ * chain again.
  * @param until repeats a check while all processes run
  */
 export async function awaitLostRevocations(
-  validators: readonly DaemonProcess[],
+  validators: () => readonly DaemonProcess[],
   until: (what: string, check: () => Promise<boolean>) => Promise<void>,
   progress: Progress,
 ): Promise<void> {
-  const sides = validators.flatMap(({ ready }) => ready["side"] ?? []).map(String);
+  const sides = (): string[] =>
+    validators()
+      .flatMap(({ ready }) => ready["side"] ?? [])
+      .map(String);
   let reports: (LossReport | null)[] = [];
-  const read = async (): Promise<readonly (LossReport | null)[]> => (reports = await Promise.all(sides.map(reportAt)));
+  const read = async (): Promise<readonly (LossReport | null)[]> =>
+    (reports = await Promise.all(sides().map(reportAt)));
   await until("the validators have read the chain", async () => !(await read()).includes(null));
   const named = (kind: "revoked" | "held" | "withBatch"): string =>
     [...new Set(reports.flatMap((report) => report?.[kind] ?? []))].sort((a, b) => a - b).join(" ");
@@ -75,11 +86,18 @@ export async function awaitLostRevocations(
   });
 }
 
-/** Returns null if the validator does not know yet. */
+const HEALTH = v.object({
+  lostRevocations: v.object({
+    ...v.each(["revoked", "held", "withBatch"], v.array(v.number())),
+    repeated: v.boolean(),
+  }),
+});
+
+/** Reads a validator's report of lost revocations from its side port. Returns null if it has none yet. */
 async function reportAt(side: string): Promise<LossReport | null> {
   try {
     const { body } = await httpRequest(`http://${side}/health`, { maximumBytes: 1 << 20, milliseconds: 60_000 });
-    return (JSON.parse(body.toString()) as { readonly lostRevocations: LossReport | null }).lostRevocations;
+    return v.tryJson(HEALTH, body)?.lostRevocations ?? null;
   } catch {
     // `until` reports a validator that has exited.
     return null;

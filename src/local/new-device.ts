@@ -5,13 +5,13 @@ import { join, resolve } from "node:path";
 import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { checkedScope, parseCount } from "../base/runtime/option-values.js";
-import { register as deviceCommands } from "../ca/cli/device/device.js";
-import { batchPath } from "../ca/cli/fleet/batches.js";
-import { register as fleetCommands } from "../ca/cli/fleet/fleet.js";
-import { isSameDevice } from "../ca/client/device/early-delivery.js";
-import { readDeviceFiles, readProvisioning } from "../ca/client/device/store.js";
-import { grantedScopes } from "../ca/client/registrar/grants.js";
-import { type CommandContext, contextOf, perform } from "../cli/shared/command.js";
+import { register as deviceCommands } from "../commands/device/device.js";
+import { batchPath } from "../commands/fleet/batches.js";
+import { register as fleetCommands } from "../commands/fleet/fleet.js";
+import { isSameDevice } from "../ca/client/provisioning/early-delivery.js";
+import { readDeviceFiles, readProvisioning } from "../device/store.js";
+import { grantedScopes } from "../fleet/grants.js";
+import { type CommandContext, contextOf, perform } from "../terminal/command.js";
 import {
   LOCAL_CONTEXT,
   OWN_MESH,
@@ -20,9 +20,9 @@ import {
   findContext,
   readContext,
   writeContext,
-} from "../cli/shared/contexts.js";
-import { progressOf } from "../cli/shared/progress.js";
-import { withSharedRegistrar } from "../cli/shared/sessions.js";
+} from "../terminal/contexts.js";
+import { progressOf } from "../terminal/progress.js";
+import { withSharedRegistrar } from "../commands/shared/sessions.js";
 import { withLedger } from "../committee/client/ledger.js";
 import { programWords } from "./program-words.js";
 
@@ -31,7 +31,9 @@ export interface NewDeviceOptions {
   readonly fleet?: string;
 }
 
-/** Each step is skipped or has no effect if an earlier run has completed it. */
+/**
+ * Creates, registers and enrols one device. It can be repeated: steps that an earlier call completed have no effect.
+ */
 export async function newDevice(
   caller: CommandContext,
   { scope, fleet }: NewDeviceOptions,
@@ -43,7 +45,7 @@ export async function newDevice(
   const { globals } = caller;
   const named = globals.named ?? chosen(await readContext(process.env["SWARMKEEP_CONTEXT"] || LOCAL_CONTEXT));
   const ownMesh = named.folders?.[OWN_MESH];
-  // `up --fresh` moves the devices aside together with their mesh.
+  // Keep the device's folder inside the mesh's, so that `up --fresh` moves both aside together.
   const usual = ownMesh === undefined ? chosen({ name }).folderOf("device") : join(ownMesh, "devices", name);
   const folder = resolve(globals.data ?? process.env["SWARMKEEP_DATA"] ?? usual);
   const before = await findContext(name);
@@ -52,7 +54,7 @@ export async function newDevice(
   const shared = contextOf({ ...globals, named });
   const registrar = { ...shared, dataFolder: () => named.folderOf("registrar") };
   const device = { ...shared, dataFolder: () => folder };
-  // A name that no batch of many devices has by chance.
+  // The prefix avoids accidental clashes with the names of ordinary batches.
   const batch = `single.${name}`;
   const progress = progressOf(globals, process.stderr);
   const delivery = await deliveryOf(registrar, batch);
@@ -96,7 +98,7 @@ export function deliveryOf(registrar: CommandContext, batch: string): Promise<st
   return withSharedRegistrar(registrar, async (opened) => join(batchPath(opened, batch), "devices", "0"));
 }
 
-/** @throws SwarmkeepError `no-grant` */
+/** Returns the first scope that the registrar was granted. @throws SwarmkeepError `no-grant` */
 async function firstScope(context: CommandContext): Promise<string> {
   const [scope] = await withSharedRegistrar(context, ({ mesh, address }) =>
     withLedger(mesh, (ledger) => grantedScopes(ledger, address)),

@@ -1,18 +1,26 @@
-/** Own names of the local mesh: both roots permit them, and its registrar gets them. */
-import { checkedNameSpace, covers } from "../base/encoding/x509/name-spaces.js";
+/** Sets up the user's own names in the local mesh: both roots permit the names, and the registrar is granted them. */
+import { checkedNameSpace, covers, isNameSpace } from "../base/encoding/x509/name-spaces.js";
 import { MAXIMUM_SHARED_NAMES } from "../base/encoding/x509/x509-own-names.js";
-import { meshNames } from "../ca/client/names/mesh-names.js";
-import { changeOwnNames } from "../ca/client/names/permitting.js";
-import { scopeOfNameSpace } from "../ca/core/names/name-grants.js";
-import type { Progress } from "../cli/shared/progress.js";
-import { withSender } from "../committee/client/ledger.js";
-import { MAXIMUM_SCOPES } from "../committee/client/proposals/kinds/grant.js";
+import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
+import { DEADLINES, renewalSeconds } from "../base/statements/deadlines.js";
+import { meshNames } from "../operator/names/mesh-names.js";
+import { changeOwnNames } from "../operator/names/permitting.js";
+import { grantsAndFleets } from "../fleet/grants.js";
+import { scopeOfNameSpace, isCommonNameSpace, isPermitted } from "../ca/core/names/name-grants.js";
+import type { Progress } from "../terminal/progress.js";
+import { withSender, blockTime } from "../committee/client/ledger.js";
+import { MAXIMUM_SCOPES } from "../operator/proposals/kinds/grant.js";
 import { type LocalMesh, patiently, untilRead } from "./local-mesh.js";
 import { LOCALHOST } from "./validator-folders.js";
 import { giveLocalGrant } from "./local-grant.js";
 
-/** Certificates end with their grant, and nothing renews it while the mesh runs. */
+/** Name grants are long-lived, because a certificate cannot outlive its grant. */
 const GRANT_SECONDS = 10 * 365 * 86_400;
+/**
+ * File with the names given by `--domain` and `--common-name`, one per line. Only grants for these are renewed
+ * automatically; others are the operators' decision.
+ */
+const DOMAINS_FILE = "domains.txt";
 
 /**
  * Permits domains and ranges, and grants them to a registrar, unless an earlier start has.
@@ -26,12 +34,13 @@ export async function provideOwnNames(
 ): Promise<readonly string[]> {
   const { ledger, operator } = local;
   const permit = [...new Set(domains.map(checkedNameSpace))];
+  await keepDomains(local, permit);
   const { permitted, shared, grants } = await meshNames(ledger);
   const granted = grants.filter((grant) => grant.registrar === registrar).map(({ space }) => space);
   const missing = permit.filter((space) => !granted.some((outer) => covers(outer, space)));
   const usable = granted.filter((space) => [...permitted, ...permit].some((outer) => covers(outer, space)));
   const names = [...new Set([...usable, ...missing])];
-  // Meshes of an earlier version lack it.
+  // Meshes created by older versions do not permit localhost yet.
   const lacksLocalhost = !shared.includes(LOCALHOST) && shared.length < MAXIMUM_SHARED_NAMES;
   if (permit.length === 0 && !lacksLocalhost) return names;
   const change = { permit, shared: lacksLocalhost ? [...shared, LOCALHOST] : undefined };
@@ -39,12 +48,70 @@ export async function provideOwnNames(
     await patiently(() =>
       withSender(ledger.endpoint, operator.wallet, (sender) => changeOwnNames(ledger, operator, sender, change)),
     );
-    for (let first = 0; first < missing.length; first += MAXIMUM_SCOPES) {
-      const scopes = missing.slice(first, first + MAXIMUM_SCOPES).map(scopeOfNameSpace);
-      await giveLocalGrant(local, { registrar, scopes, indexes: 1n, candidates: 0n }, GRANT_SECONDS);
-    }
+    await grantNames(local, registrar, missing);
     await untilRead(local);
     const forRegistrar = `the roots permit ${permit.join(", ")}, and the committee grants it to the registrar`;
     return { detail: permit.length > 0 ? forRegistrar : `the validators get the name ${LOCALHOST}`, value: names };
+  });
+}
+
+async function keepDomains(local: LocalMesh, spaces: readonly string[]): Promise<void> {
+  if (spaces.length === 0) return;
+  const all = new Set([...(await keptDomains(local)), ...spaces]);
+  await writeAtomically(local.workspace.folder.file(DOMAINS_FILE), `${[...all].join("\n")}\n`);
+}
+
+async function keptDomains({ workspace }: LocalMesh): Promise<string[]> {
+  const content = await readIfPresent(workspace.folder.file(DOMAINS_FILE));
+  return new TextDecoder()
+    .decode(content)
+    .split("\n")
+    .filter((line) => isNameSpace(line) || isCommonNameSpace(line));
+}
+
+async function grantNames(local: LocalMesh, registrar: string, spaces: readonly string[]): Promise<void> {
+  for (let first = 0; first < spaces.length; first += MAXIMUM_SCOPES) {
+    const scopes = spaces.slice(first, first + MAXIMUM_SCOPES).map(scopeOfNameSpace);
+    await giveLocalGrant(local, { registrar, scopes, indexes: 1n, candidates: 0n }, GRANT_SECONDS);
+  }
+}
+
+/**
+ * Renews the grant for each `--domain` name whose newest grant belongs to this registrar and expires soon.
+ * @returns those names
+ */
+export async function renewOwnNames(local: LocalMesh, registrar: string): Promise<readonly string[]> {
+  const { ledger } = local;
+  const kept = await keptDomains(local);
+  if (kept.length === 0) return [];
+  const grants = [...(await grantsAndFleets(ledger)).grants.values()];
+  const soon = (await blockTime(ledger.endpoint)) + renewalSeconds(DEADLINES["name-grant"]);
+  const ending = kept.filter((space) => {
+    const newest = grants.findLast(({ scopes }) => scopes.includes(scopeOfNameSpace(space)));
+    return newest?.registrar === registrar && newest.expiry < soon;
+  });
+  if (ending.length === 0) return [];
+  const { permitted } = await meshNames(ledger);
+  const due = ending.filter((space) => isPermitted(space, permitted));
+  await grantNames(local, registrar, due);
+  return due;
+}
+
+/** Grants name spaces of common names to a registrar, unless an earlier start has. */
+export async function provideCommonNames(
+  local: LocalMesh,
+  registrar: string,
+  spaces: readonly string[],
+  progress: Progress,
+): Promise<void> {
+  if (spaces.length === 0) return;
+  await keepDomains(local, spaces);
+  const { grants } = await meshNames(local.ledger);
+  const missing = spaces.filter((space) => !grants.some((one) => one.registrar === registrar && one.space === space));
+  if (missing.length === 0) return;
+  await progress.step("common names", async () => {
+    await grantNames(local, registrar, missing);
+    await untilRead(local);
+    return { detail: `the committee grants ${missing.join(", ")} to the registrar`, value: undefined };
   });
 }

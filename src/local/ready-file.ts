@@ -11,10 +11,16 @@ import { lockHolder } from "../base/runtime/lock.js";
 const FILE = "ready.txt";
 const MAXIMUM_BYTES = 256;
 const POLL_MILLISECONDS = 250;
-/** Time for which the folder may be without a process: `up` takes a moment to load, and to replace an earlier folder. */
+/**
+ * How long to wait while no process holds the mesh's folder: `up` takes a moment to load, and to replace an earlier
+ * folder.
+ */
 const ABSENT_MILLISECONDS = 3_000;
 
-/** @returns a function that withdraws the announcement */
+/**
+ * Writes the file that announces a running mesh and its explorer's address.
+ * @returns a function that withdraws the announcement
+ */
 export async function announceReady(folder: string, explorer: string): Promise<() => Promise<void>> {
   const path = join(folder, FILE);
   await writeAtomically(path, `${process.pid} ${explorer} ${(await lockHolder(folder))?.number}\n`);
@@ -30,8 +36,8 @@ export async function awaitReady(folder: string): Promise<string> {
     const holder = existsSync(folder) ? await lockHolder(folder) : undefined;
     const content = await readIfPresent(join(folder, FILE), MAXIMUM_BYTES);
     const [pid, explorer, number] = new TextDecoder().decode(content).trim().split(" ");
-    // A process that was killed leaves its file behind, and in a container the next one has the same id. Swarmkeep up to
-    // 0.3.0 writes no number of its lock.
+    // Check that the current lock holder wrote the file, since a killed process leaves it behind. Compare the lock's
+    // number, because process ids repeat in containers. Swarmkeep up to 0.3.0 wrote only the process id.
     const isCurrent = number === undefined ? Number(pid) === holder?.pid : Number(number) === holder?.number;
     if (isCurrent && explorer !== undefined) return explorer;
     absent = holder === undefined ? absent + POLL_MILLISECONDS : 0;

@@ -6,26 +6,26 @@ import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { visibleText } from "../base/statements/text.js";
-import { type KeyEvent, keepKeys, textOf, uncheckedEvent } from "../ca/client/registrar/channel-keys/service.js";
-import { grantsAndFleets, takeFleet } from "../ca/client/registrar/grants.js";
+import { type KeyEvent, keepKeys, textOf, uncheckedEvent } from "../fleet/channel-keys/service.js";
+import { grantsAndFleets, takeFleet } from "../fleet/grants.js";
 import {
   type RegistrarFolder,
   createRegistrarFolder,
   openRegistrarFolder,
   openSharedRegistrar,
-} from "../ca/client/registrar/registrar-folder.js";
-import type { Progress } from "../cli/shared/progress.js";
+} from "../fleet/registrar-folder.js";
+import type { Progress } from "../terminal/progress.js";
 import { fundFromNode } from "../committee/client/dev-account.js";
 import { type MeshLedger, blockTime, withSender } from "../committee/client/ledger.js";
 import { createMaster } from "../shards/client/registrar/shard-master.js";
-import { BUDGET, type GrantPlan, planGrant } from "./grant-plan.js";
+import { BUDGET, type GrantPlan, planGrant, GRANT_RENEWAL_SECONDS } from "./grant-plan.js";
 import { giveLocalGrant } from "./local-grant.js";
 import type { LocalMesh } from "./local-mesh.js";
 
 const ETHER = 10n ** 18n;
 const YEAR = 365 * 86_400;
 
-/** Returns the registrar's data folder, which the session closes. */
+/** Creates the registrar and its grant if necessary. Returns its open data folder, which is closed with the session. */
 export async function grantRegistrar(
   local: LocalMesh,
   scopes: readonly string[],
@@ -40,11 +40,15 @@ export async function grantRegistrar(
       : await createRegistrarFolder(path, workspace.passphrase, mesh, LIGHT_KDF);
     running.closers.push(() => registrar.close());
     if (!exists) await createMaster(registrar);
-    return { detail: await provideGrant(local, registrar, scopes, !exists), value: registrar };
+    if (local.obstacle !== undefined) return { detail: "not checked yet", value: registrar };
+    return { detail: (await provideGrant(local, registrar, scopes, !exists)) ?? "as before", value: registrar };
   });
 }
 
-/** Does the work of `fleet run` until the mesh stops, without the folder's lock. */
+/**
+ * Keeps validators supplied with the devices' channel keys until the mesh stops, as `fleet run` does. Does not hold the
+ * registrar folder's lock.
+ */
 export async function keepChannelKeys({ workspace, running }: LocalMesh, progress: Progress): Promise<void> {
   const [path, { passphrase }] = [workspace.folder.file("registrar"), workspace];
   const onEvent = (event: KeyEvent): void => progress.say(`Registrar: ${visibleText(textOf(event))}`);
@@ -59,18 +63,19 @@ export async function keepChannelKeys({ workspace, running }: LocalMesh, progres
   }
 }
 
-/** @returns the detail of the step */
-async function provideGrant(
+/** Gives or renews the default grant. @returns a description, unless nothing was due */
+export async function provideGrant(
   local: LocalMesh,
   registrar: RegistrarFolder,
   scopes: readonly string[],
   isNew: boolean,
-): Promise<string> {
+): Promise<string | undefined> {
   const { ledger } = local;
   const { address } = registrar;
+  const now = await blockTime(ledger.endpoint);
   const plan = async (): Promise<GrantPlan> => {
     const { grants } = await grantsAndFleets(ledger);
-    return planGrant([...grants.values()], { address, scopes, isNew }, await blockTime(ledger.endpoint));
+    return planGrant([...grants.values()], { address, scopes, isNew }, now, GRANT_RENEWAL_SECONDS);
   };
   const give = async (): Promise<void> => {
     await fundFromNode(ledger.endpoint, [address], ETHER);
@@ -79,7 +84,7 @@ async function provideGrant(
   const { action, expired } = await plan();
   if (action === "withheld") return "none is given, since a grant was cancelled; `swarmkeep mesh grant` gives one";
   if (expired.length === 0) {
-    if (action === "none") return "as before";
+    if (action === "none") return undefined;
     await give();
     return `the committee permits a registrar to register a million devices within ${scopes.join(", ")}`;
   }
@@ -88,30 +93,35 @@ async function provideGrant(
   try {
     if (action === "give") {
       await give();
-      done.push(`grant ${expired.at(-1)} has expired; the committee gives another one for a year`);
+      const last = expired.at(-1) as bigint;
+      const state = (await ledger.contracts.fleets.grantOf(last)).expiry < now ? "has expired" : "expires soon";
+      done.push(`grant ${last} ${state}; the committee gives another one for a year`);
     }
     const moved = await moveFleets(ledger, registrar, await plan());
     if (moved > 0) done.push(`fleets put under the new grant: ${moved}`);
   } catch (error) {
-    // The remedy needs a running mesh, as does a migration that was interrupted.
+    // Report the error and continue: fixing it, or completing an interrupted migration, requires a running mesh.
     if (!(error instanceof SwarmkeepError)) throw error;
-    done.push(`the renewal is incomplete: ${error.message} (${error.code}); the next start tries again`);
+    done.push(`the renewal is incomplete: ${error.message} (${error.code}); it is tried again in ten minutes`);
   }
-  return done.join("; ") || "as before";
+  return done.join("; ") || undefined;
 }
 
-/** Puts the fleets of expired grants under the valid one, if the contracts can. @returns their number */
+/**
+ * Transfers the fleets of expired grants to the valid grant, if the contracts' release supports that.
+ * @returns their number
+ */
 async function moveFleets(
   ledger: MeshLedger,
-  { wallet }: RegistrarFolder,
+  registrar: RegistrarFolder,
   { expired, valid }: GrantPlan,
 ): Promise<number> {
   if (valid === undefined || !RELEASES[await ledger.release()].hasRemedies) return 0;
   let moved = 0;
   for (const { fleetId, grantId } of (await grantsAndFleets(ledger)).fleets.values()) {
-    // A move would withdraw the offer to another registrar.
+    // Skip a fleet that is offered to another registrar, because changing its grant would withdraw the offer.
     if (!expired.includes(grantId) || (await ledger.contracts.fleets.offerOf(fleetId)) !== ZeroAddress) continue;
-    await withSender(ledger.endpoint, wallet, (sender) => takeFleet(ledger, sender, fleetId, valid));
+    await withSender(ledger.endpoint, registrar, (sender) => takeFleet(ledger, sender, fleetId, valid));
     moved += 1;
   }
   return moved;

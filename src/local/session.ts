@@ -8,12 +8,15 @@ import type { MeshFile } from "../base/runtime/mesh-file.js";
 import { quorumOf } from "../base/statements/quorum.js";
 import { shellWord } from "../base/statements/shell.js";
 import { withLedger } from "../committee/client/ledger.js";
-import type { Progress } from "../cli/shared/progress.js";
+import type { Progress } from "../terminal/progress.js";
 import { type LocalMesh, type Running, nothingRunning } from "./local-mesh.js";
+import { superviseValidators } from "./local-validators.js";
 import { programWords } from "./program-words.js";
 import type { Workspace } from "./workspace.js";
 
-/** The last signal is sent when the terminal is closed: processes in separate groups would otherwise keep running. */
+/**
+ * SIGHUP arrives when the terminal closes. Without handling it, children in other process groups would keep running.
+ */
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const ECHO_MILLISECONDS = 500;
 
@@ -22,6 +25,8 @@ export interface Session {
   readonly progress: Progress;
   /** Ends the session when everything is running, instead of waiting for an interruption. */
   readonly once?: boolean;
+  /** Whether a validator that exits is started again. The demonstration leaves that to its user. */
+  readonly restarts?: boolean;
   /** Starts the mesh, and registers in `running` what has to be stopped. */
   begin(running: Running): Promise<LocalMesh>;
   /** Called when everything is running. */
@@ -32,10 +37,18 @@ export interface Session {
  * Runs the session to its end, and closes the workspace. Resolves with false if it was stopped before everything was
  * running.
  */
-export async function runSession({ workspace, progress, once = false, begin, begun }: Session): Promise<boolean> {
+export async function runSession({
+  workspace,
+  progress,
+  once = false,
+  restarts = false,
+  begin,
+  begun,
+}: Session): Promise<boolean> {
   const running = nothingRunning();
   const interrupted = interruption();
   const beginning = begin(running);
+  let supervising: Promise<void> | undefined;
   try {
     const local = await Promise.race([beginning, interrupted.happened]);
     if (local === undefined) {
@@ -44,18 +57,20 @@ export async function runSession({ workspace, progress, once = false, begin, beg
     }
     await begun(local);
     if (once) return true;
-    reportEndedValidators(local, progress);
+    if (restarts) supervising = superviseValidators(local, progress);
+    else reportEndedValidators(local, progress);
     const failure = await Promise.race([interrupted.happened, running.node?.ended]);
     if (failure !== undefined) throw failure;
     return true;
   } finally {
     if (!once) progress.say("\nStopping ...");
     await stopAll(running);
-    // By now, processes that were starting at the interruption are registered.
+    // Wait for the startup to end, so that processes that were still starting are registered and get stopped too.
     await beginning.catch(() => undefined);
     await stopAll(running);
+    await supervising;
     await workspace.folder.close();
-    // Last, since an unhandled second signal would end this process and leave the others running.
+    // Remove the signal handlers last: an unhandled second signal would end this process and orphan its children.
     interrupted.stop();
   }
 }
@@ -95,8 +110,8 @@ function reportEndedValidators({ running, mesh }: LocalMesh, progress: Progress)
 }
 
 /**
- * Describes the effect of a validator's exit on the committee in office, from the members that still listen, also if
- * started manually.
+ * Describes whether the committee in office can still sign after a validator's exit. It counts the members that accept
+ * connections, including any that the user started by hand.
  */
 async function consequenceOf(account: string, mesh: MeshFile): Promise<string> {
   const { members, endpoints } = await withLedger(mesh, async ({ contracts }) => {

@@ -1,15 +1,15 @@
 /**
- * A mesh of `up` whose validators have moved to other machines. `up` then runs the chain, the explorer and the validators
- * that are left, and approves nothing: the folders for that are elsewhere.
+ * A mesh of `up` whose validators have moved to other machines. `up` then runs the chain, the explorer and the
+ * validators that are left, and approves no grants, because approving needs the validators' data folders.
  */
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import type { CommandContext } from "../cli/shared/command.js";
+import type { CommandContext } from "../terminal/command.js";
 import { publicFolder } from "./local-issuer.js";
 import type { LocalMesh } from "./local-mesh.js";
 import { validatorFolder, validatorsElsewhere } from "./validator-folders.js";
 import type { Workspace } from "./workspace.js";
 
-/** @throws SwarmkeepError `validators-elsewhere` */
+/** Checks that no validator has moved to another machine. @throws SwarmkeepError `validators-elsewhere` */
 export async function expectAllHere(workspace: Workspace): Promise<void> {
   const elsewhere = await validatorsElsewhere(workspace);
   const [first] = elsewhere;

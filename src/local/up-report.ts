@@ -5,8 +5,8 @@ import { fromHex0x } from "../base/encoding/hex.js";
 import { memberName, meshLabel } from "../base/encoding/x509/x509-names.js";
 import { PACKAGE_FOLDER } from "../base/runtime/package-folder.js";
 import { shellWord } from "../base/statements/shell.js";
-import type { CommandContext } from "../cli/shared/command.js";
-import { LOCAL_CONTEXT } from "../cli/shared/contexts.js";
+import type { CommandContext } from "../terminal/command.js";
+import { LOCAL_CONTEXT } from "../terminal/contexts.js";
 import type { LocalAcme } from "./local-acme.js";
 import type { FirstKey } from "./local-custody.js";
 import { publicFolder } from "./local-issuer.js";
@@ -30,7 +30,7 @@ export function reportReady(
   const validators = running.validators.map(({ ready }) => String(ready["listening"]));
   const est = running.validators.map(({ ready }) => String(ready["est"]));
   const estP256 = running.validators.map(({ ready }) => String(ready["estP256"]));
-  // For TLS libraries that verify no IP addresses.
+  // Report DNS names too, for TLS libraries that cannot verify IP addresses.
   const estP256Names = running.validators.map(({ ready }) =>
     memberName(meshLabel(mesh.meshId), fromHex0x(String(ready["account"]))),
   );
@@ -60,6 +60,7 @@ export function reportReady(
       `chain        ${rpc}, chain id ${mesh.chainId}`,
       `mesh file    ${meshFile}`,
       `roots        ${publicFolder(workspace)}: root.pem, p256-root.pem (experimental) and their CRLs`,
+      "             only a spare key can replace a lost root key: see `swarmkeep mesh root spare --help`",
       `validators   ${validators.join(", ")}`,
       `EST          ${est.join(", ")}`,
       `EST, P-256   ${estP256.join(", ")} (experimental); the first has the name ${estP256Names[0]}`,
@@ -72,7 +73,7 @@ export function reportReady(
       "",
       `  ${keySteps(custody, contextName).join(" &&\n    ")}`,
       "",
-      // A person needs one screen, and has the short command. Scripts and logs keep the steps with all paths.
+      // Keep terminal output to one screen. Scripts and logs get all steps with full paths.
       ...(process.stdout.isTTY && contextName !== undefined
         ? [`The tutorial:     ${TUTORIAL}`]
         : ["A device step by step, with a proof of its identity:", "", ...next.map((line) => `  ${line}`)]),
@@ -89,7 +90,10 @@ function contextLines(name: string): string[] {
   ];
 }
 
-/** Prefers the context to SWARMKEEP_DATA, which would switch SWARMKEEP_CONTEXT off in that shell. */
+/**
+ * Returns the commands that create a first custody key. They select the client by context if there is one, because
+ * exporting SWARMKEEP_DATA would override SWARMKEEP_CONTEXT in that shell.
+ */
 function keySteps({ next, candidatesFile }: FirstKey, contextName: string | undefined): readonly string[] {
   if (contextName === undefined) return next;
   return [

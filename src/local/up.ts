@@ -6,33 +6,36 @@ import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../base/statements/quorum.js";
 import { parseCount, checkedScope, parseDuration } from "../base/runtime/option-values.js";
-import { type CommandContext, action } from "../cli/shared/command.js";
-import { LOCAL_CONTEXT, OWN_MESH, checkedContextName } from "../cli/shared/contexts.js";
-import { progressOf } from "../cli/shared/progress.js";
+import { type CommandContext, action } from "../terminal/command.js";
+import { LOCAL_CONTEXT, OWN_MESH, checkedContextName } from "../terminal/contexts.js";
+import { progressOf } from "../terminal/progress.js";
 import type { DeployModule } from "../committee/client/module-deployer.js";
 import { checkedNodeUrl } from "./development-node.js";
 import { startExplorerProcess } from "./explorer-process.js";
 import { checkedNameSpace, rangeOf } from "../base/encoding/x509/name-spaces.js";
-import { type AcmeSettings, parseAcmeSettings } from "../ca/node/acme/settings.js";
+import { type AcmeSettings, parseAcmeSettings } from "../acme/node/settings.js";
 import { firstDeviceSteps } from "./first-device.js";
 import { type FirstKey, firstKeySteps, localCustomer, startCustodian } from "./local-custody.js";
-import { expectGeth } from "./geth/geth-program.js";
-import { keepIssuer, provideIssuer } from "./local-issuer.js";
+import { expectGeth } from "../chain/geth/geth-program.js";
+import { provideIssuer } from "./local-issuer.js";
 import { type LocalAcme, provideAcme } from "./local-acme.js";
 import { provideContext } from "./local-context.js";
 import { type LocalMesh, bringUp, holdEpoch, together } from "./local-mesh.js";
+import { keepRenewing } from "./renewals.js";
 import { LOCALHOST } from "./validator-folders.js";
-import { provideOwnNames } from "./own-names.js";
-import { grantsOf } from "../committee/client/mesh/mesh-state.js";
+import { provideOwnNames, provideCommonNames } from "./own-names.js";
+import { grantsOf } from "../committee/client/mesh-state.js";
 import { announceReady } from "./ready-file.js";
 import { grantRegistrar, keepChannelKeys } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
 import { expectAllHere, reportSpread } from "./spread-mesh.js";
 import { reportReady } from "./up-report.js";
 import { type Workspace, openWorkspace } from "./workspace.js";
+import { ROOT_LIFETIME, rootLifetimeOf } from "../commands/mesh/root.js";
+import { checkedCommonNameSpace } from "../ca/core/names/common-name.js";
 
 const DEFAULTS = { validators: 4, scopes: ["grp:local"] } as const;
-/** Limit of a grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol). */
+/** Maximum number of scopes in a grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol). */
 const MAXIMUM_SCOPES = 8;
 /** Lower ports are reserved for system services. */
 const LOWEST_PORT = 1_024;
@@ -42,9 +45,9 @@ const HIGHEST_PORT = 65_000;
 const EPOCH = { minimum: 60, maximum: 365 * 86_400 } as const;
 
 /**
- * A revocation list, and a message that carries a proof from it, last long enough for a person to try the next command.
- * A revocation does not wait for their end: the committee signs a new list at once. The ledger requires that unbonding
- * outlasts a list.
+ * A revocation head, and so a presentation based on it, lasts an hour, which gives a person time to try the next
+ * command. This does not delay revocations, since the committee signs a new head at once. The contracts require
+ * unbonding to last longer than a head.
  */
 const LIFETIMES = { headLifetimeSeconds: 3_600, unbondingSeconds: 7_200 } as const;
 
@@ -55,6 +58,7 @@ interface UpOptions {
   readonly validators?: string;
   readonly port?: string;
   readonly scope?: readonly string[];
+  readonly commonName?: readonly string[];
   readonly domain?: readonly string[];
   readonly acme?: boolean;
   readonly acmeNetwork?: readonly string[];
@@ -62,6 +66,7 @@ interface UpOptions {
   readonly node?: ChainProgram;
   readonly rpc?: string;
   readonly rotate?: string;
+  readonly rootLifetime?: string;
   readonly acceptLostBlocks?: boolean;
   readonly fresh?: boolean;
 }
@@ -93,6 +98,7 @@ export function register(group: Command): void {
       "--scope <scope...>",
       `scopes for which devices can get certificates (default: ${DEFAULTS.scopes.join(", ")})`,
     )
+    .option("--common-name <prefix...>", "common names that the registrar may give to devices, such as 'lamp-*' or '*'")
     .option("--domain <name...>", "DNS domains and IP ranges of yours that the mesh certifies from now on")
     .option("--acme", "print an ACME directory and a credential for servers on this machine, also below localhost")
     .addOption(
@@ -119,6 +125,7 @@ export function register(group: Command): void {
       ).conflicts("node"),
     )
     .option("--rotate <time>", "time between two resharings of the group keys, such as 1d (default: never)")
+    .option("--root-lifetime <time>", `for a new mesh: ${ROOT_LIFETIME}`)
     .option("--accept-lost-blocks", "continue on a chain that has lost final blocks, and repeat the lost revocations")
     .option("--fresh", "create a new mesh; earlier data is moved aside, not deleted")
     .action(action<UpOptions>((context, options) => up(context, options)));
@@ -126,7 +133,9 @@ export function register(group: Command): void {
 
 export async function up(context: CommandContext, options: UpOptions, script: ScriptSteps = {}): Promise<void> {
   const given = givenSettings(options);
+  const rootLifetime = rootLifetimeOf(options.rootLifetime, "--root-lifetime");
   const domains = [...(options.domain ?? []).map(checkedNameSpace), ...(options.acme ? [LOCALHOST] : [])];
+  const commonNames = (options.commonName ?? []).map(checkedCommonNameSpace);
   const acmeSettings = options.acme ? acmeSettingsOf(options, domains) : {};
   const wanted = checkedContextName(context.globals.context ?? context.globals.named?.name ?? LOCAL_CONTEXT);
   const progress = progressOf(context.globals);
@@ -156,18 +165,21 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
   await runSession({
     workspace,
     progress,
+    restarts: true,
     async begin(running) {
-      if (domains.length > 0) await expectAllHere(workspace);
+      if (domains.length + commonNames.length > 0) await expectAllHere(workspace);
       const customer = await localCustomer(workspace);
-      // The steps of a start need one committee, and an epoch may have ended while the mesh was stopped.
+      // Postpone rotation: startup needs a stable committee, and the epoch may have ended while the mesh was stopped.
       holdEpoch(running, true);
       const registrarData = folder.file("registrar");
       const hasRegistrar = await hasDataFolder(registrarData);
       const explore = () => startExplorerProcess(workspace, running, progress, registrarData);
       const local = await bringUp(workspace, running, progress, {
         parameters: { ...LIFETIMES, epochSeconds: workspace.epochSeconds ?? 0 },
+        rootLifetime,
         deployModule: script.deployModule,
         acceptsLostBlocks: options.acceptLostBlocks === true,
+        toleratesFaults: true,
         customers: [customer.pin],
         acme: acmeSettings,
         name: LOCALHOST,
@@ -184,20 +196,24 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
         granted,
         together(hasRegistrar ? undefined : granted.then(explore), provideIssuer(local, progress)),
       );
-      // A registrar whose grants were all cancelled does not get its names back by a restart.
-      const isGranted = (await grantsOf(local.ledger, registrar.address)).length > 0;
-      if (!isGranted && domains.length > 0) progress.say("  The registrar has no grant, so --domain has no effect.");
-      const names = await provideOwnNames(local, registrar.address, isGranted ? domains : [], progress);
-      if (options.acme) acme = await provideAcme(local, registrar, { scope: scopes[0] as string, names }, progress);
+      if (local.obstacle === undefined) {
+        // A registrar whose grants were all cancelled does not get its names back by a restart.
+        const isGranted = (await grantsOf(local.ledger, registrar.address)).length > 0;
+        if (!isGranted && domains.length > 0) progress.say("  The registrar has no grant, so --domain has no effect.");
+        if (isGranted) await provideCommonNames(local, registrar.address, commonNames, progress);
+        const names = await provideOwnNames(local, registrar.address, isGranted ? domains : [], progress);
+        if (options.acme) acme = await provideAcme(local, registrar, { scope: scopes[0] as string, names }, progress);
+      } else if (domains.length > 0) progress.say("  --domain and --acme need another start after that remedy.");
       next = await firstDeviceSteps(local, registrar, scopes);
       custody = await firstKeySteps(local, customer);
       contextName = await provideContext(workspace, wanted).catch((error: unknown) => {
-        // A service may have no home folder, and the mesh needs none.
+        // Continue without a context. Contexts are stored in the home folder, which a service account may lack, and the
+        // mesh runs without one.
         if (!(error instanceof SwarmkeepError)) throw error;
         progress.say(`The mesh has no context: ${error.message}`);
         return undefined;
       });
-      // The printed commands open the same folders.
+      // Release the folder locks, which the printed commands need.
       await closeAll(running);
       return local;
     },
@@ -207,13 +223,17 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       if (script.report !== undefined) script.report(local, contextName);
       else if (local.elsewhere.length > 0) reportSpread(context, local);
       else reportReady(context, local, next, custody, acme, contextName);
-      void keepIssuer(local, progress);
+      void keepRenewing(local, progress, { scopes, hasAcme: acme !== undefined });
       void keepChannelKeys(local, progress);
     },
   });
 }
 
-/** Validators connect to this machine for challenges, and to the ranges that they certify. @throws SwarmkeepError `bad-network`, `bad-resolver` */
+/**
+ * Returns the networks to which validators may connect for ACME challenges: loopback, the IP ranges that they certify,
+ * and those from `--acme-network`.
+ * @throws SwarmkeepError `bad-network`, `bad-resolver`
+ */
 function acmeSettingsOf({ acmeNetwork = [], acmeResolver }: UpOptions, domains: readonly string[]): AcmeSettings {
   const ranges = domains.filter((domain) => rangeOf(domain) !== undefined);
   const acmeNetworks = ["127.0.0.0/8", "::1", ...ranges, ...acmeNetwork];
@@ -241,7 +261,10 @@ function givenSettings({ validators, port, scope, node, rpc, rotate }: UpOptions
   };
 }
 
-/** @throws SwarmkeepError `mesh-differs` if the settings differ from those of the existing mesh */
+/**
+ * Checks that the given options match the settings with which the mesh was created.
+ * @throws SwarmkeepError `mesh-differs` if the settings differ from those of the existing mesh
+ */
 async function expectAsKept({ folder, chainPort, ...kept }: Workspace, given: GivenSettings): Promise<void> {
   const settings = [
     ["--validators", kept.validatorPorts.length, given.validators],

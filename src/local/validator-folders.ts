@@ -4,14 +4,15 @@ import { isDeepStrictEqual } from "node:util";
 import { parseListen } from "../base/net/endpoint.js";
 import { portsOrFree } from "../base/net/free-ports.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
-import { hasDataFolder, openDataFolder } from "../base/runtime/data-folder.js";
+import { type DataFolder, hasDataFolder, openDataFolder } from "../base/runtime/data-folder.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { quorumOf } from "../base/statements/quorum.js";
-import type { AcmeSettings } from "../ca/node/acme/settings.js";
-import type { Progress } from "../cli/shared/progress.js";
-import { type GenesisMember, parseMember } from "../committee/client/mesh/genesis.js";
+import type { AcmeSettings } from "../acme/node/settings.js";
+import type { Progress } from "../terminal/progress.js";
+import { type GenesisMember, parseMember } from "../operator/mesh/genesis.js";
 import type { CustodySettings } from "../custody/node/settings.js";
 import { type ValidatorSettings, initialiseValidator, readSettings, writeMemberFile } from "../daemon/settings.js";
+import type { Absences } from "./absences.js";
 import type { Workspace } from "./workspace.js";
 
 /** Location of the demonstration's validators. */
@@ -22,6 +23,10 @@ export const LOCALHOST = "localhost";
 interface GivenSettings extends CustodySettings, AcmeSettings {
   /** Host of the public addresses of EST and ACME. */
   readonly name: string | undefined;
+}
+
+export function validatorName(number: number): string {
+  return `validator ${number}`;
 }
 
 /** Data folder of validator `number`, from 1. */
@@ -37,11 +42,12 @@ export async function validatorsElsewhere(workspace: Workspace): Promise<number[
   return numbers.filter((_, i) => !areHere[i]);
 }
 
-/** Returns the validators of this machine by their numbers. */
+/** Creates or updates the data folders of this machine's validators, and returns the validators by number. */
 export async function initialiseAll(
   workspace: Workspace,
   elsewhere: readonly number[],
   given: GivenSettings,
+  absences: Absences,
   progress: Progress,
 ): Promise<ReadonlyMap<number, GenesisMember>> {
   return progress.step("validators", async () => {
@@ -50,8 +56,9 @@ export async function initialiseAll(
     for (const [i, port] of workspace.validatorPorts.entries()) {
       if (elsewhere.includes(i + 1)) continue;
       const path = validatorFolder(workspace, i + 1);
-      const folder = await openDataFolder(path, "validator");
+      let opened: DataFolder | undefined;
       try {
+        const folder = (opened = await openDataFolder(path, "validator"));
         const existing = await readIfPresent(folder.file("member.json"));
         const before = existing && (await readSettings(path));
         const settings = settingsOf(port, spare.slice(2 * i, 2 * i + 2), before, given);
@@ -64,8 +71,10 @@ export async function initialiseAll(
             ? await writeMemberFile(folder, await initialise(), `operator ${i + 1}`)
             : parseMember(Buffer.from(existing).toString("utf8"), folder.file("member.json")),
         );
+      } catch (error) {
+        absences.tolerate(validatorName(i + 1), error);
       } finally {
-        await folder.close();
+        await opened?.close();
       }
     }
     const { n, t, f } = quorumOf(workspace.validatorPorts.length);
@@ -73,7 +82,10 @@ export async function initialiseAll(
   });
 }
 
-/** Two for each validator, for EST and ACME: those after the validators' own ports if they are free. */
+/**
+ * Returns two ports for each validator, for EST and ACME. The ports after the validators' own are used if they are
+ * free.
+ */
 function sparePorts({ validatorPorts }: Workspace): Promise<readonly number[]> {
   const following = Array.from({ length: 2 * validatorPorts.length }, (_, i) => Math.max(...validatorPorts) + 1 + i);
   return portsOrFree(following);
@@ -86,7 +98,7 @@ function settingsOf(
   { customers, acmeNetworks, acmeResolvers, name = "127.0.0.1" }: GivenSettings,
 ): ValidatorSettings {
   const listen = `127.0.0.1:${port}`;
-  // Earlier versions chose other ports at each start.
+  // Treat a stored port 0 as unset: older versions stored it, and got a different port at each start.
   const lacks = (kept: string | undefined): boolean => kept === undefined || parseListen(kept).port === 0;
   const joined = (kept: readonly string[] = [], more: readonly string[]): string[] => [...new Set([kept, more].flat())];
   return {

@@ -9,8 +9,10 @@ export interface ValidatorProcessOptions {
   readonly logFile: string;
   /** Stops the process if it is aborted before the process is ready. */
   readonly signal: AbortSignal;
-  /** Whether it leaves the epoch running until it is sent the opposite. */
+  /** Whether the validator postpones committee rotation until a message tells it to resume. */
   readonly holdsEpoch?: boolean | undefined;
+  /** Overrides the side port in the validator's settings. */
+  readonly sidePort?: number | undefined;
 }
 
 export type ValidatorProcess = DaemonProcess;
@@ -19,5 +21,6 @@ export type ValidatorProcess = DaemonProcess;
 export async function startValidatorProcess(options: ValidatorProcessOptions): Promise<ValidatorProcess> {
   const { name, dataFolder, meshFile, passphraseFile, logFile, signal, holdsEpoch = false } = options;
   const words = ["validator", "run", "--data", dataFolder, "--mesh", meshFile, "--passphrase-file", passphraseFile];
+  if (options.sidePort !== undefined) words.push("--side-port", String(options.sidePort));
   return startDaemon({ name, words, logFile, endCode: "validator-ended", signal, firstMessage: { holdsEpoch } });
 }

@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import * as v from "../base/encoding/schema.js";
 import { expectAnvil } from "../base/ledger/anvil-program.js";
 import { areFree, freePorts } from "../base/net/free-ports.js";
 import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
@@ -34,10 +35,10 @@ export interface Workspace {
   readonly nodeWasReset?: boolean;
   /** Seconds between two resharings of the group keys, if they were chosen. */
   readonly epochSeconds?: number | undefined;
-  /** Protects only this mesh, since it is stored beside the encrypted files. */
+  /** The passphrase is stored beside the encrypted files, so it is suitable only for a local mesh. */
   readonly passphrase: string;
   readonly passphraseFile: string;
-  /** New place of an earlier start's data, if this one does not continue it. */
+  /** Where an earlier start's data was moved, if this start does not reuse it. */
   readonly setAside: string | undefined;
 }
 
@@ -51,9 +52,11 @@ export interface WorkspaceOptions {
   readonly role: string;
   readonly persist: boolean;
   readonly fresh: boolean;
-  /** For a new mesh, like the following settings. */
+  /** The number of validators. This and the following settings apply only to a new mesh. */
   readonly validators: number;
-  /** Port of the chain, which the others follow. By default free ones are chosen. */
+  /**
+   * Port of the chain. The gateway and the validators get the following port numbers. By default free ports are chosen.
+   */
   readonly port?: number | undefined;
   readonly scopes?: readonly string[] | undefined;
   readonly node?: Workspace["node"];
@@ -69,7 +72,7 @@ export async function openWorkspace(path: string, options: WorkspaceOptions): Pr
   let folder = await openDataFolder(path, role).catch(async (error: unknown) => {
     const isDamaged = error instanceof SwarmkeepError && error.code === "folder-damaged";
     if (!isDamaged || !options.fresh) throw error;
-    // Checks the lock first, before the content is read.
+    // No mesh is running in this folder: `openDataFolder` takes the lock before it can report damage.
     setAside = await setFolderAside(path);
     return openDataFolder(path, role);
   });
@@ -77,11 +80,11 @@ export async function openWorkspace(path: string, options: WorkspaceOptions): Pr
   let next: State;
   let nodeWasReset: boolean;
   try {
-    // Data that is moved aside may be damaged.
+    // With --fresh, do not parse the old state, which may be damaged.
     const state = options.fresh ? undefined : parseState(content, folder.file(STATE_FILE));
     const kept = state?.persist === true && options.persist ? state : undefined;
     const rpc = options.rpc ?? kept?.rpc?.url;
-    // Another node says nothing about the mesh's chain.
+    // Check for a reset only on the node that the mesh used before.
     nodeWasReset =
       kept?.rpc !== undefined && kept.rpc.url === rpc && options.node === undefined && (await wasReset(kept.rpc));
     if (kept !== undefined && !nodeWasReset) {
@@ -104,7 +107,7 @@ export async function openWorkspace(path: string, options: WorkspaceOptions): Pr
 async function firstState(options: WorkspaceOptions): Promise<State> {
   const { persist, scopes, node, epochSeconds } = options;
   const rpc = options.rpc === undefined ? undefined : await markNode(options.rpc);
-  // Before the folder is tied to anvil, so that the remedies work without --fresh.
+  // Check for anvil before saving the choice of node, so that the user can choose another node without --fresh.
   if (persist && rpc === undefined && node === undefined) await expectAnvil();
   const [chainPort = 0, gatewayPort = 0, ...validatorPorts] = await portsFor(options);
   return { persist, chainPort, gatewayPort, validatorPorts, scopes, node, rpc, epochSeconds };
@@ -133,35 +136,27 @@ async function passphraseOf(folder: DataFolder): Promise<{ passphrase: string; p
   return { passphrase, passphraseFile };
 }
 
+const STATE = v.object({
+  persist: v.boolean(),
+  chainPort: v.safeInteger,
+  gatewayPort: v.safeInteger,
+  validatorPorts: v.array(v.safeInteger),
+  scopes: v.optional(v.array(v.text("a scope", isScope))),
+  node: v.optional(v.literal("geth")),
+  rpc: v.optional(
+    v.object({ url: v.text("a URL", (url) => URL.canParse(url)), number: v.safeInteger, hash: v.string() }),
+  ),
+  epochSeconds: v.optional(v.safeInteger),
+});
+
 function parseState(content: Uint8Array | undefined, path: string): State | undefined {
   if (content === undefined) return undefined;
-  try {
-    const state = JSON.parse(Buffer.from(content).toString("utf8")) as State;
-    const { persist, chainPort, gatewayPort, validatorPorts, scopes, node, rpc, epochSeconds } = state;
-    const ports: readonly unknown[] = [chainPort, gatewayPort, ...validatorPorts];
-    const areScopes =
-      scopes === undefined || (Array.isArray(scopes) && scopes.every((scope) => isScope(String(scope))));
-    const isNode = node === undefined || node === "geth";
-    const isMark =
-      rpc === undefined || (URL.canParse(rpc.url) && Number.isSafeInteger(rpc.number) && typeof rpc.hash === "string");
-    if (
-      typeof persist === "boolean" &&
-      areScopes &&
-      isNode &&
-      isMark &&
-      Number.isInteger(epochSeconds ?? 0) &&
-      ports.every((port) => Number.isInteger(port))
-    ) {
-      return { persist, chainPort, gatewayPort, validatorPorts, scopes, node, rpc, epochSeconds };
-    }
-    throw new TypeError("a field is missing");
-  } catch (cause) {
-    throw new SwarmkeepError(`${path} has invalid content`, {
+  const damaged: v.Refuse = (problem) =>
+    new SwarmkeepError(`${path} has invalid content: ${problem}`, {
       kind: "environment",
       code: "folder-damaged",
       advice: "Start with --fresh, which moves the folder aside and creates a new one.",
       details: { path },
-      cause,
     });
-  }
+  return v.readJson(STATE, content, damaged);
 }

@@ -1,11 +1,13 @@
 /** A development chain, on which the fixture can send transactions from any address. */
 import { BrowserProvider, JsonRpcSigner, parseEther, toQuantity } from "ethers";
 
+import * as v from "../base/encoding/schema.js";
+import { QUANTITY, readAnswer } from "../base/ledger/answers.js";
 import { expectDevelopmentChain } from "../base/ledger/development-chain.js";
 import { missingPrecompiles } from "../base/ledger/precompiles.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 
-/** A provider of EIP-1193, such as `provider` of a Hardhat network's connection. */
+/** An EIP-1193 provider, such as the `provider` of a Hardhat network connection. */
 export interface TestProvider {
   request(call: { readonly method: string; readonly params?: unknown[] | object }): Promise<unknown>;
 }
@@ -20,7 +22,7 @@ export class TestChain implements TestProvider {
   private constructor(provider: TestProvider, chainId: bigint) {
     this.#provider = provider;
     this.chainId = chainId;
-    // Cached answers would outlast a return to a snapshot.
+    // Disable the cache, whose responses would be stale after a test reverts to a snapshot.
     this.ethers = new BrowserProvider(this, chainId, { cacheTimeout: -1, staticNetwork: true });
   }
 
@@ -54,11 +56,12 @@ export class TestChain implements TestProvider {
 
   /** Returns the time of the newest block, in seconds since 1970. */
   async now(): Promise<number> {
-    const { timestamp } = (await this.send("eth_getBlockByNumber", ["latest", false])) as { timestamp: string };
+    const block = await this.send("eth_getBlockByNumber", ["latest", false]);
+    const { timestamp } = readAnswer(v.object({ timestamp: QUANTITY }), block, "the test network");
     return Number(timestamp);
   }
 
-  /** Lends funds and a signer to an address that has neither, for the duration of `work`. */
+  /** Funds and impersonates an address for the duration of `work`. */
   async impersonate<T>(address: string, work: (signer: JsonRpcSigner) => Promise<T>): Promise<T> {
     await this.send("hardhat_impersonateAccount", [address]);
     try {

@@ -1,4 +1,7 @@
-/** A certified device of a test mesh. Its clock is the chain's, and it is immutable, so that snapshots restore all state. */
+/**
+ * A certified device in a test mesh. It is immutable and uses the chain's time, so reverting the chain to a snapshot
+ * restores all state.
+ */
 import { inspect } from "node:util";
 
 import { p256 } from "@noble/curves/nist.js";
@@ -21,14 +24,14 @@ import { type FoundedMesh, GENERATION } from "./founding.js";
 import { type Holder, blsCertificate, p256HolderOf } from "./keys.js";
 import {
   type DeviceBatch,
-  type DeviceTerms,
+  type DeviceProfile,
   changeHold,
   expectRegistered,
   registerDevice,
   revokeDevice,
 } from "./registrar.js";
 
-/** Terms of a device's certificates. */
+/** The scope, class and lifetime of a test device's certificates. */
 export interface TestDeviceOptions {
   /** Default `grp:test`. */
   readonly scope?: string;
@@ -38,11 +41,11 @@ export interface TestDeviceOptions {
   readonly lifetimeSeconds?: number;
 }
 
-/** Claims of a message that a device usually chooses itself. */
+/** Overrides for the message claims that a real device chooses itself. */
 export interface TestMessageOptions {
   /** Seconds since 1970. Default: the time of the newest block. */
   readonly signedAt?: number | bigint;
-  /** 16 bytes, or `0x` and their digits. Default: random. */
+  /** The message id: 16 bytes, or their hex with the prefix `0x`. Random by default. */
   readonly id?: Uint8Array | string;
 }
 
@@ -72,13 +75,13 @@ export interface TestDevice {
   renewed(): Promise<TestDevice>;
 }
 
-/** Limits of the FleetRegistry. */
+/** The range of certificate lifetimes that the FleetRegistry accepts, in seconds. */
 const LIFETIME = { least: 60, most: 366 * 86_400 } as const;
-const USUAL_TERMS: DeviceTerms = { scope: "grp:test", deviceClass: 0, lifetimeSeconds: LIFETIME.most };
+const DEFAULT_PROFILE: DeviceProfile = { scope: "grp:test", deviceClass: 0, lifetimeSeconds: LIFETIME.most };
 const SERIAL_LENGTH = 16;
 
 /** @throws SwarmkeepError `bad-test-value` */
-export function termsOf(options: TestDeviceOptions, usual = USUAL_TERMS): DeviceTerms {
+export function profileOf(options: TestDeviceOptions, usual = DEFAULT_PROFILE): DeviceProfile {
   if (typeof options !== "object" || options === null) throw badValue("options", "an object", options);
   const {
     scope = usual.scope,
@@ -94,14 +97,19 @@ export function termsOf(options: TestDeviceOptions, usual = USUAL_TERMS): Device
   return { scope, deviceClass, lifetimeSeconds };
 }
 
-export async function enrolDevice(mesh: FoundedMesh, terms: DeviceTerms): Promise<TestDevice> {
+export async function enrolDevice(mesh: FoundedMesh, profile: DeviceProfile): Promise<TestDevice> {
   const holder = p256HolderOf(p256.utils.randomSecretKey());
-  return certify(mesh, holder, await registerDevice(mesh, holder.key, terms), terms);
+  return certify(mesh, holder, await registerDevice(mesh, holder.key, profile), profile);
 }
 
-async function certify(mesh: FoundedMesh, holder: Holder, batch: DeviceBatch, terms: DeviceTerms): Promise<TestDevice> {
+async function certify(
+  mesh: FoundedMesh,
+  holder: Holder,
+  batch: DeviceBatch,
+  profile: DeviceProfile,
+): Promise<TestDevice> {
   await expectRegistered(mesh, batch);
-  const { scope, deviceClass, lifetimeSeconds } = terms;
+  const { scope, deviceClass, lifetimeSeconds } = profile;
   const externalAad = fromHex0x(await mesh.contracts.anchor.domainSeparator());
   const notBefore = await mesh.chain.now();
   const subject = { key: holder.key, index: Number(batch.base), scope, deviceClass, generation: GENERATION };
@@ -124,7 +132,7 @@ async function certify(mesh: FoundedMesh, holder: Holder, batch: DeviceBatch, te
     revoke: async (reason = "unspecified") => revokeDevice(mesh, batch, revocationReason(reason)),
     hold: () => changeHold(mesh, batch, "hold"),
     release: () => changeHold(mesh, batch, "release"),
-    renewed: () => certify(mesh, holder, batch, terms),
+    renewed: () => certify(mesh, holder, batch, profile),
   };
 }
 

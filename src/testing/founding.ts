@@ -1,6 +1,7 @@
 /**
- * Founds a mesh with the released contracts, their Ignition module and a signed genesis. Only the key ceremony is left out:
- * the chain lets the fixture send the ceremony's last call, with a key that this process holds whole.
+ * Founds a test mesh with the released contracts, their Ignition module and a signed genesis. Only the key ceremony is
+ * skipped: the fixture impersonates the ceremony's final call, and installs a group key that this process holds in
+ * full.
  */
 import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { ed25519 } from "@noble/curves/ed25519.js";
@@ -14,9 +15,9 @@ import { type MeshAddresses, type MeshContracts, contractsAt } from "../base/led
 import { publicKeyStruct } from "../base/ledger/points.js";
 import { WorkQueue } from "../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
-import { genesisDigest, genesisStruct } from "../committee/client/mesh/genesis.js";
-import { runMeshModule } from "../committee/client/mesh/mesh-module.js";
-import { PUBLIC_PARAMETERS } from "../committee/client/mesh/parameters.js";
+import { genesisDigest, genesisStruct } from "../operator/mesh/genesis.js";
+import { runMeshModule } from "../operator/mesh/mesh-module.js";
+import { PUBLIC_PARAMETERS } from "../committee/client/parameters.js";
 import { rootPoint, rootSign } from "./keys.js";
 import type { TestChain } from "./chain.js";
 
@@ -25,14 +26,14 @@ export const GENERATION = 1;
 /** Without epochs the committee stays in office, however far a test moves the time. */
 const PARAMETERS = { ...PUBLIC_PARAMETERS, epochSeconds: 0 };
 
-/** A mesh with the powers of its committee and its registrar. All state that can change is on the chain. */
+/** A test mesh, with functions that act as its committee and its registrar. All mutable state is on the chain. */
 export interface FoundedMesh {
   readonly chain: TestChain;
   readonly addresses: MeshAddresses;
   readonly contracts: MeshContracts;
   /** Signs with the group's BLS key. */
   sign(message: Uint8Array): Uint8Array;
-  /** Runs transactions of the registrar after those of earlier calls. */
+  /** Runs `work` with the registrar's signer. Calls run one at a time, in order. */
   asRegistrar<T>(work: (registrar: Signer) => Promise<T>): Promise<T>;
 }
 

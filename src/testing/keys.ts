@@ -1,4 +1,7 @@
-/** Signatures by complete keys. In a real mesh the root CA's key is offline, and the group key exists only as shares. */
+/**
+ * Signs with ordinary private keys, for tests. In a real mesh the root CA's key is offline, and the group key exists
+ * only as shares.
+ */
 import { p256 } from "@noble/curves/nist.js";
 
 import type { DeviceKey } from "../base/encoding/cose-key.js";

@@ -17,7 +17,7 @@ import type { FoundedMesh } from "./founding.js";
 /** The batch of one device, whose index is `base`. */
 export type DeviceBatch = Omit<Batch, "blockNumber">;
 
-export interface DeviceTerms {
+export interface DeviceProfile {
   readonly scope: string;
   readonly deviceClass: number;
   readonly lifetimeSeconds: number;
@@ -30,7 +30,7 @@ const NEVER = 2 ** 40 - 1;
 export function registerDevice(
   mesh: FoundedMesh,
   key: DeviceKey,
-  { scope, deviceClass, lifetimeSeconds }: DeviceTerms,
+  { scope, deviceClass, lifetimeSeconds }: DeviceProfile,
 ): Promise<DeviceBatch> {
   return mesh.asRegistrar(async (registrar) => {
     await expectDeployed(mesh);
@@ -90,7 +90,10 @@ export function changeHold(mesh: FoundedMesh, batch: DeviceBatch, change: "hold"
   });
 }
 
-/** After a return to a snapshot, another device may have the same index. @throws SwarmkeepError `rolled-back` */
+/**
+ * Checks that the device is still registered. After a revert to a snapshot, another device may have the same index.
+ * @throws SwarmkeepError `rolled-back`
+ */
 export async function expectRegistered(mesh: FoundedMesh, batch: DeviceBatch): Promise<void> {
   await expectDeployed(mesh);
   const stored = await mesh.contracts.fleets.batchHash(batch.fleetId, batch.batch);

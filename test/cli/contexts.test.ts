@@ -4,8 +4,8 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { contextOf } from "../../src/cli/shared/command.js";
-import { findContext, readContext, writeContext } from "../../src/cli/shared/contexts.js";
+import { contextOf } from "../../src/terminal/command.js";
+import { findContext, readContext, writeContext } from "../../src/terminal/contexts.js";
 import { provideContext } from "../../src/local/local-context.js";
 import { openWorkspace } from "../../src/local/workspace.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";

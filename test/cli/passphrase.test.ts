@@ -7,11 +7,12 @@ import { PassThrough } from "node:stream";
 import { expect } from "chai";
 
 import { shellWord } from "../../src/base/statements/shell.js";
-import { typedPassphrase } from "../../src/cli/shared/typed-passphrase.js";
+import { typedPassphrase } from "../../src/terminal/typed-passphrase.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { program } from "../e2e/program.js";
 import { withTool } from "../tools.js";
 import { expectSentence, swarmkeep } from "./command-line.js";
+import { expectNoSecret } from "../secrets.js";
 
 describe("a passphrase at a terminal", () => {
   after(removeScratchFolders);
@@ -64,7 +65,7 @@ describe("a passphrase at a terminal", () => {
       expect(existsSync(folder)).to.equal(false);
       const made = await atTerminal(init, ["sesamx\u007fe\r", "sesame\r"]);
       expect(made, made.shown).to.include({ code: 0, asked: 2 });
-      expect(made.shown).not.to.contain("sesam");
+      expectNoSecret(made.shown, ["sesam"]);
       expect(await atTerminal(init, ["sesame\r"])).to.include({ code: 0, asked: 1 });
       expect(await atTerminal(init, [], { SWARMKEEP_PASSPHRASE: "sesame" })).to.include({ code: 0, asked: 0 });
     });

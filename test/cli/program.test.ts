@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { contextOf, toJson } from "../../src/cli/shared/command.js";
+import { contextOf, toJson } from "../../src/terminal/command.js";
 import { createProgram, wholeProgram } from "../../src/cli/program.js";
 import { SwarmkeepError } from "../../src/base/runtime/errors.js";
 import { formatBeaconChain } from "../../src/committee/core/beacon-chain.js";

@@ -38,7 +38,14 @@ describe("proxy settings", () => {
     });
     servers.push(proxy, other);
     const address = `http://${await listen(proxy)}`;
-    environment = { HTTP_PROXY: address, HTTPS_PROXY: address, NO_PROXY: "" };
+    environment = {
+      HTTP_PROXY: address,
+      HTTPS_PROXY: address,
+      NO_PROXY: "",
+      http_proxy: "",
+      https_proxy: "",
+      no_proxy: "",
+    };
     target = await listen(other);
   });
   beforeEach(() => {
@@ -49,23 +56,26 @@ describe("proxy settings", () => {
     await removeScratchFolders();
   });
 
-  it("apply to ledger endpoints only if Node is configured to use them", async () => {
+  it("apply to ledger endpoints on loopback only on request", async () => {
     const path = join(await scratchFolder(), "mesh.json");
     await writeFile(path, formatMeshFile({ ...TEST_MESH, rpc: [`http://${target}`] }));
     await swarmkeep(["mesh", "status", "--mesh", path], environment);
     expect([proxied, direct > 0]).to.deep.equal([[], true]);
     direct = 0;
-    const configured = { ...environment, NODE_USE_ENV_PROXY: "1" };
+    const configured = { ...environment, NO_PROXY: "<-loopback>" };
     await swarmkeep(["mesh", "status", "--mesh", path], configured);
     await writeFile(path, formatMeshFile({ ...TEST_MESH, rpc: [`https://${target}`] }));
     await swarmkeep(["mesh", "status", "--mesh", path], configured);
     expect([new Set(proxied), direct]).to.deep.equal([new Set([target]), 0]);
   });
 
-  it("never apply to validators, whose channel is end-to-end TLS", async () => {
+  it("apply to validators on loopback only on request", async () => {
     const data = await scratchFolder();
     const words = ["drl", "show", "--root", "00".repeat(32), "--validator", target, "--data", data];
     await swarmkeep(words, { ...environment, NODE_USE_ENV_PROXY: "1" });
     expect([proxied, direct > 0]).to.deep.equal([[], true]);
+    const { stderr } = await swarmkeep(words, { ...environment, NO_PROXY: "<-loopback>" });
+    expect(proxied).to.deep.equal([target]);
+    expect(stderr).to.include(`of HTTPS_PROXY does not connect to ${target} (status 502)`);
   });
 });

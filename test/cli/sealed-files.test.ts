@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { writeOpened } from "../../src/sealing/cli/sealed-files.js";
+import { writeOpened } from "../../src/commands/sealing/sealed-files.js";
 import type { OpenedData } from "../../src/sealing/keys/sealed-data.js";
 import { errorOf } from "../errors.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";

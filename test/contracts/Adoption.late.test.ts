@@ -122,6 +122,47 @@ for (const [release, deployer] of ALL_RELEASES) {
       expect((await (await shards.adopt(1, [0])).wait())?.logs).to.deep.equal([]);
     });
 
+    it("cannot block a limit on shards", async () => {
+      const { from, next } = await loadFixture(prepared);
+      await next.groupKeys.takeOver();
+      const soon = (await time.latest()) + 100;
+      for (const limit of [
+        ({ shards, registrar }: Mesh, until: number) => shards.connect(registrar).limitScope(1, "geo:u33", until),
+        ({ shards, registrar }: Mesh, until: number) => shards.connect(registrar).limitDevice(FIRST_BATCH, 3, until),
+      ]) {
+        await limit(from, soon);
+        await limit(next, soon + 50);
+        await expect(limit(next, soon + 60))
+          .to.be.revertedWithCustomError(next.shards, "NotSooner")
+          .withArgs(soon + 50);
+      }
+    });
+
+    it("cannot block the first version of a shard map, even after another move", async () => {
+      const { from, next } = await loadFixture(prepared);
+      await next.groupKeys.takeOver();
+      const validFrom = BigInt(await time.latest());
+      const post = ({ shards, registrar }: Mesh, index: number, version: bigint) =>
+        shards
+          .connect(registrar)
+          .rotateDevice(FIRST_BATCH, index, mapOf({ version, validFrom, validUntil: validFrom + DAY }), HOLDERS);
+      for (const index of [3, 4]) for (const version of [1n, 2n]) await post(from, index, version);
+      for (const version of [0n, 4n]) {
+        await expect(post(next, 3, version)).to.be.revertedWithCustomError(next.shards, "WrongVersion");
+      }
+      await post(next, 3, 1n);
+      for (const version of [1n, 3n]) {
+        await expect(post(next, 3, version))
+          .to.be.revertedWithCustomError(next.shards, "WrongVersion")
+          .withArgs(version, 2n);
+      }
+
+      const third = await prepare(next);
+      await third.shards.adopt(1, [5]);
+      await third.groupKeys.takeOver();
+      await expect(post(third, 4, 1n)).to.emit(third.shards, "MapRotated");
+    });
+
     it("end a copied version of a shard map that two newer ones have replaced", async () => {
       const { from, next } = await loadFixture(prepared);
       await rotate(from, 4n);

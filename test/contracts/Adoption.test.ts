@@ -345,6 +345,16 @@ describe("a mesh that moves to other contracts", () => {
       await expect(next.revocations.adopt(0, 4)).to.be.revertedWithCustomError(next.registry, "MoveOver");
     });
 
+    it("accepts no invalidation of a shard map once either place has other keys", async () => {
+      for (const place of ["from", "next"] as const) {
+        const { from, next, [place]: changed } = await loadFixture(moved);
+        await install(changed, officeOf(changed, (await changed.groupKeys.epoch()) + 1n, 2n, ROOT_SECRET));
+        await from.shards.connect(from.registrar).invalidate(1, 0, 3);
+        await next.shards.adopt(1, [0]);
+        expect((await next.shards.mapOf(1, 0, 3)).invalidated, place).to.equal(false);
+      }
+    });
+
     it("separates a tenant's shard maps from those of a fleet with the same number at the old contracts", async () => {
       const { from, next } = await loadFixture(moved);
       const old = from.fleets.connect(from.registrar);

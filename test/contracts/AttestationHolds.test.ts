@@ -9,7 +9,7 @@ import { enforce, fullTable, logDeadlines, withLog } from "./attestation-log-fix
 import { FAR, connection, gasOf } from "./mesh.js";
 import { BATCH } from "./shard-map-fixture.js";
 
-const { ethers, networkHelpers } = connection;
+const { networkHelpers } = connection;
 const { loadFixture, time } = networkHelpers;
 
 const POLICY = "0x821901";
@@ -138,7 +138,10 @@ describe("the AttestationLog's decision on attested validators", () => {
     await expect(decide(1, sign(1, 1)))
       .to.emit(log, "ValidatorFleetChanged")
       .withArgs(1);
-    await expect(decide(0, sign(0, 1)), "an earlier decision").to.revert(ethers);
+    await expect(decide(0, sign(0, 1)), "an earlier decision").to.be.revertedWithCustomError(
+      log,
+      "InvalidSwarmSignature",
+    );
     expect(await log.validatorFleet()).to.equal(1n);
     await decide(0, sign(0, 2));
     expect([await log.validatorFleet(), await log.decisions()]).to.deep.equal([0n, 2n]);

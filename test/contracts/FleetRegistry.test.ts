@@ -3,8 +3,7 @@ import { AbiCoder, dataSlice, getBytes, keccak256, type ParamType } from "ethers
 
 import { MAXIMUM_BATCHES } from "../../src/base/ledger/release.js";
 import { mappingSlot } from "../../src/base/ledger/storage-layout.js";
-import { DrlTree } from "../../src/ca/core/drl-tree.js";
-import { MAXIMUM_INDEXES } from "../../src/committee/client/proposals/kinds/grant.js";
+import { DrlTree, MAXIMUM_INDEXES } from "../../src/ca/core/drl-tree.js";
 import { FAR, NO_SIGNATURE, SCOPES, addressBytes, connection, gasOf, opened, word, type Mesh } from "./mesh.js";
 
 const { ethers, networkHelpers } = connection;

@@ -206,6 +206,7 @@ describe("Measurement", () => {
     await refused(own.commitReport(0n, SALT), "NotThisEpoch", 0n, EPOCH);
     const { stranger } = mesh;
     await refused(measurement.connect(stranger).commitReport(EPOCH, SALT), "NotInOffice", stranger.address);
+    await refused(measurement.connect(stranger).revealReport(EPOCH, 1n, 1n, SALT), "NotInOffice", stranger.address);
 
     await own.commitReport(EPOCH, commitmentOf(member(mesh, 1).address, 1n, 1n));
     await refused(own.commitReport(EPOCH, SALT), "AlreadyDone", EPOCH, 1n);

@@ -4,7 +4,7 @@
 import { expect } from "chai";
 import { AbiCoder, concat, getBytes, id, keccak256, toUtf8Bytes } from "ethers";
 
-import { recoveryDigest } from "../../src/committee/client/mesh/recovery.js";
+import { recoveryDigest } from "../../src/operator/mesh/recovery.js";
 import { RECOVERY_SLOTS, stolenGeneration } from "../../src/base/ledger/storage-layout.js";
 import { domainSeparator } from "../../src/base/statements/eip712.js";
 import { Generations__factory, Recovery__factory } from "../../typechain-types/index.js";

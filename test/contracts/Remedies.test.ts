@@ -63,6 +63,21 @@ async function rightsOf(mesh: Mesh, account: Signer): Promise<string[]> {
 }
 const ALL = ["append", "offer", "hold", "release", "rotate", "invalidate", "limit", "holder"];
 
+describe("a cancellation, a transfer and a removal", () => {
+  it("are refused with the swarm's signature over another statement", async () => {
+    const mesh = await loadFixture(used);
+    const { fleets, registry } = mesh;
+    const other = await mesh.swarmSign(fleets, "GrantCancellation", { grantId: 2n, expiry: FAR });
+    for (const send of [
+      () => fleets.cancelGrant(1, FAR, other),
+      () => fleets.transferFleet(1, 2, SCOPES, POLICY, 0, FAR, other),
+      () => registry.remove(mesh.members[0] as Signer, ZeroAddress, FAR, other),
+    ]) {
+      await expect(send()).to.be.revertedWithCustomError(fleets, "InvalidSwarmSignature");
+    }
+  });
+});
+
 describe("a cancelled grant", () => {
   it("leaves its registrar no right, and its devices as they are", async () => {
     const mesh = await loadFixture(used);
@@ -195,6 +210,21 @@ describe("a move of the mesh", () => {
     await next.revocations.adopt(0, 1);
     await next.shards.adopt(1, [0]);
     expect([await next.revocations.held(0), await next.revocations.revoked(0)]).to.deep.equal([4n, 18n]);
+    expect((await next.shards.mapOf(1, 0, 3)).invalidated).to.equal(false);
+  });
+
+  it("takes no hold or restriction from a registrar that handed its fleet over, from a day after the move", async () => {
+    const mesh = await loadFixture(used);
+    const next = await move(mesh);
+    await next.fleets.connect(mesh.registrar).offerFleet(1, mesh.stranger);
+    await next.fleets.connect(mesh.stranger).takeFleet(1, 2, SCOPES, POLICY);
+    expect(await next.fleets.trustsFormerRegistrars(), "for the late holds of other tenants").to.equal(true);
+    await time.increase(DAY);
+    await mesh.revocations.connect(mesh.registrar).hold(FIRST_BATCH, [0], [8n]);
+    await mesh.shards.connect(mesh.registrar).invalidate(1, 0, 3);
+    await next.revocations.adopt(0, 1);
+    await next.shards.adopt(1, [0]);
+    expect(await next.revocations.held(0)).to.equal(4n);
     expect((await next.shards.mapOf(1, 0, 3)).invalidated).to.equal(false);
   });
 

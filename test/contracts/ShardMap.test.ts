@@ -137,6 +137,19 @@ describe("ShardMap", () => {
       expect(await mesh.shards.latestVersion(1, 0)).to.equal(1n);
     });
 
+    it("of one device, like its limit and its role as a holder, is refused without authority over that device", async () => {
+      const { mesh, now } = await loadFixture(withMap);
+      const shards = mesh.shards.connect(mesh.registrar);
+      const refused = (sent: Promise<unknown>, error: string) =>
+        expect(sent).to.be.revertedWithCustomError(shards, error);
+      await refused(shards.connect(mesh.stranger).rotateDevice(BATCH, 5, current(now), HOLDERS), "NotRegistrar");
+      await refused(shards.limitDevice(BATCH, 300, now + DAY), "NotInBatch");
+      await refused(shards.removeHolder(BATCH, 300), "NotInBatch");
+      await time.increaseTo(FAR + 1n);
+      await refused(shards.rotateDevice(BATCH, 5, current(FAR, { validUntil: FAR + DAY }), HOLDERS), "GrantExpired");
+      await refused(shards.addHolder(BATCH, 5, word(8), "gate.example:7443"), "GrantExpired");
+    });
+
     it("of one device is separate from its fleet's", async () => {
       const { mesh, now } = await loadFixture(withMap);
       const shards = mesh.shards.connect(mesh.registrar);

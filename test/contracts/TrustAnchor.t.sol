@@ -5,6 +5,10 @@ import {TrustAnchor} from "../../contracts/TrustAnchor.sol";
 import {ITrustAnchor} from "../../contracts/interfaces/ITrustAnchor.sol";
 import {CHEATS} from "./Cheats.sol";
 
+/// @dev The base point of P-256.
+bytes32 constant X = 0x6b17d1f2e12c4247f8bce6e563a440f277037d812deb33a0f4a13945d898c296;
+bytes32 constant Y = 0x4fe342e2fe1a7f9b8ee7eb4a7c0f9e162bce33576b315ececbb6406837bf51f5;
+
 /// @notice An anchor with an accepted genesis that names any successor.
 contract FormerAnchor {
     bytes32 public immutable meshId;
@@ -19,6 +23,10 @@ contract FormerAnchor {
 
     function name(address anchor) external {
         _next = ITrustAnchor.Successor(block.chainid, anchor, meshId, type(uint64).max);
+    }
+
+    function rootKey() external pure returns (bytes32, bytes32) {
+        return (X, Y);
     }
 
     function successor() external view returns (ITrustAnchor.Successor memory) {
@@ -36,10 +44,6 @@ contract FormerAnchor {
 
 /// @notice A fork of the chain during a move: both deployments exist under another chain id.
 contract MovesTest {
-    /// @dev The base point of P-256.
-    bytes32 private constant X = 0x6b17d1f2e12c4247f8bce6e563a440f277037d812deb33a0f4a13945d898c296;
-    bytes32 private constant Y = 0x4fe342e2fe1a7f9b8ee7eb4a7c0f9e162bce33576b315ececbb6406837bf51f5;
-
     function test_aForkTakesTheMoveAlongAndSharesNoSignatures() public {
         FormerAnchor former = new FormerAnchor(keccak256(abi.encode(X, Y, bytes32(0))));
         TrustAnchor anchor = new TrustAnchor(X, Y, 0, ITrustAnchor(address(former)));

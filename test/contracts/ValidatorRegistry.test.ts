@@ -242,6 +242,16 @@ describe("ValidatorRegistry", () => {
         .withArgs(member(mesh, 0).address, await mesh.registry.getAddress());
     });
 
+    it("is refused after the grant's expiry, even if the swarm's signature is still valid", async () => {
+      const mesh = await loadFixture(withGateways);
+      const terms = { account: addressBytes(mesh.stranger.address), index: 1, expiry: FAR + 100n };
+      const signature = await mesh.swarmSign(mesh.registry, "DeviceAdmission", terms);
+      await time.setNextBlockTimestamp(FAR + 1n);
+      await expect(mesh.registry.connect(mesh.stranger).admitDevice(GATEWAYS, 1, terms.expiry, signature))
+        .to.be.revertedWithCustomError(mesh.fleets, "GrantExpired")
+        .withArgs(FAR, FAR + 1n);
+    });
+
     it("is the only way to an operator of this form, which is otherwise refused", async () => {
       const mesh = await loadFixture(opened);
       const { address } = mesh.stranger;

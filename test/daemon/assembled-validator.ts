@@ -18,7 +18,7 @@ import { UNHURRIED } from "../base/net/unhurried.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
 import { TEST_MESH } from "../base/runtime/test-mesh-file.js";
 import { NOW, meshId } from "../ca/core/fixtures.js";
-import { context as ofEst } from "../ca/node/est/est-world.js";
+import { context as ofEst } from "../est/node/est-world.js";
 import { meshContext } from "../../src/committee/node/mesh-context.js";
 
 const PASSPHRASE = "the passphrase of a test";
@@ -49,7 +49,17 @@ export async function assembledValidator() {
   const context = meshContext(meshId, mesh.chainId, ofEst.addresses, ofEst.places, COMPANION);
   const identity = keys.tls;
   const parts = await assemble({
-    host: { folder, identity, listen: ANY_PORT, mesh, projection, clock, log, atEnd: (step) => steps.push(step) },
+    host: {
+      witnessed: (time) => time,
+      folder,
+      identity,
+      listen: ANY_PORT,
+      mesh,
+      projection,
+      clock,
+      log,
+      atEnd: (step) => steps.push(step),
+    },
     keys,
     settings,
     signingStatus: status,
@@ -59,7 +69,7 @@ export async function assembledValidator() {
     onShown: () => undefined,
     reachLedger: async () => ({
       context,
-      source: { endpoints: [{}] } as never,
+      source: { endpoint: {} } as never,
       sender: { address: keys.wallet.address } as never,
     }),
   });
@@ -78,6 +88,7 @@ export async function assembledValidator() {
   steps.push(() => listening.close());
   await listening.open({
     ...parts.stores,
+    files: parts.ca.files,
     settings,
     identity,
     routes: routes.map(watched),

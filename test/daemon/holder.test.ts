@@ -202,7 +202,7 @@ describe("a gateway as a shard holder", () => {
     holder = await start();
     // From now on the holder gets no events, until the ledger has refused it twice.
     let refused = 0;
-    proxy.refuse = ({ method }) => (method === "eth_getLogs" && refused++ < 2 ? "hang up" : undefined);
+    proxy.refuse = ({ method }) => (method === "eth_getBlockReceipts" && refused++ < 2 ? "hang up" : undefined);
     expect((await holders.sample(holders.list[0]!, NAME, [])).count).to.equal(1);
     expect(refused).to.be.above(2);
     proxy.refuse = () => undefined;
@@ -212,9 +212,11 @@ describe("a gateway as a shard holder", () => {
     await holder.stop();
     await proxy.stop();
     let say: (line: string) => void = () => undefined;
-    const said = new Promise<string>((resolve) => (say = resolve));
+    const lines: string[] = [];
+    const said = new Promise<string>((resolve) => (say = (line) => void (lines.push(line) === 2 && resolve(line))));
     const starting = start(createLogger({ name: "holder", destination: { write: (line) => say(line) } }));
     expect(await said).to.include("waiting for the ledger");
+    expect(lines[0]).to.include(`the ledger endpoint ${proxy.url} is unreachable`);
     await proxy.start();
     holder = await starting;
   });

@@ -206,7 +206,9 @@ describe("the ports of a validator", () => {
     const client = await connect(await member());
     validator.status.isCatchingUp = true;
     const outcomes = { ...MEMBER, validator: "ledger-away", voter: "ledger-away", member: "ledger-away" };
-    await expectOutcomes(client, outcomes).finally(() => (validator.status.isCatchingUp = false));
+    // registrars.test.ts shows that the routes of registrars are closed too.
+    const routes = ON_MAIN.filter(([, { authority }]) => authority !== "registrar");
+    await expectOutcomes(client, outcomes, routes).finally(() => (validator.status.isCatchingUp = false));
   });
 
   it("take a validator's capacity from a connection whose owner is removed", async () => {

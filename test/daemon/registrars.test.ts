@@ -4,14 +4,20 @@ import { expect } from "chai";
 import { Wallet, getBytes, sha256 } from "ethers";
 
 import { toBytes } from "../../src/base/crypto/bytes.js";
+import { encodeFactoryKeys, encodeFactoryPage } from "../../src/ca/core/names/factory-keys.js";
 import { encodeCbor } from "../../src/base/encoding/cbor.js";
 import { type Client, type Trust, createClient } from "../../src/base/net/client.js";
 import { statementDigest } from "../../src/base/statements/eip712.js";
-import { encodeCodeList, encodeEnrolmentCodes } from "../../src/ca/core/est/enrolment-codes.js";
-import { encodeHostNameRule, encodeHostNames } from "../../src/ca/core/est/host-name-rule.js";
+import { encodeCodeList, encodeEnrolmentCodes } from "../../src/ca/core/enrolment-codes.js";
+import { encodeHostNameRule, encodeHostNames } from "../../src/ca/core/names/host-name-rule.js";
 import { encodeFleetIssuer, fleetIssuerDigest } from "../../src/ca/core/issuer/fleet-issuer.js";
 import { encodeKeyList, encodePreSharedKeys, encodeRevokeRequest } from "../../src/ca/core/messages.js";
-import { encodeSerialPage, encodeSerials } from "../../src/ca/core/names/serial-page.js";
+import {
+  encodeDevicePage,
+  encodePageValues,
+  COMMON_NAMES,
+  LATE_RENEWALS,
+} from "../../src/ca/core/names/device-page.js";
 import { preSharedKeyIdentity } from "../../src/ca/core/pre-shared-key.js";
 import { encodeRecordQuery } from "../../src/ca/record/pages.js";
 import { encodeTrialRequest } from "../../src/attestation/core/policy-trial.js";
@@ -46,8 +52,16 @@ function requestsBy(wallet: Wallet, { context, parts }: AssembledValidator): Rec
   const codes = [{ index, codeHash: KEY, keyHash: KEY, deviceClass: 0, scope: "grp:a" }];
   const [names, serials] = [
     { allowed: [], dropsOthers: true },
-    { page: 0, serials: ["a1"] },
+    { page: 0, values: ["17"] },
   ];
+  const factory = {
+    page: serials.page,
+    deviceClass: 0,
+    scope: "grp:city",
+    certifies: 0,
+    needsLabel: false,
+    keyHashes: [KEY],
+  };
   const choice = { fleetId, issued, issuer: "ed25519", uriName: false } as const;
   const map = { fleetId, subject: 0, version: 1 };
   const query = { view: "last", from: index, to: index + 1, since: 0, serial: null } as const;
@@ -65,7 +79,14 @@ function requestsBy(wallet: Wallet, { context, parts }: AssembledValidator): Rec
       signature: sign(fleets, "EnrolmentCodes", { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry }),
     }),
     "/v1/host-names": encodeHostNameRule({ ...names, ...ofRule(encodeHostNames(names)) }),
-    "/v1/serials": encodeCbor([encodeSerialPage({ ...serials, ...ofRule(encodeSerials(serials)) })]),
+    "/v1/serials": encodeCbor([encodeDevicePage({ ...serials, ...ofRule(encodePageValues(serials)) })]),
+    "/v1/common-names": encodeCbor([
+      encodeDevicePage({ ...serials, ...ofRule(encodePageValues(serials, COMMON_NAMES)) }),
+    ]),
+    "/v1/late-renewals": encodeCbor([
+      encodeDevicePage({ ...serials, ...ofRule(encodePageValues(serials, LATE_RENEWALS)) }),
+    ]),
+    "/v1/factory-keys": encodeCbor([encodeFactoryPage({ ...factory, ...ofRule(encodeFactoryKeys(factory)) })]),
     "/v1/fleet-issuers": encodeFleetIssuer({ ...choice, signature: signed(fleetIssuerDigest(fleets, choice)) }),
     "/v1/issued": encodeRecordQuery({
       ...query,
@@ -131,13 +152,26 @@ describe("the routes of registrars", () => {
   const PATHS = Object.entries(ROUTE_TABLE)
     .filter(([name, { authority }]) => authority === "registrar" || name === "POST /v1/revoke")
     .map(([name]) => name.replace("POST ", ""));
+
+  it("obey nobody by a stored state, in which a former registrar may still have its fleet", async () => {
+    validator.status.isCatchingUp = true;
+    const client = connect();
+    for (const [path, body] of Object.entries(requestsBy(owner, validator))) {
+      // A revocation needs a signature, which such a validator refuses anyway.
+      if (path === "/v1/revoke") continue;
+      expect(await codeOf(client.request({ method: "POST", path, body })), path).to.equal("ledger-away");
+    }
+  });
+
   const ENDS = {
     "its fleet is transferred": () => transferFleet(validator.projection, fleetId, other.address),
     "its grant is cancelled": () => callers.apply("fleets", "GrantCancelled", { grantId: 1n }),
   };
+  it("serve no registrar of another fleet", async () => {
+    expect(await openTo(other)).to.deep.equal([]);
+  });
   for (const [name, end] of Object.entries(ENDS)) {
     it(`serve a registrar, and a connection with its pre-shared key, until ${name}`, async () => {
-      expect(await openTo(other)).to.deep.equal([]);
       expect(await openTo(owner)).to.have.members(PATHS);
       const device = connect({
         kind: "psk",

@@ -6,6 +6,8 @@ import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 
 import { readPassphrase } from "../../src/base/runtime/passphrase.js";
+import { CHAIN_PARAMETERS, CHAINS } from "../../src/committee/client/chains.js";
+import { headWarningTime } from "../../src/daemon/state-metrics.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { run, withTool } from "../tools.js";
 
@@ -44,8 +46,10 @@ describe("files for operators", () => {
   it("start commands with existing options, including all required ones", () => {
     const manual = read(root, "docs", "commands.md");
     const general = manual.slice(0, manual.indexOf("## swarmkeep"));
-    for (const file of readdirSync(systemd)) {
-      const started = /^ExecStart=\/usr\/bin\/env (?:\w+=\S+ )?(swarmkeep [a-z ]+) (--.+)$/m.exec(read(systemd, file));
+    for (const file of readdirSync(systemd).filter((name) => name.endsWith(".service"))) {
+      const started = /^ExecStart=\/usr\/bin\/env (?:\w+=\S+ )?(swarmkeep [a-z -]+?) (--.+)$/m.exec(
+        read(systemd, file),
+      );
       const [, command = "", options = ""] = started ?? [];
       const section = new RegExp(`^##+ ${command}\n([^#]+)`, "m").exec(manual)?.[1] ?? "";
       expect(section, `${file}: ${command}`).not.to.equal("");
@@ -65,7 +69,7 @@ describe("files for operators", () => {
   it("use only specifiers that systemd 249 has", () => {
     for (const file of readdirSync(systemd)) {
       // %d, the folder of credentials, came with 251.
-      expect(["%h", "%S", "%t"], file).to.include.members(read(systemd, file).match(/%./g) ?? []);
+      expect(["%h", "%i", "%S", "%t"], file).to.include.members(read(systemd, file).match(/%./g) ?? []);
     }
   });
 
@@ -97,6 +101,36 @@ describe("files for operators", () => {
   });
 
   withTool("promtool", "Prometheus", () => {
+    it("alert before a head expires on every preset, and not while the next one may still become final", async () => {
+      const tests = Object.entries(CHAIN_PARAMETERS).map(
+        ([name, { tickSeconds, headSeconds, headLifetimeSeconds }]) => {
+          const finality = Object.entries(CHAINS).find(([known]) => known === name)?.[1].pace.finalitySeconds ?? 3;
+          const overdue = headWarningTime({ issued: 0, expires: headLifetimeSeconds }, headSeconds);
+          const firing = (time: number, value: number) => ({
+            expr: 'count(ALERTS{alertname="SwarmkeepHeadExpiring", alertstate="firing"}) or vector(0)',
+            eval_time: `${time}s`,
+            exp_samples: [{ labels: "{}", value }],
+          });
+          return {
+            name,
+            interval: "10s",
+            input_series: [{ series: "swarmkeep_head_warning_timestamp_seconds", values: String(overdue) }],
+            promql_expr_test: [
+              firing(headSeconds + tickSeconds + finality, 0),
+              firing(Math.floor(0.8 * headLifetimeSeconds), 1),
+            ],
+          };
+        },
+      );
+      const file = join(await scratchFolder(), "presets.json");
+      writeFileSync(
+        file,
+        JSON.stringify({ rule_files: [join(monitoring, "alerts.yml")], evaluation_interval: "10s", tests }),
+      );
+      const { code, stdout, stderr } = await run("promtool", ["test", "rules", file], undefined, 120);
+      expect(code, `${stdout}${stderr}`).to.equal(0);
+    });
+
     it("alert for each fault, and for no other state", async () => {
       const files = ["alerts.test.yml", "fleet-alerts.test.yml"].map((name) => join(monitoring, name));
       const { code, stdout, stderr } = await run("promtool", ["test", "rules", ...files], undefined, 120);

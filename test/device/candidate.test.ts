@@ -2,8 +2,8 @@
 import { expect } from "chai";
 import { getBytes } from "ethers";
 
-import type { SignedAdmission } from "../../src/ca/client/device/candidacy.js";
-import type { Provisioning } from "../../src/ca/client/device/provisioning.js";
+import type { SignedAdmission } from "../../src/device/certificates/candidacy.js";
+import type { Provisioning } from "../../src/ca/client/provisioning/provisioning.js";
 import type { TransactionSender } from "../../src/base/ledger/sender.js";
 import { applyAsCandidate } from "../../src/device/candidate.js";
 import { nobleBls } from "../../src/base/crypto/bls.js";

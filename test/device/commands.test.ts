@@ -15,13 +15,18 @@ import { requestedNames } from "../../src/ca/core/x509/csr-names.js";
 import { verifyCertificateRequest } from "../../src/ca/core/x509/pkcs10.js";
 import { nobleSignatures } from "../../src/base/encoding/signatures.js";
 import { PRE_SHARED_KEY_LENGTH, preSharedKeyIdentity } from "../../src/ca/core/pre-shared-key.js";
-import { type DeviceSecret, readShardRoot, sealShardRoot, writeDelivery } from "../../src/ca/client/device/keystore.js";
+import {
+  type DeviceSecret,
+  readShardRoot,
+  sealShardRoot,
+  writeDelivery,
+} from "../../src/ca/client/provisioning/keystore.js";
 import { initDevice } from "../../src/device/open.js";
-import { encodeProvisioning } from "../../src/ca/client/device/provisioning.js";
-import { EXCLUSION_FILE, shardStanding } from "../../src/shards/client/device/shard-exclusion.js";
+import { encodeProvisioning } from "../../src/ca/client/provisioning/provisioning.js";
+import { EXCLUSION_FILE, shardStanding } from "../../src/device/shards/shard-exclusion.js";
 import { LIGHT_KDF, openSealer } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
-import { generateDeviceKey } from "../../src/ca/client/device/identity.js";
+import { generateDeviceKey } from "../../src/ca/client/provisioning/identity.js";
 import { meshId } from "../ca/core/fixtures.js";
 import { answered } from "../cli/at-terminal.js";
 import { EXIT } from "../cli/command-line.js";
@@ -279,6 +284,11 @@ describe("commands of a device", function () {
       running.kill("SIGTERM");
     }
     expect(await once(running, "close")).to.deep.equal([0, null]);
+    const quiet = `${out}-quiet`;
+    expect(await succeed(["device", "run", "--out", quiet, "--once", "--no-crl"])).to.equal(
+      `tls.key, ca.crt, tls.crt in ${quiet}`,
+    );
+    await fail(["device", "run", "--out", out, "--mirror", "no address"], 2, "bad-mirror");
     await fail(["device", "run", "--out", out, "--interval", "often"], 2, "bad-duration");
     const once256 = ["device", "run", "--out", out, "--once", "--issuer"];
     await fail([...once256, "rsa"], 2, "bad-choice");

@@ -1,18 +1,18 @@
 /** A device of the test mesh, in a separate folder. */
 import { expect } from "chai";
 
-import { type Agent, createAgent } from "../../src/device/agent.js";
-import { generateDeviceKey } from "../../src/ca/client/device/identity.js";
+import { type Agent, type AgentOptions, createAgent } from "../../src/device/agent.js";
+import { generateDeviceKey } from "../../src/ca/client/provisioning/identity.js";
 import {
   type DeviceSecret,
   type SealedKeystore,
   createSealedKeystore,
   openSealedKeystore,
-} from "../../src/ca/client/device/keystore.js";
-import type { Nearby } from "../../src/ca/nearby/nearby.js";
+} from "../../src/ca/client/provisioning/keystore.js";
+import type { Nearby } from "../../src/device/nearby/nearby.js";
 import { withStoredEvidence } from "../../src/device/open.js";
-import type { Provisioning } from "../../src/ca/client/device/provisioning.js";
-import { type DeviceStore, createDeviceStore, openDeviceStore } from "../../src/ca/client/device/store.js";
+import type { Provisioning } from "../../src/ca/client/provisioning/provisioning.js";
+import { type DeviceStore, createDeviceStore, openDeviceStore } from "../../src/device/store.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
@@ -59,6 +59,7 @@ export async function openTestDevice(
   path: string,
   transport = mesh.transport,
   nearby?: Nearby,
+  more: Pick<AgentOptions, "mirrors" | "onWarning"> = {},
 ): Promise<TestDevice> {
   const store = await openDeviceStore(path);
   const machine = withStoredEvidence(store, await openSealedKeystore(store.folder, PASSPHRASE));
@@ -67,7 +68,7 @@ export async function openTestDevice(
     path,
     store,
     keystore: machine.keystore,
-    agent: await createAgent({ store, ...machine, transport, nearby, checks, clock, random: () => 0.5 }),
+    agent: await createAgent({ store, ...machine, ...more, transport, nearby, checks, clock, random: () => 0.5 }),
   };
 }
 

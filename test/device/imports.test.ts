@@ -38,6 +38,7 @@ describe("the agent of a device", () => {
       "p-limit",
       "shamir-secret-sharing",
       "sodium-native",
+      "valibot",
     ]);
   });
 
@@ -47,7 +48,8 @@ describe("the agent of a device", () => {
     packagesOf(entry, seen);
     const paths = [...seen].map((file) => file.slice(source.length + 1));
     expect(paths).to.include("device/agent.ts");
-    const foreign = /^(cli|daemon|demo|explorer|local|custody)\/|^\w+\/(cli|ledger|node|store)\/|\/registrar\//;
+    const foreign =
+      /^(cli|commands|terminal|fleet|operator|daemon|demo|explorer|local|custody)\/|^\w+\/(ledger|node|store)\/|\/registrar\//;
     expect(paths.filter((path) => foreign.test(path))).to.deep.equal([]);
   });
 });

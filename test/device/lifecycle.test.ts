@@ -5,7 +5,7 @@ import { decodeDrlProof } from "../../src/ca/core/drl.js";
 import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
 import { HeadMemory } from "../../src/ca/core/head-memory.js";
 import { verifyPresentation } from "../../src/ca/core/verify.js";
-import { backoffMilliseconds, renewalTime } from "../../src/ca/client/device/backoff.js";
+import { backoffMilliseconds, renewalTime } from "../../src/device/mesh/backoff.js";
 import { COSE_ALG, KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "./device-fixture.js";

@@ -1,6 +1,6 @@
 /**
- * A small mesh in one process, with real shares from a dealer. Its validators follow section 7 of docs/protocol.md, or
- * deviate from it as a test specifies.
+ * A small mesh in one process, with real shares from a dealer. Its validators follow section 7 of
+ * docs/protocol/certificates.md, or deviate from it as a test specifies.
  */
 import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign, type KeyObject } from "node:crypto";
 
@@ -8,6 +8,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { hexlify, solidityPacked } from "ethers";
 
 import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
+import { answerTime } from "../../src/ca/core/signed-time.js";
 import { committeeListPayload, committeeListToSign, encodeCommitteeList } from "../../src/ca/core/committee-list.js";
 import {
   type DrlHead,
@@ -29,9 +30,9 @@ import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
 import { memberCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
 import { FrostNonces, type NonceCommitment, aggregateShares } from "../../src/base/crypto/frost.js";
 import { combinePartials } from "../../src/base/crypto/threshold-bls.js";
-import { type DeviceSecret, manifestKeyOf } from "../../src/ca/client/device/keystore.js";
-import type { Transport } from "../../src/ca/client/device/transport.js";
-import type { Provisioning } from "../../src/ca/client/device/provisioning.js";
+import { type DeviceSecret, manifestKeyOf } from "../../src/ca/client/provisioning/keystore.js";
+import type { Transport } from "../../src/device/mesh/transport.js";
+import type { Provisioning } from "../../src/ca/client/provisioning/provisioning.js";
 import type { Trust } from "../../src/base/net/client.js";
 import { overloaded } from "../../src/base/net/server-errors.js";
 import { judgeAlsoLate } from "../../src/ca/node/issuing/late-repeats.js";
@@ -53,10 +54,10 @@ import { SHARD_PATH } from "../../src/shards/core/paths.js";
 import { crlEntries } from "../../src/ca/core/crl.js";
 import { coseStatementDigest, evidenceDigest, evidenceDomain, frostDigest } from "../../src/committee/core/evidence.js";
 import type { IssuanceLedger } from "../../src/ca/core/issuance-rules.js";
-import { judgeIssuance } from "../../src/ca/core/issuance.js";
+import { type IssuanceTrust, judgeIssuance } from "../../src/ca/core/issuance.js";
 import { indexOfIdentity, validatorPreSharedKey } from "../../src/ca/core/pre-shared-key.js";
 import { revocationDigest, revocationEntries } from "../../src/ca/core/revocation.js";
-import { SessionBook } from "../../src/committee/core/sessions.js";
+import { SessionStore } from "../../src/committee/core/sessions.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import type { Clock } from "../../src/base/runtime/clock.js";
 import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
@@ -66,6 +67,14 @@ import { sharedKeys } from "../custody/core/shared-key-fixture.js";
 import * as certificates from "../ca/core/fixtures.js";
 import { type TestFleet, ledgerEvent, registerFleet } from "../base/ledger/support/events.js";
 import type { LedgerEvent } from "../../src/base/ledger/events.js";
+import { decodeX509Certificate } from "../../src/base/encoding/x509/x509.js";
+import { createCrossCertificate } from "../../src/base/encoding/x509/x509-root.js";
+import {
+  type RootHistoryFields,
+  encodeHistoryBody,
+  encodeRootHistory,
+  historyToSign,
+} from "../../src/ca/core/roots/root-history.js";
 import { toHex0x } from "../../src/base/encoding/hex.js";
 import { publicKeyStruct } from "../../src/base/ledger/points.js";
 import { Projection } from "../../src/base/ledger/projection.js";
@@ -147,9 +156,13 @@ export class Validator {
   holder: ((call: Call) => Promise<Uint8Array> | Uint8Array) | undefined;
   /** Handler of the paths of anonymous credentials, if a test has one. */
   credentials: ((call: Call) => Promise<Uint8Array>) | undefined;
+  /** Handler of renewals through one member (`coordinators.ts`). Without it, the validator is one of Swarmkeep 0.3.0. */
+  coordinator: ((call: Call) => Promise<Uint8Array>) | undefined;
   readonly signed = new Map<string, Uint8Array>();
   readonly preSharedKeys = new Map<string, Uint8Array>();
   submitted = 0;
+  /** Seconds that it adds to the time that it signs. */
+  timeError = 0;
   readonly #mesh: TestMesh;
   readonly #sessions = this.#newSessions();
 
@@ -165,8 +178,8 @@ export class Validator {
     this.pin = new Uint8Array(createHash("sha256").update(this.spki).digest());
   }
 
-  #newSessions(): SessionBook<FrostNonces> {
-    return new SessionBook<FrostNonces>({
+  #newSessions(): SessionStore<FrostNonces> {
+    return new SessionStore<FrostNonces>({
       randomId: () => new Uint8Array(randomBytes(16)),
       nowMilliseconds: () => Date.now(),
       wipe: (nonces) => nonces.discard(),
@@ -183,7 +196,8 @@ export class Validator {
     const [path = "", search] = asked.path.split("?");
     const parameter = new URLSearchParams(search).get(AHEAD) ?? undefined;
     const ahead = this.isOfFirstRelease ? undefined : parameter;
-    const call = parameter === undefined ? asked : { ...asked, path };
+    const call =
+      parameter === undefined && path !== CA_PATH.bundle && path !== CA_PATH.crl ? asked : { ...asked, path };
     this.calls.push(call.path);
     this.onCall(call);
     if (this.misbehaviour === "overloaded" && call.path === CA_PATH.issue) throw overloaded(200);
@@ -221,6 +235,10 @@ export class Validator {
     }
     if (call.path === CA_PATH.issue) return { body: this.#issue(call, ahead) };
     if (call.path === PATH.frostSign) return { body: this.#frostSign(call.body) };
+    if (call.path === CA_PATH.time) {
+      const time = Math.floor(this.#mesh.clock.now() / 1000) + this.timeError;
+      return { body: answerTime(call.body, externalAad, time, (one) => this.#partial(one, sha256(one)).partial) };
+    }
     if (call.path === CA_PATH.revoke) return { body: this.#revoke(call) };
     if (call.path === CA_PATH.revocations) return { body: this.#submit(call.body) };
     throw refused("not-found", `nothing is at ${call.path}`, {});
@@ -238,8 +256,9 @@ export class Validator {
     const index = pskIdentity === undefined ? undefined : indexOfIdentity(meshId, pskIdentity);
     const device = index === undefined ? undefined : { index, by: "pre-shared-key" as const };
     const now = Math.floor(mesh.clock.now() / 1000);
-    const trust = { ...mesh.trust, meshId };
-    const judge = (ledger: IssuanceLedger) => judgeIssuance(body, trust, ledger, { binding, device }, now, checks);
+    const trust = { ...mesh.trust, meshId, namingOf: mesh.namingOf };
+    const channel = { binding, device, takesCommonName: true };
+    const judge = (ledger: IssuanceLedger) => judgeIssuance(body, trust, ledger, channel, now, checks);
     const { order, lateness } = judgeAlsoLate(judge, mesh.ledger(body));
     const { message, x509: tbs, algorithm, serial } = order;
     const slot = `${serial.index}/${serial.period}/${serial.k}`;
@@ -268,6 +287,10 @@ export class Validator {
 
   /** Handles the same requests as `handle`, and those of `holder`. */
   async answer(call: Call): Promise<Result> {
+    if (this.coordinator !== undefined && call.path === CA_PATH.renew) {
+      this.calls.push(call.path);
+      return { body: await this.coordinator(call) };
+    }
     if (this.credentials !== undefined && call.path.startsWith(ATTESTATION_PATH.credential)) {
       this.calls.push(call.path);
       return { body: await this.credentials(call) };
@@ -409,11 +432,13 @@ export class TestMesh {
   readonly asked: number[] = [];
   #ownCertificate: { readonly bundle: Uint8Array; readonly certificate: Uint8Array } | undefined;
   offersX509 = true;
+  namingOf: IssuanceTrust["namingOf"];
   joinMethods: number = JOIN_METHOD.identityKey | JOIN_METHOD.preSharedKey | JOIN_METHOD.csr;
   /** The appraisal policy of all fleets, encoded. */
   appraisal: Uint8Array | undefined;
   /** Batches by the hexadecimal digits of their root. */
   readonly #batches = new Map<string, TestFleet>();
+  readonly #listedSince = new Map<number, number>();
   readonly #crls = new Map<number, Uint8Array>();
   #root = new Uint8Array();
   #tick = 1;
@@ -520,6 +545,30 @@ export class TestMesh {
       committeeList: without === "list" ? undefined : encodeCommitteeList(payload, signature),
       successions: without === "link" ? undefined : [link],
     });
+  }
+
+  /** Continues under another certificate of the root. */
+  async changeRoot(
+    step: RootHistoryFields["steps"][number],
+    { sign }: certificates.Holder,
+    overlapUntil = 0,
+  ): Promise<void> {
+    const before = decodeBundle(this.bundle);
+    const formerCross = overlapUntil === 0 ? null : (before.crossCertificates[0] as Uint8Array);
+    const body = encodeHistoryBody({
+      generation: 1,
+      sequence: 3,
+      steps: [step],
+      earlier: [],
+      overlapUntil,
+      formerCross,
+    });
+    const rootHistory = encodeRootHistory(body, this.#signByEd25519(historyToSign(body, this.#root, externalAad)));
+    const root = step.certificate;
+    const terms = { ...decodeX509Certificate(root, "root"), root, facts: { ...facts, keys: this.trust.keys }, sign };
+    this.bundles.push(
+      encodeBundle({ ...before, rootHistory, crossCertificates: [await createCrossCertificate(terms)] }),
+    );
   }
 
   /** Continues with the keys of `rekeyedBundle`. */
@@ -677,9 +726,16 @@ export class TestMesh {
     if (known !== undefined) return known;
     const issued = Math.floor(this.clock.now() / 1000);
     const times = { certificatePeriodSeconds: PERIOD_SECONDS, headLifetimeSeconds: HEAD_SECONDS };
+    for (const index of this.revoked) if (!this.#listedSince.has(index)) this.#listedSince.set(index, issued);
     const listed = [...this.revoked]
       .sort((a, b) => a - b)
-      .map((index) => ({ index, since: issued, held: false, maximumLifetime: LIFETIME_SECONDS, quota: QUOTA }));
+      .map((index) => ({
+        index,
+        since: this.#listedSince.get(index) as number,
+        held: false,
+        maximumLifetime: LIFETIME_SECONDS,
+        quota: QUOTA,
+      }));
     const entries = crlEntries(meshId, listed, issued, times);
     const fields = { number: this.headNumber, base: undefined, thisUpdate: issued, nextUpdate: issued + HEAD_SECONDS };
     const tbs = crlToSign({ ...fields, entries }, meshAuthority(this.authority));

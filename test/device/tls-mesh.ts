@@ -53,6 +53,8 @@ function routesOf(validator: Validator): Route[] {
     route("GET", `${ATTESTATION_PATH.appraisalPolicy}/:digest`),
     route("GET", `${CA_PATH.drlProof}/:index`),
     route("POST", CA_PATH.issue),
+    route("POST", CA_PATH.renew),
+    route("POST", CA_PATH.time),
     route("POST", PATH.frostSign),
     route("POST", CA_PATH.revoke),
     route("POST", CA_PATH.revocations),

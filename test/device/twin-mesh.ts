@@ -1,7 +1,7 @@
 /** The test mesh with a P-256 issuer whose keys are plain ones. */
 import { setImmediate } from "node:timers/promises";
 
-import type { Transport } from "../../src/ca/client/device/transport.js";
+import type { Transport } from "../../src/device/mesh/transport.js";
 import { CHAIN_PATH, type IssuerChain, createIssuerChain, leafIssuer } from "../../src/ca/core/issuer/chain.js";
 import { ISSUER_HEADER } from "../../src/ca/core/issuer/issuer-name.js";
 import { TWIN_PATH, crlTwinPath, decodeTwinRequest, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
@@ -63,7 +63,7 @@ export class TwinMesh {
     return {
       close: () => client.close(),
       request: async (request) => {
-        const { path, body } = request;
+        const [path, body] = [request.path.replace(/\?(roots|since)=.*/, ""), request.body];
         if (!/issuer\/|p256/.test(path)) {
           const named = path.startsWith(CA_PATH.issue) ? this.named.get(seat) : undefined;
           return { ...(await client.request(request)), headers: { [ISSUER_HEADER]: named } };

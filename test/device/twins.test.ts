@@ -10,13 +10,19 @@ import { expect } from "chai";
 
 import { parsePem, pem } from "../../src/base/encoding/pem.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
-import { generateDeviceKey } from "../../src/ca/client/device/identity.js";
+import { generateDeviceKey } from "../../src/ca/client/provisioning/identity.js";
 import { CHAIN_PATH, type CertifiedIssuer } from "../../src/ca/core/issuer/chain.js";
 import { TWIN_PATH, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
 import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
-import { DeviceTls, type IssuerName, peerDevice, tlsMaterial } from "../../src/device/tls.js";
-import { COMBINED_PEM, type TlsFolderOptions, keepTlsFolder, writeTlsFolder } from "../../src/device/tls-folder.js";
-import { pkcs12Form } from "../../src/device/tls-pkcs12.js";
+import { DeviceTls, type IssuerName, peerDevice, tlsMaterial } from "../../src/device/tls/tls.js";
+import {
+  COMBINED_PEM,
+  type TlsFolderOptions,
+  keepTlsFolder,
+  restoreTlsFolder,
+  writeTlsFolder,
+} from "../../src/device/tls/tls-folder.js";
+import { pkcs12Form } from "../../src/device/tls/tls-pkcs12.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { makeRoot, meshId } from "../ca/core/fixtures.js";
 import { madeChain } from "../ca/core/issuer/made-chain.js";
@@ -80,6 +86,31 @@ describe("a device with the P-256 issuer", () => {
     device = await openTestDevice(mesh, device.path, twins.transport);
   }
 
+  it("restores the same files after a start in 1970 without a network", async () => {
+    const names = await write();
+    const before = await Promise.all(names.map(text));
+    for (const validator of mesh.validators) validator.misbehaviour = "dead";
+    mesh.clock.milliseconds = 0;
+    await restart();
+    folder = join(await scratchFolder(), "out");
+    await restoreTlsFolder({ ...device, folder, intervalSeconds: 30, issuer: "p256" });
+    expect(await Promise.all(names.map(text))).to.deep.equal(before);
+    expect(await write()).to.deep.equal([]);
+  });
+
+  it("restores no expired certificate before it has asked for a new one", async () => {
+    await write();
+    const end = Date.parse((await leaf()).validTo);
+    async function restoredAt(milliseconds: number): Promise<string[]> {
+      mesh.clock.milliseconds = milliseconds;
+      folder = await scratchFolder();
+      await restoreTlsFolder({ ...device, folder, intervalSeconds: 30, issuer: "p256" });
+      return readdir(folder);
+    }
+    expect(await restoredAt(end)).to.include.members(["tls.crt", "crl.pem"]);
+    expect(await restoredAt(end + 1_000)).to.deep.equal([]);
+  });
+
   withTool("openssl", "OpenSSL", () => {
     const STRICT = ["verify", "-x509_strict", "-crl_check_all", "-no-CApath", "-no-CAstore"];
     function verify(anchors: string) {
@@ -129,6 +160,9 @@ describe("a device with the P-256 issuer", () => {
     await writeFile(file("root.pem"), own);
     await write({ issuer: "ed25519" });
     expect(await text("root.pem")).to.equal(own);
+    await writeFile(file("ca.crt"), (await text("ca.crt")) + own);
+    await write({ issuer: "ed25519" });
+    expect(await text("root.pem"), "at the end of an overlap of roots").to.equal(own);
   });
 
   it("keeps its last twin and lists while no twins are signed, and warns", async () => {

@@ -11,9 +11,13 @@ const CHECKED = /^(.*); \/\/ (=>|throws) (.*)$/;
 
 /** Returns the code of each `@example` in the files that `index` exports, by the name of its function. */
 export function examplesOf(index: string): Map<string, string> {
-  const files = [...readFileSync(index, "utf8").matchAll(/ from "([^"]+)\.js"/g)];
+  // The last section of an index exports no functions. Its files may have examples for other indexes.
+  const [functions = ""] = readFileSync(index, "utf8").split("// Types and constants that the exports above refer to.");
+  const files = [...functions.matchAll(/ from "([^"]+)\.js"/g)];
   const found = new Map<string, string>();
   for (const [, file = ""] of files) {
+    // A file beside `index` lists the members of a namespace.
+    if (file.startsWith("./")) for (const entry of examplesOf(join(dirname(index), `${file}.ts`))) found.set(...entry);
     const text = readFileSync(join(dirname(index), `${file}.ts`), "utf8");
     const declared = /\/\*\*((?:(?!\*\/)[^])*)\*\/\nexport (?:async )?(?:function\*?|class|const) (\w+)/g;
     for (const [, comment = "", name = ""] of text.matchAll(declared)) {

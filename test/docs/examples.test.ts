@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -16,7 +16,7 @@ import { verifyPresentation } from "../../src/ca/core/verify.js";
 import { nobleBls } from "../../src/base/crypto/bls.js";
 import { parseDealing, verifyDealingProof } from "../../src/base/crypto/dealing.js";
 import { decodeSignedRevocation } from "../../src/ca/core/messages.js";
-import { examples, formatExample } from "./examples.js";
+import { examples, formatExample } from "../../scripts/tooling/docs/examples.js";
 
 const folder = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "docs", "examples");
 const checks = { bls: nobleBls, device: nobleSignatures };
@@ -35,14 +35,8 @@ function read(name: string) {
 }
 
 describe("the examples of docs/protocol.md", () => {
-  it("match the code (UPDATE_EXAMPLES=1 updates them)", async () => {
+  it("match the code (`npm run docs` updates them)", async () => {
     const made = await examples();
-    if (process.env["UPDATE_EXAMPLES"] !== undefined) {
-      mkdirSync(folder, { recursive: true });
-      for (const [name, example] of Object.entries(made)) {
-        writeFileSync(join(folder, `${name}.json`), formatExample(example));
-      }
-    }
     const files = readdirSync(folder).filter((name) => name.endsWith(".json"));
     expect(files.toSorted()).to.deep.equal(
       Object.keys(made)

@@ -3,9 +3,9 @@ import { Agent } from "node:https";
 
 import { expect } from "chai";
 
-import { makeAcmeCredential } from "../../src/ca/client/registrar/acme-credential.js";
-import { AcmeClient } from "../ca/node/acme/acme-client.js";
-import { AcmeUser, type Directory, send } from "../ca/node/acme/acme-user.js";
+import { makeAcmeCredential } from "../../src/fleet/acme-credential.js";
+import { AcmeClient } from "../acme/node/acme-client.js";
+import { AcmeUser, type Directory, send } from "../acme/node/acme-user.js";
 import type { Fleet } from "./devices.js";
 import type { ScenarioMesh } from "./harness.js";
 import { eventually } from "./waiting.js";

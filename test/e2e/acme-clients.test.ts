@@ -16,7 +16,7 @@ import { expect } from "chai";
 import { pem } from "../../src/base/encoding/pem.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
-import { makeAcmeCredential } from "../../src/ca/client/registrar/acme-credential.js";
+import { makeAcmeCredential } from "../../src/fleet/acme-credential.js";
 import { run, withTool } from "../tools.js";
 import { type Fleet, makeFleet } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";

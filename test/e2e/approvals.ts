@@ -3,8 +3,8 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { makeFolder } from "../../src/base/runtime/atomic-file.js";
-import { parseProposal } from "../../src/committee/client/proposals/kinds.js";
-import { proposedDigest } from "../../src/committee/client/proposals/proposal-kind.js";
+import { parseProposal } from "../../src/operator/proposals/kinds.js";
+import { proposedDigest } from "../../src/operator/proposals/proposal-kind.js";
 import { approve } from "../../src/committee/node/signing/approvals.js";
 import { succeed } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";

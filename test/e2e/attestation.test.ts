@@ -21,7 +21,7 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { TPM2 } from "../../src/attestation/evidence/kinds/tpm2.js";
 import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
-import { createRegistrarFolder } from "../../src/ca/client/registrar/registrar-folder.js";
+import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
 import { bootEvents, claimsAfter, logOf, registersAfter } from "../attestation/evidence/made-boot.js";
 import { tpmMachine } from "../attestation/evidence/made-evidence.js";
 import { untilBatchAfter } from "./attestation-log.js";

@@ -8,7 +8,7 @@ import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
 import { encodePolicy } from "../../src/attestation/evidence/policy.js";
 import { policyFor } from "../../src/attestation/evidence/policy-making.js";
 import { softwareSource } from "../../src/attestation/client/collectors/software.js";
-import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/provisioning/identity.js";
 import { openDevice } from "../../src/device/open.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { setAppraisalPolicy } from "../../src/attestation/client/attestation-log.js";

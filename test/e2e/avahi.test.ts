@@ -5,10 +5,10 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { startNeighbourServer } from "../../src/ca/nearby/neighbour-server.js";
+import { startNeighbourServer } from "../../src/device/nearby/neighbour-server.js";
 import { openDevice } from "../../src/device/open.js";
-import { type Link, linksOf } from "../../src/ca/nearby/mdns/links.js";
-import { meshKey } from "../../src/ca/nearby/mdns/service.js";
+import { type Link, linksOf } from "../../src/base/net/mdns/links.js";
+import { meshKey } from "../../src/base/net/mdns/service.js";
 import { silentLogger } from "../../src/base/runtime/log.js";
 import { announceValidator } from "../../src/daemon/announcing.js";
 import { meshId } from "../ca/core/fixtures.js";

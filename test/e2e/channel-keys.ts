@@ -6,11 +6,11 @@ import { expect } from "chai";
 
 import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
-import { channelKeysPath, openBatchFolder } from "../../src/ca/client/registrar/batch-folder.js";
-import { keyMembers } from "../../src/ca/client/registrar/channel-keys/members.js";
-import { channelKeys } from "../../src/ca/client/registrar/factory.js";
-import { openSharedRegistrar } from "../../src/ca/client/registrar/registrar-folder.js";
-import { withValidators } from "../../src/cli/shared/sessions.js";
+import { channelKeysPath, openBatchFolder } from "../../src/fleet/batch-folder.js";
+import { keyMembers } from "../../src/fleet/channel-keys/members.js";
+import { channelKeys } from "../../src/fleet/factory.js";
+import { openSharedRegistrar } from "../../src/fleet/registrar-folder.js";
+import { withValidators } from "../../src/commands/shared/sessions.js";
 import { swarmkeep } from "../cli/command-line.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { codeOf } from "../errors.js";

@@ -23,24 +23,24 @@ import {
 import { pem } from "../../src/base/encoding/pem.js";
 import { decodeCertificateRequest } from "../../src/ca/core/x509/pkcs10.js";
 import { decodeDeviceCertificate } from "../../src/ca/core/x509/x509-leaf.js";
-import { writeCoapFiles } from "../../src/ca/coap/device-files.js";
+import { writeCoapFiles } from "../../src/coap/device-files.js";
 import {
   type DeviceIdentity,
   generateDeviceKey,
   preSharedIdentityKey,
   softwareIdentity,
-} from "../../src/ca/client/device/identity.js";
-import { readDelivery } from "../../src/ca/client/device/keystore.js";
-import { EstServers } from "../../src/ca/coap/est-servers.js";
-import { writeGatewayKeys } from "../../src/ca/coap/folder.js";
+} from "../../src/ca/client/provisioning/identity.js";
+import { readDelivery } from "../../src/ca/client/provisioning/keystore.js";
+import { EstServers } from "../../src/coap/est-servers.js";
+import { writeGatewayKeys } from "../../src/coap/folder.js";
 import { formatEndpoint, parseEndpoint } from "../../src/base/net/endpoint.js";
 import { RemoteError } from "../../src/base/net/error-body.js";
-import { gatewayKeys } from "../../src/ca/client/registrar/gateway-keys.js";
+import { gatewayKeys } from "../../src/fleet/gateway-keys.js";
 import { silentLogger } from "../../src/base/runtime/log.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { errorOf } from "../errors.js";
-import { type CoapOutcome, buildExample, coapClient, posting, withHeaders, withMbedTls } from "../ca/coap/clients.js";
+import { type CoapOutcome, buildExample, coapClient, posting, withHeaders, withMbedTls } from "../coap/clients.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { run, withTool } from "../tools.js";
 import { type Fleet, makeFleet, provisioningOf } from "./devices.js";

@@ -6,7 +6,7 @@ import { expect } from "chai";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
-import { LeaseBook } from "../../src/committee/node/signing/lease-book.js";
+import { LeaseStore } from "../../src/committee/node/signing/lease-store.js";
 import { SETTINGS_FILE } from "../../src/daemon/settings.js";
 import { type Device, type Fleet, askOne, makeFleet, openFrom, provisioningOf } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
@@ -183,5 +183,5 @@ describe("an additional or old process of a validator", () => {
 
 /** Returns the number that a folder has for its next process. */
 async function numberOf(folder: string): Promise<number> {
-  return (await LeaseBook.open(join(folder, "presence.cbor"))).number;
+  return (await LeaseStore.open(join(folder, "presence.cbor"))).number;
 }

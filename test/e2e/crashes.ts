@@ -29,7 +29,7 @@ export const ROTATION_FAILPOINTS = [
 
 /**
  * Failpoints that a validator does not reach within a day; test/base/runtime/kill.test.ts,
- * test/ca/client/registrar/killed-factory.test.ts and the tests in test/cli/folders kill a process at each.
+ * test/fleet/killed-factory.test.ts and the tests in test/commands/folders kill a process at each.
  */
 export const NOT_IN_A_VALIDATOR = [
   "atomic-file.before-erase",

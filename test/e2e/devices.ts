@@ -11,24 +11,24 @@ import { HeadMemory } from "../../src/ca/core/head-memory.js";
 import { type EnrolRequest, REQUEST_KIND, requestedCertificate, signRequest } from "../../src/ca/core/request.js";
 import { type Accepted, verifyPresentation } from "../../src/ca/core/verify.js";
 import type { Agent } from "../../src/device/agent.js";
-import type { DeviceIdentity } from "../../src/ca/client/device/identity.js";
-import { type SealedKeystore, readDelivery } from "../../src/ca/client/device/keystore.js";
+import type { DeviceIdentity } from "../../src/ca/client/provisioning/identity.js";
+import { type SealedKeystore, readDelivery } from "../../src/ca/client/provisioning/keystore.js";
 import { initDevice, openDevice } from "../../src/device/open.js";
-import type { Provisioning } from "../../src/ca/client/device/provisioning.js";
-import { readProvisioning } from "../../src/ca/client/device/store.js";
+import type { Provisioning } from "../../src/ca/client/provisioning/provisioning.js";
+import { readProvisioning } from "../../src/device/store.js";
 import { type Client, createClient } from "../../src/base/net/client.js";
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { RemoteError } from "../../src/base/net/error-body.js";
-import { type DeviceLot, provisionBatch, range, writeProvisioning } from "../../src/ca/client/registrar/factory.js";
+import { type DeviceLot, provisionBatch, range, writeProvisioning } from "../../src/fleet/factory.js";
 import { withSender } from "../../src/committee/client/ledger.js";
-import { LOCAL_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
+import { LOCAL_PARAMETERS } from "../../src/committee/client/parameters.js";
 import {
   type FleetPolicy,
   type Registered,
   nextBase,
   registerFleet,
   uploadChannelKeys,
-} from "../../src/ca/client/registrar/registrar.js";
+} from "../../src/fleet/registrar.js";
 import { type PartialAnswer, decodePartialAnswer } from "../../src/committee/core/api.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { blstBls } from "../../src/base/runtime/blst.js";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { makePresentation } from "../../src/ca/core/presentation.js";
-import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/provisioning/identity.js";
 import { initDevice, openDevice } from "../../src/device/open.js";
 import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
 import { withTool } from "../tools.js";

@@ -12,10 +12,10 @@ import type { Page as List } from "../../src/explorer/lines.js";
 import type { DeviceDetail } from "../../src/explorer/views/fleets/view.js";
 import type { InventoryDetail } from "../../src/explorer/views/inventory/view.js";
 import type { Health } from "../../src/explorer/views/overview/view.js";
-import type { DeviceReport, DeviceStatus, FleetSummary } from "../../src/ca/client/registrar/answers/answers.js";
+import type { DeviceReport, DeviceStatus, FleetSummary } from "../../src/fleet/answers/answers.js";
 import { encodeCertificate } from "../../src/ca/core/certificate.js";
 import { withSender } from "../../src/committee/client/ledger.js";
-import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
+import { revokeDevices } from "../../src/fleet/revocation.js";
 import { KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import {
   DESK,

@@ -6,14 +6,14 @@ import { expect } from "chai";
 
 import { encodeCertificate, verifyCertificate } from "../../src/ca/core/certificate.js";
 import { combinePartials } from "../../src/base/crypto/threshold-bls.js";
-import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
-import { askPartial } from "../../src/ca/client/device/member-answers.js";
-import { Mesh } from "../../src/ca/client/device/mesh.js";
+import { generateDeviceKey, softwareIdentity } from "../../src/ca/client/provisioning/identity.js";
+import { askPartial } from "../../src/device/mesh/member-answers.js";
+import { Mesh } from "../../src/device/mesh/mesh.js";
 import { tlsTransport } from "../../src/device/open.js";
-import { openDeviceStore } from "../../src/ca/client/device/store.js";
+import { openDeviceStore } from "../../src/device/store.js";
 import { createClient } from "../../src/base/net/client.js";
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
-import { channelKeys } from "../../src/ca/client/registrar/factory.js";
+import { channelKeys } from "../../src/fleet/factory.js";
 import {
   evidenceDigest,
   evidenceDomain,

@@ -8,9 +8,9 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
+import { revokeDevices } from "../../src/fleet/revocation.js";
 import { withSender } from "../../src/committee/client/ledger.js";
-import { LOCAL_PARAMETERS } from "../../src/committee/client/mesh/parameters.js";
+import { LOCAL_PARAMETERS } from "../../src/committee/client/parameters.js";
 import { fittingTimes } from "../../src/base/statements/mesh-times.js";
 import { KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { EXIT } from "../cli/command-line.js";

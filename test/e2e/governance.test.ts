@@ -10,7 +10,7 @@ import { newestCeremony } from "../../src/base/ledger/newest-ceremony.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { quorumOf } from "../../src/base/statements/quorum.js";
-import { SUCCESSOR } from "../../src/committee/client/proposals/kinds/successor.js";
+import { SUCCESSOR } from "../../src/operator/proposals/kinds/successor.js";
 import { approveAt, storeApprovals } from "./approvals.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";
 import { RARE_HEADS, ScenarioMesh, tellLogsOnFailure } from "./harness.js";

@@ -19,10 +19,10 @@ import {
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { type MeshLedger, blockTime, openMeshLedger, withSender } from "../../src/committee/client/ledger.js";
-import { certifyGroupKeys } from "../../src/committee/client/mesh/certification.js";
-import { createOperatorFolder, openOperatorFolder } from "../../src/committee/client/mesh/operator-folder.js";
-import { LOCAL_PARAMETERS, type MeshParameters } from "../../src/committee/client/mesh/parameters.js";
-import { type Validators, openValidators } from "../../src/committee/client/swarm-signature.js";
+import { certifyGroupKeys } from "../../src/operator/mesh/certification.js";
+import { createOperatorFolder, openOperatorFolder } from "../../src/operator/mesh/operator-folder.js";
+import { LOCAL_PARAMETERS, type MeshParameters } from "../../src/committee/client/parameters.js";
+import { type Validators, openValidators } from "../../src/ca/client/swarm-signature.js";
 import { readAccountKeystore } from "../../src/base/runtime/account-keystore.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { type MeshFile, readMeshFile, writeMeshFile } from "../../src/base/runtime/mesh-file.js";

@@ -7,7 +7,7 @@ import { SNAPSHOT_BLOCKS, SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/
 import { createClient } from "../../src/base/net/client.js";
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
-import { holdDevices } from "../../src/ca/client/registrar/revocation.js";
+import { holdDevices } from "../../src/fleet/revocation.js";
 import { blockTime, withSender, withLedger } from "../../src/committee/client/ledger.js";
 import { Proxy } from "../base/ledger/support/proxy.js";
 import { refuseBefore } from "../base/ledger/support/pruning.js";
@@ -19,7 +19,7 @@ import { succeed, command } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
-import { newestCrossCertificate } from "../../src/committee/client/mesh/certification.js";
+import { newestCrossCertificate } from "../../src/operator/mesh/certification.js";
 import { startExplorer } from "../../src/explorer/explorer.js";
 import type { Overview } from "../../src/explorer/views/overview/view.js";
 

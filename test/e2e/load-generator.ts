@@ -16,18 +16,17 @@ import type { ManifestTree } from "../../src/ca/core/manifest.js";
 import { type IssuanceRequest, REQUEST_KIND, requestedCertificate, signRequest } from "../../src/ca/core/request.js";
 import { g1 } from "../../src/base/crypto/group.js";
 import { lagrangeAtZero } from "../../src/base/crypto/lagrange.js";
-import { type DeviceIdentity, preSharedIdentityKey, softwareIdentity } from "../../src/ca/client/device/identity.js";
+import {
+  type DeviceIdentity,
+  preSharedIdentityKey,
+  softwareIdentity,
+} from "../../src/ca/client/provisioning/identity.js";
 import { type Connection, openConnection } from "../../src/base/net/connection.js";
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { decodeError } from "../../src/base/net/error-body.js";
-import {
-  type BatchFolder,
-  decodeRecord,
-  manifestOf,
-  openBatchFolder,
-} from "../../src/ca/client/registrar/batch-folder.js";
+import { type BatchFolder, decodeRecord, manifestOf, openBatchFolder } from "../../src/fleet/batch-folder.js";
 import { openMeshLedger } from "../../src/committee/client/ledger.js";
-import { type Validators, openValidators } from "../../src/committee/client/swarm-signature.js";
+import { type Validators, openValidators } from "../../src/ca/client/swarm-signature.js";
 import { decodePartialAnswer } from "../../src/committee/core/api.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { blstBls } from "../../src/base/runtime/blst.js";

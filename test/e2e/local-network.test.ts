@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { encodeProvisioning } from "../../src/ca/client/device/provisioning.js";
+import { encodeProvisioning } from "../../src/ca/client/provisioning/provisioning.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Fleet, OfflineVerifier, makeFleet, openFrom } from "./devices.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
@@ -130,7 +130,7 @@ describeInNamespace({
       const { code, stderr } = await run(lamp, "enroll", "--discover=lan2");
       expect(code).to.be.greaterThan(0);
       expect(stderr).to.include("no-bundle-found");
-      expect(liar.lines).to.include("GET /v1/bundle");
+      expect(liar.lines).to.include("GET /v1/bundle?roots=1");
       expect(await succeeds(lamp, "show"))
         .to.include({ state: "not enrolled" })
         .and.not.to.have.property("committee");

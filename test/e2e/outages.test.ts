@@ -8,12 +8,12 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { createAgent } from "../../src/device/agent.js";
-import { openSealedKeystore } from "../../src/ca/client/device/keystore.js";
+import { openSealedKeystore } from "../../src/ca/client/provisioning/keystore.js";
 import { tlsTransport } from "../../src/device/open.js";
-import { openDeviceStore } from "../../src/ca/client/device/store.js";
-import type { Transport } from "../../src/ca/client/device/transport.js";
+import { openDeviceStore } from "../../src/device/store.js";
+import type { Transport } from "../../src/device/mesh/transport.js";
 import { withSender } from "../../src/committee/client/ledger.js";
-import { holdDevices } from "../../src/ca/client/registrar/revocation.js";
+import { holdDevices } from "../../src/fleet/revocation.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { SwarmkeepError } from "../../src/base/runtime/errors.js";
@@ -35,6 +35,8 @@ import {
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
+import { createClient } from "../../src/base/net/client.js";
+import { decodeBundle } from "../../src/ca/core/bundle.js";
 
 describe("a swarm with outages", () => {
   let mesh: ScenarioMesh;
@@ -54,14 +56,14 @@ describe("a swarm with outages", () => {
     return opened;
   }
 
-  /**
-   * Omits revocations only where a filter names the mesh. A node that omits them from all logs of a block contradicts
-   * the block's bloom, and its validator exits if it samples that block (test/base/ledger/node-history.test.ts).
-   */
-  const withoutRevocations: Lie = ({ method, params }, result) => {
-    if (method !== "eth_getLogs" || !("address" in (params[0] as object))) return result;
+  /** Omits revocations from logs and receipts. */
+  const withoutRevocations: Lie = ({ method }, result) => {
     const revocations = mesh.ledger.addresses.revocations.toLowerCase();
-    return (result as { address: string }[]).filter(({ address }) => address.toLowerCase() !== revocations);
+    const kept = (logs: unknown) =>
+      (logs as { address: string }[]).filter(({ address }) => address.toLowerCase() !== revocations);
+    if (method === "eth_getLogs") return kept(result);
+    if (method !== "eth_getBlockReceipts") return result;
+    return (result as { logs: unknown }[]).map((receipt) => ({ ...receipt, logs: kept(receipt.logs) }));
   };
 
   it("a device that loses its network between two parts requests the same certificate again", async () => {
@@ -111,6 +113,26 @@ describe("a swarm with outages", () => {
     const port = await mesh.stopNode();
     try {
       expect((await agent.renew()).index).to.equal(agent.provisioning.index);
+
+      // A validator that starts meanwhile serves what it has.
+      const validator = mesh.validator(2);
+      const served = async (): Promise<Uint8Array[]> => {
+        const endpoint = { host: "127.0.0.1", port: validator.place.port };
+        const client = createClient({ endpoint, trust: { kind: "unverified" } });
+        const paths = [CA_PATH.bundle, CA_PATH.drlHead, CA_PATH.crl];
+        const bodies = paths.map(async (path) => (await client.request({ method: "GET", path })).body);
+        return Promise.all(bodies).finally(() => client.close());
+      };
+      await validator.kill();
+      await validator.start();
+      const [bundle, head, crl] = await served();
+      expect(decodeBundle(bundle as Uint8Array).crossCertificates).not.to.have.length(0);
+      for (const [name, body] of Object.entries({ "head.cbor": head, "crl.der": crl })) {
+        expect(Buffer.from(body ?? []), name).to.deep.equal(await readFile(join(validator.place.folder, name)));
+      }
+      const health = await validator.health();
+      expect(health).to.nested.include({ ok: false, "endpoints[0].state": "unreachable" });
+      expect(health.silence).to.include("waiting for the ledger");
     } finally {
       await mesh.startNode(port);
     }
@@ -178,13 +200,13 @@ describe("a swarm with outages", () => {
     await validator.restart();
   });
 
-  it("an endpoint that hides a revocation stops its validator from signing, with a message, until both agree again", async () => {
+  it("a validator whose only node hides a revocation stops signing, with a message, until it has read it", async () => {
     const { agent, keystore } = await device(3);
     const certificate = await agent.enrol();
     const proxy = await new Proxy(mesh.node.url).start();
     const validator = mesh.validator(7);
     try {
-      await validator.restart({ meshFile: await mesh.meshFileWith([mesh.node.url, proxy.url]) });
+      await validator.restart({ meshFile: await mesh.meshFileWith([proxy.url]) });
       proxy.lie = withoutRevocations;
       const { index } = agent.provisioning;
       const { blockNumber } = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
@@ -194,7 +216,7 @@ describe("a swarm with outages", () => {
         const health = await validator.health();
         return health.ok ? undefined : health;
       });
-      expect(silent.silence).to.match(/disagree on the logs/);
+      expect(silent.silence).to.match(/does not return the receipts/);
       const { trust } = await mesh.clients();
       const member = await mesh.memberOf(validator);
       const provisioning = await provisioningOf(fleet, 3);
@@ -218,13 +240,13 @@ describe("a swarm with outages", () => {
     }
   });
 
-  it("a revocation hidden by a validator's only node does not lead to a signature: the state is proven", async () => {
+  it("a validator reads a revocation that one of its endpoints hides, and reports that endpoint", async () => {
     const { agent, keystore } = await device(4);
     const certificate = await agent.enrol();
     const proxy = await new Proxy(mesh.node.url).start();
     const validator = mesh.validator(6);
     try {
-      await validator.restart({ meshFile: await mesh.meshFileWith([proxy.url]) });
+      await validator.restart({ meshFile: await mesh.meshFileWith([proxy.url, mesh.node.url, mesh.node.url]) });
       proxy.lie = withoutRevocations;
       const { index } = agent.provisioning;
       const { blockNumber } = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
@@ -235,7 +257,11 @@ describe("a swarm with outages", () => {
       const member = await mesh.memberOf(validator);
       const provisioning = await provisioningOf(fleet, 4);
       const order = { provisioning, identity: keystore.identity, notBefore: certificate.notBefore };
-      expect(await codeOf(askOne(member, order, trust))).to.be.oneOf(["revoked", "bad-proof", "ledger-away"]);
+      expect(await codeOf(askOne(member, order, trust))).to.equal("revoked");
+      await proxy.stop();
+      await mesh.untilNewHead(validator);
+      expect(await validator.health()).to.nested.include({ ok: true, "endpoints[1].state": "ok" });
+      expect(await readFile(validator.logFile, "utf8")).to.include(`the ledger endpoint ${proxy.url} is`);
     } finally {
       await proxy.stop();
       await validator.restart();

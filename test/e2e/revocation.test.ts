@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { expect } from "chai";
 
 import { withSender } from "../../src/committee/client/ledger.js";
-import { holdDevices, revokeDevices } from "../../src/ca/client/registrar/revocation.js";
+import { holdDevices, revokeDevices } from "../../src/fleet/revocation.js";
 import { KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { type Device, type Fleet, OfflineVerifier, makeFleet, openFrom, untilRead } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
@@ -104,9 +104,12 @@ describe("revocation in a swarm of processes", () => {
 
   it("a device that revoked itself is refused permanently", async () => {
     const device = devices[4] as Device;
+    await device.agent.renew({ x509: true });
     await device.agent.revoke(REVOCATION_REASON.cessationOfOperation);
     await untilJudged(device, "revoked");
     expect(await codeOf(device.agent.renew())).to.equal("revoked");
+    // A device that has lost the validators' answer repeats its request.
+    await device.agent.revoke(REVOCATION_REASON.cessationOfOperation);
     const { revocations } = mesh.ledger.contracts;
     const index = indexOf(device);
     const word = await revocations.effective(Math.floor(index / 256));

@@ -7,7 +7,7 @@ import type { Browser, Page } from "playwright-core";
 
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
 import { withSender } from "../../src/committee/client/ledger.js";
-import { payIntoPool } from "../../src/committee/client/validators/rewards.js";
+import { payIntoPool } from "../../src/operator/validators/rewards.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { swarmkeep } from "../cli/command-line.js";
 import { DESK, EPOCH_SHOWN, noBrowser, openPage, picture, settled, startBrowser, until } from "../explorer/browser.js";

@@ -9,7 +9,7 @@ import { expect } from "chai";
 import { getBytes, keccak256 } from "ethers";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
-import { createRegistrarFolder } from "../../src/ca/client/registrar/registrar-folder.js";
+import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
 import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
 import { silentLogger } from "../../src/base/runtime/log.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";

@@ -1,6 +1,6 @@
 /**
  * Preloaded with `--import`. Sets the clock of a process ahead of the machine's by SKEW seconds, or behind if SKEW is
- * negative. SKEW_FILE names a file with further seconds, which may rise while the process runs (mesh-clock.ts).
+ * negative. SKEW_FILE names a file with further seconds, which may change while the process runs (mesh-clock.ts).
  */
 import { readFileSync, watch } from "node:fs";
 
@@ -10,7 +10,7 @@ if (SKEW_FILE !== undefined) {
   const read = () => {
     try {
       // The file is empty while it is written.
-      skipped = Math.max(skipped, Number(readFileSync(SKEW_FILE, "utf8")));
+      skipped = Number(readFileSync(SKEW_FILE, "utf8") || skipped);
     } catch {
       // It was removed with its mesh.
     }

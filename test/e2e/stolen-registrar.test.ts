@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { readAccountKeystore } from "../../src/base/runtime/account-keystore.js";
-import { openBatchFolder } from "../../src/ca/client/registrar/batch-folder.js";
+import { openBatchFolder } from "../../src/fleet/batch-folder.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { mapOf } from "../contracts/shard-map-fixture.js";

@@ -85,6 +85,20 @@ export class Programs {
     return port;
   }
 
+  /** Starts nginx with examples/nginx-mirror.conf and further directives. @returns its address */
+  async mirror(validatorPort: number, directives = ""): Promise<string> {
+    const [[port = 0], folder] = [await freePorts(1), this.#folder()];
+    const config = readFileSync(new URL("../../examples/nginx-mirror.conf", import.meta.url), "utf8")
+      .replace(":7480;", `:${validatorPort};`)
+      .replace(":8080;", `:${port}; ${directives}`)
+      .replace("error_log stderr;", `error_log stderr notice; daemon off; ${IS_ROOT ? "user root;" : ""}`);
+    writeFileSync(join(folder, "nginx.conf"), config);
+    await this.#start("nginx", ["-e", "stderr", "-p", folder, "-c", "nginx.conf"], folder).until(
+      /start worker process/,
+    );
+    return `http://127.0.0.1:${port}`;
+  }
+
   /** Starts mosquitto with examples/mosquitto.conf. */
   async mosquitto(files: string): Promise<Running & { readonly port: number }> {
     const [port = 0] = await freePorts(1);

@@ -38,7 +38,24 @@ async function loseNoRevocation(folder: string, enrol: string): Promise<void> {
   const revoking = await start();
   await run("registrar", "revoke", "--device", "0", "--yes");
   await killAll(revoking, folder);
+  const [settings, damaged] = [
+    join(folder, "validators", "3", "validator.json"),
+    join(folder, "validators", "3", "issued"),
+  ];
+  const intact = await readFile(settings);
+  await writeFile(settings, "{");
+  await rm(damaged, { recursive: true });
   const again = await start();
+  expect(again.printed).to.contain("Continuing without validator 3");
+  await writeFile(settings, intact);
+  const explorer = /^explorer +(http:\S+)$/m.exec(again.printed)?.[1];
+  await eventually("the repaired validator is started, rebuilds its database, and signs", async () => {
+    const { seats } = (await (await fetch(`${explorer}/api/health`)).json()) as {
+      seats: { condition?: { state: string } }[];
+    };
+    return seats.filter(({ condition }) => condition?.state === "signs").length === 4 || undefined;
+  });
+  expect(await (await fetch(`${explorer}/api/labels`)).text()).to.contain("operator 3");
   expect(await refusal()).to.contain("(revoked)");
   expect(again.printed).not.to.contain("lost blocks");
   await killAll(again, folder);

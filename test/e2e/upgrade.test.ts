@@ -9,8 +9,8 @@ import { expect } from "chai";
 
 import { packageVersion } from "../../src/base/runtime/version.js";
 import { REVOCATION_REASON } from "../../src/base/statements/cose.js";
-import { readDeviceFiles } from "../../src/ca/client/device/store.js";
-import { revokeDevices } from "../../src/ca/client/registrar/revocation.js";
+import { readDeviceFiles } from "../../src/device/store.js";
+import { revokeDevices } from "../../src/fleet/revocation.js";
 import { decodeCertificate } from "../../src/ca/core/certificate.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";

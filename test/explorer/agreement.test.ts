@@ -5,6 +5,7 @@ import { ZeroHash, getAddress, toBeHex } from "ethers";
 import { startSideServer } from "../../src/base/net/side-server.js";
 import { createMetrics } from "../../src/base/runtime/metrics.js";
 import { scopeOfNameSpace } from "../../src/ca/core/names/name-grants.js";
+import { conditionOf } from "../../src/committee/core/condition.js";
 import { HealthReader, type Report } from "../../src/explorer/health-reader.js";
 import type { EventLine, Page } from "../../src/explorer/lines.js";
 import type { DeviceDetail, GrantLine } from "../../src/explorer/views/fleets/view.js";
@@ -46,7 +47,7 @@ describe("facts that several pages of the explorer show", () => {
       scopes,
       indexes: 1,
       candidates: 0,
-      expiry: T + 9_000,
+      expiry: T + 365 * 86_400,
     };
     const events: StagedEvent[] = [["fleets", "GrantGiven", grant]];
     mesh.at(T + 30, { from: mesh.operator, contract: "fleets", method: "giveGrant", events });
@@ -106,7 +107,7 @@ describe("facts that several pages of the explorer show", () => {
     const away = { awaySince: T + 203 };
 
     it("a member that does not answer is down before it has missed a duty", () => {
-      expect(judged({})).to.include({ level: "good", spare: 2 });
+      expect(judged({}), judged({}).words).to.include({ level: "good", spare: 2 });
       const health = judged({ 4: away });
       expect(health).to.include({ level: "warning", spare: 1, brief: "Seat 4 down" });
       expect(health.words).to.contain("Seat 4 does not answer: 1 more may fail.");
@@ -119,6 +120,15 @@ describe("facts that several pages of the explorer show", () => {
       expect(downIn(health)).to.deep.equal([2, 4, 6]);
       expect(health.words).to.match(/^The committee cannot sign: only 4 of 7 members are up, and 5 are needed/);
       expect(downIn(judged({ 6: { withoutShare: { generation: 1, epoch: 0 } } }))).to.deep.equal([]);
+    });
+
+    it("members that wait for the dead ones are up, and show their own state", () => {
+      const waits = { refusal: "no quorum", condition: conditionOf("quorum", "three seats are unreachable") };
+      const health = judged({ 1: waits, 2: away, 3: waits, 4: away, 5: waits, 6: away, 7: waits });
+      expect(downIn(health)).to.deep.equal([2, 4, 6]);
+      expect(health.words).to.match(/^The committee cannot sign: only 4 of 7 members are up/);
+      expect(health.seats.slice(0, 2).map(({ condition }) => condition?.state)).to.deep.equal(["waits", "unreachable"]);
+      expect(judged({ 1: waits }, [1]).words).to.match(/^The committee cannot sign: seat 1 waits \(quorum\)/);
     });
 
     it("ports that fail while their validators post are reported as such", () => {

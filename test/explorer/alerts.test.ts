@@ -153,6 +153,12 @@ describe("alerts", () => {
       expect(early["validator-silent"]).to.include.members([accountOf(4), accountOf(6)]);
       expect(String(early["ceremony-stuck"])).to.contain("seats 4 and 6 did not accept in time");
       expect(String(early["cost-above"])).to.match(/have cost 0\.\d+ ETH and \d+00000 gas/);
+      all.set("deadline-near", {});
+      const grant = "INSERT INTO grants VALUES (99, '0xab', '[\"grp:a\"]', 5, 0, ?, 1, 1, '', 5, NULL, NULL)";
+      stage.context.database.run(grant, T + 400 + 60 * 86_400);
+      expect(String(observe(T + 341)["deadline-near"])).not.to.contain("Grant 99");
+      expect(String(observe(T + 440)["deadline-near"])).to.match(/Grant 99 expires in .* mesh grant --registrar 0xab/);
+      all.delete("deadline-near");
       const late = observe(T + 440);
       expect(String(late["head-overdue"])).to.match(/is 2 min old, although one is due every 10 s; it has expired/);
       expect(late["signatures-missing"]).to.have.length(1);

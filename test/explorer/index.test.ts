@@ -441,7 +441,7 @@ describe("explorer", () => {
       folder: { file: (name) => join(folder, name) },
       alerts: { rules: new Map([["head-overdue", { limits: {}, patience: 0 }]] as const), webhook: served.url },
     });
-    expect(await starting.catch((error: unknown) => error)).to.be.instanceOf(SyntaxError);
+    expect(await starting.catch((error: unknown) => error)).to.have.property("code", "folder-damaged");
     const answer = fetch(`http://127.0.0.1:${port}/api/status`).then(({ status }) => status);
     expect(await answer.catch(() => "none")).to.equal("none");
   });

@@ -14,7 +14,7 @@ import {
   type DeviceState,
   type FleetAnswers,
   type FleetSummary,
-} from "../../src/ca/client/registrar/answers/answers.js";
+} from "../../src/fleet/answers/answers.js";
 import type { Found } from "../../src/explorer/found.js";
 import type { Page as List } from "../../src/explorer/lines.js";
 import { RegistrarAccess } from "../../src/explorer/registrar-access.js";
@@ -37,6 +37,7 @@ import {
   until,
 } from "./browser.js";
 import { type OpenStage, StagedMesh, openStage } from "./staged.js";
+import { expectNoSecret } from "../secrets.js";
 
 const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));
 /** Times on pages are relative to the reader's clock. Heads are at multiples of 10 s. */
@@ -270,7 +271,7 @@ describe("a registrar's data in the explorer", function () {
         await page.goto(`${server.url}${path}`);
         await shows(page, text);
         await settled(page);
-        expect(page.url()).not.to.contain(registrar.key);
+        expectNoSecret(page.url(), [registrar.key]);
         expect(await page.locator("main img, main b, main [download]").count(), name).to.equal(0);
         expect(await page.locator("main").innerText(), name).not.to.contain("\u202e");
         expect(await overflow(page), name).to.be.at.most(0);

@@ -5,7 +5,7 @@ import { expect } from "chai";
 
 import { decodeDrlProof } from "../../src/ca/core/drl.js";
 import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
-import { serverCertificateToSign } from "../../src/ca/core/acme/server-certificate.js";
+import { serverCertificateToSign } from "../../src/ca/core/x509/server-certificate.js";
 import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
 import { deviceCertificateToSign, memberCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
 import type { Trust } from "../../src/explorer/views/certificates/view.js";

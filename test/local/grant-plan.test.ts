@@ -10,10 +10,10 @@ const NOW = 1_000;
 const SCOPES = ["grp:local", "geo:u33"];
 const [VALID, EXPIRED, CANCELLED] = [{ expiry: BigInt(NOW) }, {}, { registrar: ZeroAddress }];
 
-function plan(changes: readonly object[], isNew = false) {
+function plan(changes: readonly object[], isNew = false, ahead = 0) {
   const usual = { registrar: ADDRESS.toLowerCase(), scopes: SCOPES.toReversed(), ...BUDGET, expiry: BigInt(NOW - 1) };
   const grants = changes.map((change, i) => ({ grantId: BigInt(i + 1), ...usual, ...change }) as Grant);
-  return planGrant(grants, { address: ADDRESS, scopes: SCOPES, isNew }, NOW);
+  return planGrant(grants, { address: ADDRESS, scopes: SCOPES, isNew }, NOW, ahead);
 }
 
 describe("the grant at a start of the local mesh", () => {
@@ -38,6 +38,12 @@ describe("the grant at a start of the local mesh", () => {
         valid: undefined,
       });
     }
+  });
+
+  it("is given ahead of its end, once, and not beside a valid one with other terms", () => {
+    expect(plan([VALID], false, 10)).to.deep.equal({ action: "give", expired: [1n], valid: undefined });
+    expect(plan([VALID, { expiry: 2_000n }], false, 10)).to.deep.equal({ action: "none", expired: [1n], valid: 2n });
+    expect(plan([{ ...VALID, indexes: 10n }, VALID], false, 10).action).to.equal("none");
   });
 
   it("is withheld after a cancellation, except from a new key", () => {

@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 
 import { OWN_CONTEXTS, guarded } from "../e2e/processes.js";
-import { withMbedTls } from "../ca/coap/clients.js";
+import { withMbedTls } from "../coap/clients.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { ON_ONE_MACHINE, TUTORIAL } from "../docs/guides/pages.js";
 import { type TutorialMesh, startTutorial } from "../docs/guides/tutorial.js";

@@ -32,7 +32,7 @@ const build: TaskOverrideActionFunction = async (args, hre, runSuper) => {
   // Hardhat reports an unknown profile. Coverage builds instrumented code, which must not reach the types.
   if (profile === undefined || hre.globalOptions.coverage) return runSuper(args);
 
-  // Also before a build of single files, since the types are those of all contracts.
+  // Unpack the archive even when building single files, since types are generated for all contracts.
   const unchanged = unpackArchive(profile).unchanged.map((path) => resolve(hre.config.paths.root, path));
   let result: unknown;
   if (isForArtifacts) {

@@ -1,11 +1,10 @@
 /** Hardhat plugin that announces each compilation, and shortens it without a change of the bytecode. */
-import { fileURLToPath } from "node:url";
-
 import type { SolidityHooks } from "hardhat/types/hooks";
 import type { HardhatPlugin } from "hardhat/types/plugins";
 import type { CompilationJob } from "hardhat/types/solidity";
 
-const FASTER_CALLS = fileURLToPath(new URL("../solc-calls.cjs", import.meta.url));
+import { cachedOutput } from "./output-cache.js";
+
 const PROGRESS_SECONDS = 30;
 /** A compilation of more files than this usually includes several of the mesh's large contracts. */
 const FEW_FILES = 5;
@@ -25,8 +24,10 @@ function onlyRootsOf(jobs: readonly CompilationJob[]): SolidityHooks["invokeSolc
     const { "*": all = {}, ...named } = input.settings.outputSelection;
     const outputSelection = { ...named, "*": { "": all[""] ?? [], "*": ["abi", "evm.methodIdentifiers"] } };
     for (const root of roots) Object.assign(outputSelection, { [root]: { ...named[root], ...all } });
-    const settings = { ...input.settings, outputSelection };
-    const output = await next(context, compiler, { ...input, settings }, config);
+    const reduced = { ...input, settings: { ...input.settings, outputSelection } };
+    const compile = () => next(context, compiler, reduced, config);
+    const cache = process.env["SWARMKEEP_SOLC_CACHE"];
+    const output = await (cache ? cachedOutput(cache, [compiler.longVersion, reduced], compile) : compile());
     for (const { evm } of Object.values(output.contracts ?? {}).flatMap((file) => Object.values(file))) {
       if (evm === undefined) continue;
       evm.bytecode ??= NO_CODE;
@@ -52,13 +53,9 @@ const build: SolidityHooks["build"] = async (context, paths, options, next) => {
   const progress = announce(plan.compilationJobsPerFile.size);
   const hooks = { invokeSolc: onlyRootsOf([...new Set(plan.compilationJobsPerFile.values())]) };
   context.hooks.registerHandlers("solidity", hooks);
-  // The environment is the only way to pass options to the compiler's process.
-  const { NODE_OPTIONS = "", SWARMKEEP_PLAIN_SOLC } = process.env;
-  if (!SWARMKEEP_PLAIN_SOLC) process.env["NODE_OPTIONS"] = `${NODE_OPTIONS} --require ${JSON.stringify(FASTER_CALLS)}`;
   try {
     return await next(context, paths, options);
   } finally {
-    process.env["NODE_OPTIONS"] = NODE_OPTIONS;
     context.hooks.unregisterHandlers("solidity", hooks);
     clearInterval(progress);
   }

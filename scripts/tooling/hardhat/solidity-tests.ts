@@ -20,7 +20,7 @@ const test: TaskOverrideActionFunction = (args, hre, runSuper) => {
 const testSolidity: TaskOverrideActionFunction = async (args, hre, runSuper) => {
   if (!(noCompile ?? args["noCompile"])) {
     console.log("The tests in Solidity need the compiler. `npx hardhat test mocha` runs only those in TypeScript.");
-    // Also for a single test: Hardhat's runner requires the compiler's whole output for every artifact.
+    // Build everything even for a single test: Hardhat's runner needs the full compiler output of every artifact.
     await hre.tasks.getTask("build").run({ quiet: true });
   }
   return runSuper({ ...args, noCompile: true });

@@ -1,4 +1,8 @@
-/** Enforces devices' deadlines without the committee: any account may (docs/protocol.md, section 22.7). */
+/**
+ * Builds the transactions that hold devices whose attestation deadline has passed, and release those that have attested
+ * successfully since. Any account may send them, so enforcement does not depend on the committee
+ * (docs/protocol/attestation.md, section 22.7).
+ */
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { ZeroHash } from "ethers";
 
@@ -11,21 +15,24 @@ import { DeadlineTable, readDeadlineTable } from "../core/attestation-deadlines.
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshLedger, acceptingAddress } from "../../committee/client/ledger.js";
 
-/** Calls to the ledger at once. */
+/** Maximum number of concurrent ledger calls. */
 const CONCURRENCY = 64;
 
-/** Requests a path from one validator. */
+/** Requests a URL path from one validator, and returns the response body. */
 export type DeadlineSource = (path: string) => Promise<Uint8Array>;
 
 /** Transactions that bring the holds on the ledger into line with the deadlines. */
 export interface Enforcement {
-  /** Numbers of devices. */
+  /** How many devices the transactions hold and release. */
   readonly toHold: number;
   readonly toRelease: number;
   readonly calls: readonly { readonly to: string; readonly data: string }[];
 }
 
-/** @throws SwarmkeepError `no-deadlines` if no source has the table of the newest batch */
+/**
+ * Downloads the table of attestation deadlines with the Merkle root `root`, trying each source in turn.
+ * @throws SwarmkeepError `no-deadlines` if no source has the table of the attestation log's newest batch
+ */
 async function tableFrom(sources: readonly DeadlineSource[], root: Uint8Array, words: number): Promise<DeadlineTable> {
   let cause: unknown;
   for (const get of sources) {
@@ -45,7 +52,10 @@ async function tableFrom(sources: readonly DeadlineSource[], root: Uint8Array, w
   });
 }
 
-/** Returns the deadlines after the newest batch. @throws SwarmkeepError `no-attestation-log`, `no-deadlines` */
+/**
+ * Returns the deadlines after the attestation log's newest batch.
+ * @throws SwarmkeepError `no-attestation-log`, `no-deadlines`
+ */
 export async function currentDeadlines(ledger: MeshLedger, sources: readonly DeadlineSource[]): Promise<DeadlineTable> {
   const log = AttestationLog__factory.connect(acceptingAddress(ledger, "attestations"), ledger.endpoint.provider);
   const root = await log.deadlines();
@@ -58,7 +68,8 @@ const count = (due: readonly DueWord[], bits: "toHold" | "toRelease"): number =>
   due.reduce((sum, one) => sum + one[bits].toString(2).replaceAll("0", "").length, 0);
 
 /**
- * Compares the deadlines with the holds in the newest block. The sources need not be trusted.
+ * Compares the attestation deadlines with the holds in the newest block, and returns the correcting transactions. The
+ * sources need not be trusted, because their table is checked against its Merkle root on the ledger.
  * @throws SwarmkeepError `no-attestation-log`, `no-deadlines`
  */
 export async function dueEnforcement(ledger: MeshLedger, sources: readonly DeadlineSource[]): Promise<Enforcement> {

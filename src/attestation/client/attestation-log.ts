@@ -1,4 +1,7 @@
-/** Uses the log of attestation records beside a mesh: fleets' appraisal policies, and proofs that the ledger has a record. */
+/**
+ * Client of the attestation log contract: sets fleets' appraisal policies and proves that a record was logged. A batch
+ * here is a set of attestation records whose Merkle root one transaction appends to the log.
+ */
 import { ZeroHash } from "ethers";
 
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
@@ -7,9 +10,8 @@ import { policyDigest } from "../evidence/policy.js";
 import { attestationLeaf, batchRoot } from "../core/attestation-chain.js";
 import type { AttestationRecord } from "../../ca/core/attestation-record.js";
 import { chunks, equalBytes } from "../../base/crypto/bytes.js";
-import { type LogBatch, type LogPlace, readBatches } from "../ledger/attestation-log.js";
+import { type LogBatch, type LogLocation, readBatches } from "../ledger/attestation-log.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
-import { Endpoint } from "../../base/ledger/endpoint.js";
 import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
 import { LedgerSource } from "../../base/ledger/source.js";
 import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
@@ -20,23 +22,27 @@ import { domainSeparator } from "../../base/statements/eip712.js";
 import { refused } from "../../base/statements/errors.js";
 import { type MeshLedger, attestationLogOf, withLedger } from "../../committee/client/ledger.js";
 import { isHistoryMissing } from "../../base/ledger/pruning.js";
-import { AttestationBook } from "../ledger/attestation-book.js";
-import { type StateOptions, readMeshState } from "../../committee/client/mesh/mesh-state.js";
+import { AttestationLogState } from "../ledger/attestation-log-state.js";
+import { type StateOptions, readMeshState } from "../../committee/client/mesh-state.js";
+import { openEndpoints } from "../../base/ledger/endpoints/group.js";
 
-export interface OpenLog extends LogPlace {
+export interface OpenLog extends LogLocation {
   readonly ledger: MeshLedger;
   readonly source: LedgerSource;
   /** The newest final block. */
   readonly block: VerifiedHeader;
 }
 
-/** @throws SwarmkeepError `no-attestation-log`; LedgerError as `withLedger` and `LedgerSource.finalised` */
+/**
+ * Connects to the ledger, and runs `work` with the attestation log as of the newest final block.
+ * @throws SwarmkeepError `no-attestation-log`; LedgerError as `withLedger` and `LedgerSource.finalised`
+ */
 export async function withAttestationLog<T>(mesh: MeshFile, work: (log: OpenLog) => Promise<T>): Promise<T> {
   const address = attestationLogOf(mesh);
   const { chainId, meshId, ownNode } = mesh;
   return withLedger(mesh, async (ledger) => {
     const { finalityBlocks } = await ledger.contracts.anchor.parameters();
-    const endpoints = mesh.rpc.map((url) => new Endpoint({ url, chainId }));
+    const endpoints = [openEndpoints(mesh)];
     const source = new LedgerSource({ endpoints, ownNode, finalityBlocks: Number(finalityBlocks) });
     try {
       const separator = domainSeparator({ chainId, meshId, verifyingContract: fromHex0x(address) });
@@ -47,7 +53,7 @@ export async function withAttestationLog<T>(mesh: MeshFile, work: (log: OpenLog)
   });
 }
 
-/** @throws SwarmkeepError `unknown-fleet` */
+/** Checks that the fleet is registered on the ledger. @throws SwarmkeepError `unknown-fleet` */
 export async function expectFleet({ fleets }: MeshLedger["contracts"], fleetId: number): Promise<void> {
   if ((await fleets.fleetOf(fleetId)).grantId !== 0n) return;
   throw new SwarmkeepError(`this mesh has no fleet ${fleetId}`, {
@@ -59,7 +65,7 @@ export async function expectFleet({ fleets }: MeshLedger["contracts"], fleetId: 
 }
 
 /**
- * Sets the appraisal policy of a fleet; an empty one for none.
+ * Sets the appraisal policy of a fleet. An empty `encoded` removes the policy.
  * @returns undefined if the fleet has this policy already
  * @throws SwarmkeepError `unknown-fleet`; LedgerError `reverted` if the account is not the fleet's registrar
  */
@@ -79,7 +85,8 @@ export async function setAppraisalPolicy(
 }
 
 /**
- * Finds the batch that has a record. Leaves come from any member, and are checked against the ledger.
+ * Finds the log batch that contains an attestation record. Each batch's Merkle leaves (the hashes of its records) may
+ * come from any member, since they are checked against the batch's root on the ledger.
  * @param fetchLeaves returns the first answer of a member that `read` accepts
  * @throws SwarmkeepError `not-logged`; LedgerError; errors of `fetchLeaves`
  */
@@ -88,7 +95,7 @@ export async function batchWith(
   record: AttestationRecord,
   payload: Uint8Array,
   fetchLeaves: <T>(number: number, read: (body: Uint8Array) => T) => Promise<T>,
-): Promise<BatchPlace> {
+): Promise<BatchLocation> {
   const leaf = attestationLeaf(payload);
   for (const batch of await batchesSince(log, record.issued)) {
     const isIn = await fetchLeaves(batch.number, (body) => {
@@ -106,24 +113,31 @@ export async function batchWith(
   );
 }
 
-type BatchPlace = Pick<LogBatch, "number" | "blockNumber" | "root">;
+type BatchLocation = Pick<LogBatch, "number" | "blockNumber" | "root">;
 
 /**
- * Returns the final batches since a time. If the node has dropped the blocks of that time, they are those of the swarm's
- * snapshot and the later ones, the newest first: members delete the leaves of old ones.
+ * Returns the batches of attestation records that were logged in final blocks since `time`.
+ *
+ * If the node has pruned those blocks, returns all batches in the committee's snapshot and all later ones, newest
+ * first. The order matters: members delete the leaves of old batches, so a search that began with the oldest batch
+ * would fail before it reached the right one.
  */
-async function batchesSince(log: OpenLog, time: number): Promise<readonly BatchPlace[]> {
+async function batchesSince(log: OpenLog, time: number): Promise<readonly BatchLocation[]> {
   const { ledger, source, block } = log;
   try {
     return await readBatches(log, await blockAt(ledger, source, time, block), block);
   } catch (error) {
     const state = isHistoryMissing(error) ? await readMeshState(ledger, ATTESTATION_STATE) : undefined;
     if (state?.snapshotBlock === undefined) throw error;
-    return batchesOfSnapshot(log, state.projection.stateOf(AttestationBook), state.snapshotBlock);
+    return batchesOfSnapshot(log, state.projection.stateOf(AttestationLogState), state.snapshotBlock);
   }
 }
 
-async function batchesOfSnapshot(log: OpenLog, book: AttestationBook, last: number): Promise<readonly BatchPlace[]> {
+async function batchesOfSnapshot(
+  log: OpenLog,
+  book: AttestationLogState,
+  last: number,
+): Promise<readonly BatchLocation[]> {
   const { number: newest = 0n, head = ZeroHash } = book.newest ?? {};
   const later = await readBatches(
     log,
@@ -136,12 +150,15 @@ async function batchesOfSnapshot(log: OpenLog, book: AttestationBook, last: numb
   return [...known, ...later].toReversed();
 }
 
-const ATTESTATION_STATE: StateOptions = { contracts: ["attestations"], parts: [AttestationBook] };
+const ATTESTATION_STATE: StateOptions = { contracts: ["attestations"], parts: [AttestationLogState] };
 
-/** Returns the current policy with a digest from the state of the mesh, in hexadecimal. @throws LedgerError */
+/**
+ * Looks up a fleet's current appraisal policy by its SHA-256 in the projection. Returns the encoded policy in hex.
+ * @throws LedgerError
+ */
 export async function policyInState({ ledger }: OpenLog, digest: string): Promise<string | undefined> {
   const { projection } = await readMeshState(ledger, ATTESTATION_STATE);
-  return projection.stateOf(AttestationBook).policyWith(digest)?.policy;
+  return projection.stateOf(AttestationLogState).policyWith(digest)?.policy;
 }
 
 /** Returns the last block at or before the time of a revocation head. */
@@ -162,7 +179,7 @@ async function blockAt(
     headLifetimeSeconds: Number(headLifetimeSeconds),
   };
   const tick = Math.max(0, tickAt(parameters, time));
-  // Records can be newer than the final block.
+  // The attestation record can be newer than the newest final block. Start from that block in this case.
   if (tickTime(parameters, tick) >= final.timestamp) return final.number;
   const clock = new TickClock(parameters, mesh.deployedBlock, (number) => source.block(number));
   return clock.referenceBlock(tick, final);

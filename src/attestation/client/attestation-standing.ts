@@ -1,9 +1,12 @@
-/** Reports the attestation of one device, from the deadlines whose root is on the ledger (docs/protocol.md, section 22.7). */
+/**
+ * Reports the attestation of one device, from the deadlines whose root is on the ledger (docs/protocol/attestation.md,
+ * section 22.7).
+ */
 import { ZeroHash } from "ethers";
 
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import type { AttestationStanding } from "../../ca/client/registrar/answers/answers.js";
+import type { AttestationStanding } from "../../fleet/answers/answers.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import type { DeadlineTable, Duty } from "../core/attestation-deadlines.js";
 import { type DeadlineSource, currentDeadlines } from "./attestation-holds.js";
@@ -22,7 +25,11 @@ export function standingIn(table: DeadlineTable, index: number, duty: Duty, now:
   return { state: deadline <= now ? "lapsed" : "good", attested, deadline };
 }
 
-/** @param sources called only if the fleet has a policy; they need not be trusted @throws LedgerError */
+/**
+ * Returns a device's attestation state, with the time of its last attestation and its deadline for the next.
+ * @param sources called only if the fleet has a policy; they need not be trusted
+ * @throws LedgerError
+ */
 export async function attestationStanding(
   ledger: MeshLedger,
   sources: () => Promise<readonly DeadlineSource[]>,

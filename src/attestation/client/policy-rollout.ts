@@ -1,7 +1,10 @@
-/** Questions of a registrar to the committee before a fleet gets another policy (docs/protocol.md, sections 22.11 and 22.12). */
+/**
+ * Checks that a registrar runs against the committee before changing a fleet's appraisal policy
+ * (docs/protocol/attestation.md, sections 22.11 and 22.12).
+ */
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
-import { type Validators, askPatiently } from "../../committee/client/swarm-signature.js";
+import { type Validators, askPatiently } from "../../ca/client/swarm-signature.js";
 import { committeeOutdated, revisionIn } from "../core/member-revision.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
 import {
@@ -13,17 +16,18 @@ import {
 } from "../core/policy-trial.js";
 import type { AttestationPolicy } from "../evidence/policy.js";
 import { laterParts, revisionOfPolicy } from "../evidence/revision.js";
+import { agreedByMoreThan } from "../../base/statements/quorum.js";
 
 type Committee = Pick<Validators, "members" | "client" | "quorum">;
 
-/** Pages from one member: more than its memory has devices. */
+/** Limit on the pages read from one member. It covers more devices than a member keeps in memory. */
 const MAXIMUM_PAGES = 512;
 /** Milliseconds for all pages of a member, including waits that it demands. */
 const TRIAL_TIMEOUT = 180_000;
 
 /**
- * Prevents: devices that miss their deadline because too few members can read their policy. Members of an earlier revision count
- * among the f that may fail.
+ * Checks that enough members support the policy; otherwise devices would miss their deadlines. Members with older
+ * appraisal rules count among the f that may fail.
  * @throws SwarmkeepError `committee-outdated`
  */
 export async function expectCommitteeJudges(committee: Committee, policy: AttestationPolicy): Promise<void> {
@@ -39,7 +43,7 @@ export async function expectCommitteeJudges(committee: Committee, policy: Attest
 }
 
 export interface Trial {
-  /** One for each device of which the committee has evidence, by ascending device. */
+  /** One verdict for each device whose evidence the committee has, sorted by device index. */
   readonly verdicts: readonly TrialVerdict[];
   /** Number of registered devices. */
   readonly devices: number;
@@ -83,14 +87,10 @@ export async function tryPolicy(committee: Committee, request: Omit<TrialRequest
     const other = errors.find((error) => !(error instanceof SwarmkeepError && error.code === "not-found"));
     throw other ?? committeeOutdated("a trial", answers.length, f + 1);
   }
-  const reports = new Map<string, { readonly verdict: TrialVerdict; readonly members: number }>();
-  for (const verdict of answers.flatMap(({ verdicts }) => verdicts)) {
-    const name = JSON.stringify(verdict);
-    reports.set(name, { verdict, members: (reports.get(name)?.members ?? 0) + 1 });
-  }
+  const reports = answers.flatMap(({ verdicts }) => verdicts);
   const failed = ({ reason }: TrialVerdict): number => Number(reason !== ATTESTATION_REASON.accepted);
-  const confirmed = [...reports.values()].filter(({ members }) => members > f).map(({ verdict }) => verdict);
-  // As on the ledger, a failure counts before a good verdict of the same time.
+  const confirmed = agreedByMoreThan(f, reports, (verdict) => JSON.stringify(verdict));
+  // As on the ledger, a negative verdict overrides a positive verdict with the same timestamp.
   const ordered = confirmed.toSorted((a, b) => a.index - b.index || a.issued - b.issued || failed(a) - failed(b));
   const verdicts = [...new Map(ordered.map((verdict) => [verdict.index, verdict])).values()];
   return { verdicts, devices: answers.map(({ devices }) => devices).toSorted((a, b) => b - a)[f] ?? 0 };

@@ -21,7 +21,7 @@ async function filesIn(folder: string, depth: number): Promise<readonly string[]
   for (const path of names.toSorted().map((name) => join(folder, name))) {
     const entry = await stat(path).catch((error: unknown) => Promise.reject(fileError(path, error)));
     if (entry.isDirectory() && depth < MAXIMUM_DEPTH) found.push(...(await filesIn(path, depth + 1)));
-    // The inputs of configfs-tsm can only be written.
+    // Skip unreadable files, such as the write-only inputs of configfs-tsm.
     else if (entry.isFile() && (entry.mode & READABLE) !== 0) found.push(path);
   }
   return found;
@@ -36,7 +36,7 @@ async function filesIn(folder: string, depth: number): Promise<readonly string[]
 export async function readVendorFiles(paths: readonly string[], read = readLimited): Promise<readonly Uint8Array[]> {
   const files: string[] = [];
   for (const path of paths) {
-    // Reading reports a path that is wrong.
+    // Ignore errors here: reading the file below reports an invalid path.
     const entry = await stat(path).catch(() => undefined);
     files.push(...(entry?.isDirectory() === true ? await filesIn(path, 1) : [path]));
   }

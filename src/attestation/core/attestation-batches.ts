@@ -1,6 +1,7 @@
 /**
- * Messages between members about batches of attestation records (docs/protocol.md, section 22.4). Records are sent as the payloads
- * that members sign.
+ * Messages between members about batches of attestation records (docs/protocol/attestation.md, section 22.4). Records
+ * are sent as the payloads that members sign. A batch here is a set of attestation records whose Merkle root one
+ * transaction appends to the log.
  */
 import { MAXIMUM_BATCH, attestationLeaf, batchRoot } from "./attestation-chain.js";
 import { MAXIMUM_RECORD_LENGTH } from "../../ca/core/attestation-record.js";
@@ -10,7 +11,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { type PartialAnswer, decodePartialAnswer, encodePartialAnswer } from "../../committee/core/api.js";
 
-/** Records in a page of pending ones. Members of Swarmkeep 0.2.0 read no longer page, and sign no longer batch. */
+/** Pending records per page. Also the largest page that Swarmkeep 0.2.0 reads, and the largest batch that it signs. */
 export const PAGE_RECORDS = 2_048;
 
 const bytesOf = (records: number): number => records * (MAXIMUM_RECORD_LENGTH + 3) + 256;
@@ -35,7 +36,7 @@ export function encodePendingPage({ payloads: all, next }: PendingPage): Uint8Ar
   return encodeCbor([all, next]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `PendingPage`. @throws Refusal `malformed` */
 export function decodePendingPage(encoded: Uint8Array): PendingPage {
   return readPage(decodeCbor(encoded, "pending", LIMITS), "pending");
 }
@@ -44,9 +45,12 @@ export function decodePendingPage(encoded: Uint8Array): PendingPage {
 export interface BatchProposal {
   readonly number: number;
   readonly previousHead: Uint8Array;
-  /** A final block, whose fleets and policies apply to the records. */
+  /**
+   * Number of a final block. The fleets and appraisal policies as of that block decide how the records change
+   * deadlines.
+   */
   readonly policyBlock: number;
-  /** By ascending leaf. */
+  /** The record payloads, sorted by leaf hash. */
   readonly payloads: readonly Uint8Array[];
 }
 
@@ -56,12 +60,15 @@ export function encodeBatchProposal({ number, previousHead, policyBlock, payload
   return encodeCbor([number, previousHead, policyBlock, all]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `BatchProposal`. @throws Refusal `malformed` */
 export function decodeBatchProposal(encoded: Uint8Array): BatchProposal {
   return readProposal(decodeCbor(encoded, "batch", LIMITS), "batch");
 }
 
-/** A member's part of the signature, or the positions of records that it cannot confirm. */
+/**
+ * A member's partial signature over a proposed batch, or else the positions of the records in it that the member cannot
+ * confirm.
+ */
 export type BatchAnswer =
   | { readonly part: PartialAnswer; readonly unknown?: never }
   | { readonly part?: never; readonly unknown: readonly number[] };
@@ -75,7 +82,7 @@ export function encodeBatchAnswer({ part, unknown = [] }: BatchAnswer): Uint8Arr
   return encodeCbor([part === undefined ? null : encodePartialAnswer(part), unknown]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `BatchAnswer`. @throws Refusal `malformed` */
 export function decodeBatchAnswer(encoded: Uint8Array): BatchAnswer {
   const { part, unknown } = readAnswer(decodeCbor(encoded, "batchAnswer", LIMITS), "batchAnswer");
   if (part === null) return { unknown };
@@ -87,7 +94,10 @@ export function encodeBatchContent(all: readonly Uint8Array[]): Uint8Array {
   return encodeCbor(all);
 }
 
-/** @throws Refusal `malformed` */
+/**
+ * Decodes a batch's content: the payloads of its attestation records.
+ * @throws Refusal `malformed`
+ */
 export function decodeBatchContent(encoded: Uint8Array): readonly Uint8Array[] {
   return payloads(decodeCbor(encoded, "batch", LIMITS), "batch");
 }

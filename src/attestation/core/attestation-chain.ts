@@ -1,6 +1,7 @@
 /**
- * Batches of attestation records, whose Merkle roots are on the ledger in a hash chain (docs/protocol.md, section 22.4). The digest
- * that the swarm signs for a batch is the head of the log after it, so that each head covers all earlier ones.
+ * Batches of attestation records, whose Merkle roots are on the ledger in a hash chain (docs/protocol/attestation.md,
+ * section 22.4). The digest that the swarm signs for a batch is the head of the log after it, so that each head covers
+ * all earlier ones. "Head" here means the log's newest hash, not a revocation head.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -8,8 +9,8 @@ import { merkleLeaf, merkleRoot } from "../../base/crypto/merkle.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 
 /**
- * Maximum number of records in a batch that members sign. A batch follows a final one, which Ethereum allows 75 times a day: 1.2
- * million records.
+ * Maximum number of records in a batch. Each batch waits for the previous one to become final, so Ethereum allows 75
+ * batches, or 1.2 million records, a day.
  */
 export const MAXIMUM_BATCH = 16_384;
 /** Maximum length in bytes of the leaves of a batch. */
@@ -17,7 +18,7 @@ export const LEAVES_BYTES = 32 * MAXIMUM_BATCH;
 
 /** A batch as recorded on the ledger. */
 export interface LogEntry {
-  /** From 1. */
+  /** The batch number, starting at 1. */
   readonly number: number | bigint;
   /** The head before it, 32 bytes; zeros for the first batch. */
   readonly previousHead: Uint8Array;
@@ -27,16 +28,22 @@ export interface LogEntry {
   readonly records: number | bigint;
   /** Root of all devices' deadlines after the batch. */
   readonly deadlines: Uint8Array;
-  /** The block by whose fleets and policies the records change the deadlines. */
+  /** The block whose fleets and policies determine how the records change the deadlines. */
   readonly policyBlock: number | bigint;
 }
 
-/** The leaf of a record. @param payload what members sign, without their signature */
+/**
+ * Returns the Merkle leaf of an attestation record.
+ * @param payload what members sign, without their signature
+ */
 export function attestationLeaf(payload: Uint8Array): Uint8Array {
   return merkleLeaf(sha256, payload);
 }
 
-/** @param leaves ascending, at least one */
+/**
+ * Returns the Merkle root of a batch of attestation records.
+ * @param leaves ascending, at least one
+ */
 export function batchRoot(leaves: readonly Uint8Array[]): Uint8Array {
   return merkleRoot(sha256, leaves);
 }

@@ -1,6 +1,8 @@
 /**
- * The times by which devices have to attest again (docs/protocol.md, section 22.7). Each batch of records on the ledger has the
- * Merkle root of this table, so that anybody can prove to the contract that a device has failed, is overdue or has recovered.
+ * The times by which devices have to attest again (docs/protocol/attestation.md, section 22.7). Each batch of records
+ * on the ledger has the Merkle root of this table, so that anybody can prove to the contract that a device has failed,
+ * is overdue or has recovered. The table is divided into words of 256 devices. A heartbeat is the update that one
+ * attestation record makes to it.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
@@ -23,11 +25,11 @@ export const PAGE_BYTES = PAGE_WORDS * (2 * TIMES_BYTES + 32) + 8;
 /** The duty of a fleet's devices to attest. */
 export interface Duty {
   readonly fleetId: number;
-  /** Version of the fleet's policy since which it has had one without interruption. */
+  /** Identifies an uninterrupted period in which the fleet has a policy, by the policy version that began it. */
   readonly term: number;
 }
 
-/** Devices [256 x word, 256 x word + 256), which belong to one fleet. Immutable. */
+/** The deadlines of the 256 devices from index 256 x word, which all belong to one fleet. Immutable. */
 export interface DeadlineWord extends Duty {
   readonly word: number;
   /** A time for each device; zero if it has never attested. */
@@ -36,11 +38,11 @@ export interface DeadlineWord extends Duty {
   readonly issued: Uint8Array;
 }
 
-/** A record under the policy of its device's fleet. Times are seconds since 1970. */
+/** The deadline update from a record that was appraised under its fleet's policy. Times are seconds since 1970. */
 export interface Heartbeat extends Duty {
   readonly index: number;
   readonly issued: number;
-  /** `issued` if the device has failed. */
+  /** When the device must attest again. Equals `issued` if the attestation failed. */
   readonly deadline: number;
 }
 
@@ -66,7 +68,7 @@ function leafOf(one: DeadlineWord): Uint8Array {
   return leaf;
 }
 
-/** Returns the devices whose deadline is `time` or earlier, as bits. */
+/** Returns a bitmask of the word's devices whose deadline is `time` or earlier. */
 export function passedIn({ deadlines }: DeadlineWord, time: number): bigint {
   const view = viewOf(deadlines);
   let bits = 0n;
@@ -77,7 +79,10 @@ export function passedIn({ deadlines }: DeadlineWord, time: number): bigint {
   return bits;
 }
 
-/** Returns a word after heartbeats of its devices. A later term begins without deadlines. */
+/**
+ * Returns a copy of a word with these heartbeats applied. If they belong to a new policy term (see `Duty`), the word's
+ * old deadlines are dropped.
+ */
 function wordAfter(word: number, known: DeadlineWord | undefined, beats: readonly Heartbeat[]): DeadlineWord {
   const { fleetId, term } = beats[0] as Heartbeat;
   const kept = known?.fleetId === fleetId && known.term === term ? known : undefined;
@@ -90,7 +95,8 @@ function wordAfter(word: number, known: DeadlineWord | undefined, beats: readonl
     const at = TIME_BYTES * (beat.index % WORD_BITS);
     const deadline = Math.min(beat.deadline, LAST_TIME);
     const newest = since.getUint32(at);
-    // Records of the same head have no order, so the failure counts.
+    // Records based on the same revocation head have the same timestamp. The earlier deadline, such as a failure's,
+    // wins.
     if (beat.issued < newest || (beat.issued === newest && deadline >= until.getUint32(at))) continue;
     since.setUint32(at, beat.issued);
     until.setUint32(at, deadline);
@@ -98,11 +104,11 @@ function wordAfter(word: number, known: DeadlineWord | undefined, beats: readonl
   return { word, fleetId, term, deadlines, issued };
 }
 
-/** Immutable; tables share the words that they have in common. */
+/** All devices' attestation deadlines. Immutable, so successive tables share unchanged words. */
 export class DeadlineTable {
-  /** Ascending. */
+  /** The words, sorted by word number. */
   readonly words: readonly DeadlineWord[];
-  /** 32 bytes; zeros for a table without words. */
+  /** The table's Merkle root, 32 bytes; zeros for an empty table. */
   readonly root: Uint8Array;
   readonly #positions: ReadonlyMap<number, number>;
 
@@ -128,7 +134,7 @@ export class DeadlineTable {
     return new DeadlineTable([...unchanged, ...changed].toSorted((a, b) => a.word - b.word));
   }
 
-  /** Returns the deadline of a device in a term, seconds since 1970; 0 if it has none. */
+  /** Returns the deadline of a device in a policy term (see `Duty`), seconds since 1970; 0 if it has none. */
   deadlineOf(index: number, duty: Duty): number {
     return this.#time("deadlines", index, duty);
   }
@@ -138,7 +144,7 @@ export class DeadlineTable {
     return this.#time("issued", index, duty);
   }
 
-  /** @param one of this table */
+  /** Returns the Merkle proof for a word of this table. */
   proofOf({ issued, ...one }: DeadlineWord): WordProof {
     const position = this.#positions.get(one.word) ?? -1;
     const path = merklePath(keccak_256, this.words.map(leafOf), position);
@@ -170,7 +176,11 @@ export function encodeDeadlineWords(words: readonly DeadlineWord[]): Uint8Array 
   );
 }
 
-/** @param pages the maximum length in pages @throws Refusal `malformed` */
+/**
+ * Decodes CBOR-encoded words of the deadline table.
+ * @param pages the maximum length in pages
+ * @throws Refusal `malformed`
+ */
 export function decodeDeadlineWords(encoded: Uint8Array, pages = 1): readonly DeadlineWord[] {
   const limits: CborLimits = { maximumLength: pages * PAGE_BYTES, maximumDepth: 2 };
   const words = list(readWord, 0, pages * PAGE_WORDS)(decodeCbor(encoded, "deadlines", limits), "deadlines");
@@ -182,7 +192,7 @@ export function decodeDeadlineWords(encoded: Uint8Array, pages = 1): readonly De
 }
 
 /**
- * Reads the table with a root from a source that is not trusted.
+ * Downloads the deadline table from an untrusted source, and verifies it against the Merkle root `root`.
  * @param maximumWords number of words that have devices
  * @param page returns the encoded words from a position on; fewer than `PAGE_WORDS` in the last page
  * @throws Refusal `malformed` if the source has another table; errors of `page`

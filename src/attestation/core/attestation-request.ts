@@ -1,7 +1,7 @@
 /**
- * A machine's request for an attestation record (docs/protocol.md, section 22.3). The evidence is bound to the nonce, and the
- * machine signs its digest with its certified key, or before its first certificate with its manifest key, so that nobody else can
- * submit evidence about it.
+ * A machine's request for an attestation record (docs/protocol/attestation.md, section 22.3). The evidence is bound to
+ * `attestationNonce`. The machine signs the evidence's digest, so that nobody else can submit evidence in its name. It
+ * signs with its certified key, or with its manifest key if it has no certificate yet.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
@@ -27,13 +27,13 @@ const SIGNED_LIMITS: CborLimits = { maximumLength: 4_096, maximumDepth: 3 };
 /** Maximum length of a whole request in bytes. */
 export const MAXIMUM_ATTESTATION_LENGTH = MAXIMUM_EVIDENCE_LENGTH + MAXIMUM_POLICY_LENGTH + 4_608;
 
-/** A device's place in its fleet, before it has a certificate. */
+/** Identifies a device that has no certificate yet by its manifest entry. */
 export interface Enrolling {
   readonly index: number;
   readonly enrolment: Enrolment;
 }
 
-/** The signed part. */
+/** The part of an attestation request that the machine signs. */
 export interface AttestationClaim {
   /** The newest revocation head that the machine knows, with the committee's signature. */
   readonly head: SignedDrlHead;
@@ -45,9 +45,9 @@ export interface AttestationClaim {
   readonly recordHash: Uint8Array;
   /** RFC 9266 `tls-exporter` of the connection, 32 bytes. */
   readonly channelBinding: Uint8Array;
-  /** The machine's certificate, encoded, or its place in a manifest: their key signs the claim. */
+  /** The machine's encoded certificate, or its manifest entry. The key in it signs the claim. */
   readonly identity: Uint8Array | Enrolling;
-  /** The key that the record is about, if the machine is to have a certificate for another one. */
+  /** The key to attest, if it differs from the key that signs the claim. */
   readonly key?: DeviceKey | undefined;
 }
 
@@ -60,9 +60,9 @@ export interface AttestationRequest {
 }
 
 /**
- * Computes the data to which evidence has to be bound, 32 bytes. The committee's signature of the head is in it, since everybody can
- * guess the contents of future heads, but fewer than t members cannot sign them. Prevents: evidence from before the head, of
- * another machine, key, mesh or policy.
+ * Computes the 32-byte nonce to which evidence has to be bound. It prevents the use of evidence that is older than the
+ * revocation head, or made for another machine, key, mesh or policy. It covers the head's signature, because anybody
+ * can guess the content of a future head, but fewer than t members cannot sign it.
  * @example
  * ```ts
  * const subject = { index: 256, key: device.key, policyHash: new Uint8Array(32) };
@@ -100,6 +100,7 @@ const readRequest = tuple<AttestationRequest>({
 });
 
 /**
+ * Encodes an attestation request as CBOR.
  * @example
  * ```ts
  * const parts = { claim: message, policy: message, evidence: message };
@@ -111,6 +112,7 @@ export function encodeAttestationRequest({ claim, policy, evidence }: Attestatio
 }
 
 /**
+ * Decodes a CBOR-encoded `AttestationRequest`.
  * @throws Refusal `malformed`
  * @example
  * ```ts
@@ -124,6 +126,7 @@ export function decodeAttestationRequest(encoded: Uint8Array): AttestationReques
 }
 
 /**
+ * Signs an attestation claim with the device's key.
  * @example
  * ```ts
  * const signed = await signAttestationClaim(claim, device, trust.externalAad);
@@ -166,13 +169,16 @@ export interface AttestedSubject {
   readonly index: number;
   /** The key that the record is about. */
   readonly key: DeviceKey;
-  /** Its batch, which the caller compares with the ledger; undefined for a machine with a certificate. */
+  /**
+   * The manifest entry, whose batch the caller must check on the ledger; undefined if the machine has a certificate.
+   */
   readonly enrolment: Enrolment | undefined;
 }
 
 /**
- * Verifies that a request comes from a machine with a valid certificate or in a manifest, and that it belongs together. The caller
- * has to check the channel binding, the head, and that the machine is registered and not revoked.
+ * Verifies that a request comes from a machine with a valid certificate or in a manifest, and that its policy and
+ * evidence match the signed hashes. The caller has to check the channel binding, the head, and that the machine is
+ * registered and not revoked.
  * @param now seconds since 1970
  * @throws Refusal
  * @example

@@ -1,9 +1,12 @@
-/** Asks members by which revision of the rules they judge evidence (docs/protocol.md, section 22.11). */
+/** Asks members which revision of the appraisal rules they implement (docs/protocol/attestation.md, section 22.11). */
 import { decodeCbor } from "../../base/encoding/cbor.js";
 import { uint } from "../../base/encoding/reader.js";
 import { SwarmkeepError, refused } from "../../base/statements/errors.js";
 
-/** Returns 1 for a member without the route, and undefined for one that does not answer. */
+/**
+ * Reads the revision from a member's response. Returns 1 if the member runs an older version without this route, and
+ * undefined if it does not answer.
+ */
 export async function revisionIn(answer: Promise<Uint8Array>): Promise<number | undefined> {
   try {
     return uint(0xff)(decodeCbor(await answer, "revision"), "revision");
@@ -13,12 +16,15 @@ export async function revisionIn(answer: Promise<Uint8Array>): Promise<number | 
   }
 }
 
-/** @param what the subject of "needs" */
+/**
+ * Returns the error for a committee in which too few members have been updated.
+ * @param what the feature that needs updated members; it starts the error message
+ */
 export function committeeOutdated(what: string, able: number, needed: number): SwarmkeepError {
   return refused(
     "committee-outdated",
-    `${what} needs ${needed} members with a newer release, and ${able} have answered with one`,
-    "Ask the operators to update their validators. Until then, the policies and evidence of earlier releases keep working.",
+    `${what} needs ${needed} members with a newer version, and ${able} have answered with one`,
+    "Ask the operators to update their validators. Until then, the policies and evidence of earlier versions keep working.",
     { able, needed },
   );
 }

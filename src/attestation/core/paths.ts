@@ -1,18 +1,18 @@
-/** Paths of attestation's routes (docs/protocol.md, section 9). */
+/** Paths of attestation's routes (docs/protocol/http.md, section 9). */
 export const ATTESTATION_PATH = {
   verdict: "/v1/attestation",
   /** Activates the attestation key of a TPM (src/attestation/evidence/tpm/activation.ts). */
   tpmActivation: "/v1/attestation/tpm",
-  /** With the SHA-256 of a fleet's current appraisal policy in hexadecimal digits: the policy. */
+  /** Returns a fleet's current appraisal policy, given its SHA-256 in hex. */
   appraisalPolicy: "/v1/attestation/policy",
-  /** The revision of the rules by which a member judges (`member-revision.ts`). */
+  /** Returns the revision of the appraisal rules that the member implements (`member-revision.ts`). */
   revision: "/v1/attestation/revision",
-  /** For registrars (`policy-trial.ts`). */
+  /** Lets a registrar test a policy before setting it (`policy-trial.ts`). */
   trial: "/v1/attestation/trial",
   leaves: "/v1/attestation/leaves",
-  /** With a root in hexadecimal digits, and `from`: a page of deadlines (`attestation-deadlines.ts`). */
+  /** Returns a page of the deadline table, given its root in hex and `from` (`attestation-deadlines.ts`). */
   deadlines: "/v1/attestation/deadlines",
-  /** Between members (`attestation-batches.ts`, `verdict-check.ts`). */
+  /** Routes that members use among themselves (`attestation-batches.ts`, `verdict-check.ts`). */
   pending: "/v1/attestation/pending",
   batch: "/v1/attestation/batch",
   verdictCheck: "/v1/attestation/check",

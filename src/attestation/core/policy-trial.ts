@@ -1,4 +1,7 @@
-/** Messages of a registrar's trial of a policy (docs/protocol.md, section 22.12). */
+/**
+ * Messages of a registrar's trial of a policy (docs/protocol/attestation.md, section 22.12). In a trial, members
+ * appraise the devices' latest evidence against an appraisal policy that is not set yet.
+ */
 import { ATTESTATION_REASON, type AttestationVerdict } from "../../ca/core/attestation-record.js";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, nullable, oneOf, text, tuple, uint } from "../../base/encoding/reader.js";
@@ -15,23 +18,23 @@ export interface TrialRequest {
   readonly fleetId: number;
   /** Seconds since 1970. */
   readonly issued: number;
-  /** Encoded. */
+  /** The encoded policy to test. */
   readonly policy: Uint8Array;
-  /** Of the statement `PolicyTrial`, by the registrar's account. */
+  /** The registrar's signature over the `PolicyTrial` statement. */
   readonly signature: Uint8Array;
-  /** The lowest device of the page. */
+  /** The device index at which the requested page of verdicts starts. */
   readonly from: number;
 }
 
 export interface TrialVerdict extends Pick<AttestationVerdict, "reason" | "detail"> {
   readonly index: number;
-  /** Time of the record that the evidence was for. */
+  /** Issue time of the attestation record for which the device submitted this evidence. */
   readonly issued: number;
   readonly kind: number;
 }
 
 export interface TrialPage {
-  /** By ascending device. */
+  /** The verdicts, sorted by device index. */
   readonly verdicts: readonly TrialVerdict[];
   readonly next: number | null;
   /** Number of registered devices in the fleet. */
@@ -62,7 +65,7 @@ export function encodeTrialRequest({ fleetId, issued, policy, signature, from }:
   return encodeCbor([fleetId, issued, policy, signature, from]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `TrialRequest`. @throws Refusal `malformed` */
 export function decodeTrialRequest(encoded: Uint8Array): TrialRequest {
   return readRequest(decodeCbor(encoded, "trial", { maximumLength: TRIAL_REQUEST_BYTES, maximumDepth: 1 }), "trial");
 }
@@ -75,7 +78,7 @@ export function encodeTrialPage({ verdicts, next, devices }: TrialPage): Uint8Ar
   ]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `TrialPage`. @throws Refusal `malformed` */
 export function decodeTrialPage(encoded: Uint8Array): TrialPage {
   return readPage(decodeCbor(encoded, "verdicts", { maximumLength: TRIAL_PAGE_BYTES, maximumDepth: 3 }), "verdicts");
 }

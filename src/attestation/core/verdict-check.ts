@@ -1,11 +1,14 @@
-/** A member's request that another one judges evidence, to compare their verdicts (docs/protocol.md, section 22.9). */
+/**
+ * The request with which a member asks a peer to appraise evidence, so that their verdicts can be compared
+ * (docs/protocol/attestation.md, section 22.9).
+ */
 import { MAXIMUM_ATTESTATION_LENGTH, MAXIMUM_EVIDENCE_LENGTH, MAXIMUM_POLICY_LENGTH } from "./attestation-request.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type DeviceKey, coseKey, readCoseKey } from "../../base/encoding/cose-key.js";
 import { type SignedDrlHead, decodeSignedDrlHead, encodeSignedDrlHead } from "../../ca/core/drl.js";
 import { bytes, extendedTuple, uint } from "../../base/encoding/reader.js";
 
-/** The inputs of a record. */
+/** The inputs from which an attestation record is computed. */
 export interface VerdictCheck {
   readonly index: number;
   readonly key: DeviceKey;
@@ -13,7 +16,7 @@ export interface VerdictCheck {
   readonly evidence: Uint8Array;
   readonly policy: Uint8Array;
   readonly head: SignedDrlHead;
-  /** The revision to judge by, if it is above 1. */
+  /** The revision of the appraisal rules to apply. Omitted for revision 1. */
   readonly revision?: number | undefined;
 }
 
@@ -35,7 +38,7 @@ export function encodeVerdictCheck({ index, key, kind, evidence, policy, head, r
   return encodeCbor(revision === undefined ? inputs : [...inputs, revision]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `VerdictCheck`. @throws Refusal `malformed` */
 export function decodeVerdictCheck(encoded: Uint8Array): VerdictCheck {
   const { head, ...check } = readCheck(decodeCbor(encoded, "check", LIMITS), "check");
   return { ...check, head: decodeSignedDrlHead(head) };

@@ -1,6 +1,6 @@
 /**
- * Judges evidence by a policy. The verdict depends only on the arguments, so that members that have the same ones sign the same
- * record.
+ * Appraises evidence against a policy. The verdict depends only on the arguments, so members with the same inputs sign
+ * the same record.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -24,16 +24,19 @@ export function measurementsDigest({ measurements }: Pick<Claims, "measurements"
   return sha256(encodeCbor([...measurements].toSorted(([a], [b]) => (a < b ? -1 : 1))));
 }
 
-/** The machine that shows evidence, and the keys that verify what the swarm stated about its hardware. */
+/**
+ * The key of the attested machine, and the data needed to verify the committee's activation statement about its TPM.
+ */
 export interface Attester {
   readonly key: DeviceKey;
   readonly trust: ActivationTrust;
 }
 
 /**
- * Adds the authority of the endorsement key to the measurements, if the machine's key is in the same hardware. Prevents: hardware
- * that answers for another machine.
- * @throws Refusal or EvidenceError if the swarm has not activated this hardware, or if it certifies another key
+ * Adds the endorsement key's CA to the measurements, after checking that the machine's key is in the attested hardware.
+ * Otherwise one machine's hardware could attest for another machine.
+ * @throws Refusal or EvidenceError if the committee has not activated this hardware, or if the hardware certifies a key
+ *   that is not the machine's
  */
 function withEndorsement(claims: Claims, { key, trust }: Attester): Claims {
   const { endorsement, measurements } = claims;
@@ -43,7 +46,7 @@ function withEndorsement(claims: Claims, { key, trust }: Attester): Claims {
     throw new EvidenceError("evidence-unbound", "evidence.endorsement", "is about another attestation key");
   }
   if (!isSameKey(endorsement.deviceKey, key)) {
-    throw new EvidenceError("evidence-unbound", "evidence.endorsement", "certifies another key than the machine's");
+    throw new EvidenceError("evidence-unbound", "evidence.endorsement", "certifies a key that is not the machine's");
   }
   return { ...claims, measurements: new Map([...measurements, [ENDORSEMENT_AUTHORITY, authority]]) };
 }
@@ -57,7 +60,10 @@ export interface AppraisalOptions {
   readonly attester: Attester;
 }
 
-/** @throws as `appraise` */
+/**
+ * Verifies evidence, checks that it is bound to `nonce`, and returns the facts that it proves.
+ * @throws as `appraise`
+ */
 function boundClaims(kind: EvidenceKind, evidence: Uint8Array, { nonce, time, attester }: AppraisalOptions): Claims {
   const claims = withEndorsement(kind.verify(evidence, time), attester);
   if (equalBytes(claims.nonce, nonce)) return claims;
@@ -68,36 +74,39 @@ function verdictOn(kind: EvidenceKind, claims: Claims, policy: AttestationPolicy
   return { ...judge(claims, kind, policy), measurements: measurementsDigest(claims) };
 }
 
-/** @throws Refusal or EvidenceError if the evidence is not genuine, not valid at the time, or bound to other data */
+/**
+ * Verifies evidence and evaluates its claims against the policy.
+ * @throws Refusal or EvidenceError if the evidence is not genuine, not valid at the time, or bound to other data
+ */
 export function appraise(kind: EvidenceKind, evidence: Uint8Array, options: AppraisalOptions): AttestationVerdict {
   return verdictOn(kind, boundClaims(kind, evidence, options), options.policy);
 }
 
-/** All inputs of a record. */
+/** The inputs from which an attestation record is computed. */
 export interface Appraisal {
-  /** The subject. */
+  /** The index of the attested device. */
   readonly index: number;
   readonly key: DeviceKey;
   /** Number of the kind of evidence. */
   readonly kind: number;
   readonly evidence: Uint8Array;
-  /** Encoded. */
+  /** The encoded appraisal policy. */
   readonly policy: Uint8Array;
-  /** A verified revocation head. Its time is that of the verdict, so that all members use the same one. */
+  /** A verified revocation head. Its timestamp serves as the appraisal time, so that all members use the same time. */
   readonly head: Pick<SignedDrlHead, "head" | "bls">;
-  /** Group keys that sign the record, and the mesh. */
+  /** The group key that signs the attestation record, and the mesh's domain separator. */
   readonly trust: ActivationTrust;
 }
 
 export interface Appraised {
   readonly payload: Uint8Array;
   readonly claims: Claims;
-  /** The lowest revision of members that arrive at this payload. */
+  /** The oldest revision of the appraisal rules that produces this payload. */
   readonly revision: Revision;
 }
 
 /**
- * Returns the payload of the record about a machine. Subject and members compute it independently.
+ * Returns the payload of a machine's attestation record. The machine and each member compute it independently.
  * @throws Refusal or EvidenceError: see `appraise`
  */
 export function appraised(appraisal: Appraisal): Appraised {
@@ -114,7 +123,7 @@ export function appraised(appraisal: Appraisal): Appraised {
   return { payload, claims, revision: claims.revision ?? revisionOfPolicy(policy) };
 }
 
-/** @throws as `appraised` */
+/** Appraises evidence and returns the payload of the resulting attestation record. @throws as `appraised` */
 export function recordPayload(appraisal: Appraisal): Uint8Array {
   return appraised(appraisal).payload;
 }

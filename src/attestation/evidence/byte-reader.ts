@@ -1,7 +1,10 @@
 /** Reads binary structures of hardware vendors: fixed fields and fields with a length before them. */
 import { malformed } from "../../base/encoding/refusal.js";
 
-/** Every method throws Refusal `malformed` with the reader's field if the bytes end early. */
+/**
+ * Reads fields in sequence. If the bytes end early, every method throws Refusal `malformed`, naming the field given to
+ * the constructor.
+ */
 export class ByteReader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;

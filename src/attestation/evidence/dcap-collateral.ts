@@ -8,14 +8,15 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { DER, DerReader, derOid, readSequence } from "../../base/encoding/der.js";
 import { readHex } from "../../base/encoding/hex.js";
 import { bytes, list, tuple } from "../../base/encoding/reader.js";
+import * as v from "../../base/encoding/schema.js";
 import { secondsOf } from "../../base/statements/text.js";
 import type { EnclaveReport, Tee } from "./dcap-quote.js";
 import { EvidenceError } from "./errors.js";
 import { isValidAt } from "./evidence.js";
-import { type Shape, jsonOfShape } from "./json-shape.js";
 import { isSignedBy } from "./keys.js";
 import { MAXIMUM_CHAIN } from "./vendor-certificate.js";
 import { MAXIMUM_VENDOR_CRL } from "./vendor-crl.js";
+import { readVendorJson } from "./vendor-json.js";
 import { type VendorCertificate, keyOfCertificate } from "./vendor-x509.js";
 
 const MAXIMUM_JSON = 65_536;
@@ -27,7 +28,7 @@ export interface Collateral {
   /** Identity of the quoting enclave: JSON, as signed by Intel. */
   readonly enclaveIdentity: Uint8Array;
   readonly enclaveIdentitySignature: Uint8Array;
-  /** DER: the certificate that signs both, and the root. */
+  /** The certificate that signs `tcbInfo` and `enclaveIdentity`, and Intel's root, in DER. */
   readonly signers: readonly Uint8Array[];
   /** Revocation lists of the root and of the authority that certifies platforms, DER. */
   readonly rootCrl: Uint8Array;
@@ -68,7 +69,10 @@ function pairsIn(encoded: Uint8Array, field: string): ReadonlyMap<string, Uint8A
   return pairs;
 }
 
-/** @throws Refusal `malformed`; EvidenceError `evidence-untrusted` for a certificate that is not of a platform */
+/**
+ * Reads the platform's identity and security versions from the SGX extension of its PCK certificate.
+ * @throws Refusal `malformed`; EvidenceError `evidence-untrusted` for a certificate that is not of a platform
+ */
 export function platformOf({ extensions }: VendorCertificate, field: string): Platform {
   const extension = extensions.get(oid(""));
   if (extension === undefined)
@@ -102,82 +106,45 @@ export const TCB_STATUSES = [
 ] as const;
 export type TcbStatus = (typeof TCB_STATUSES)[number] | "Revoked";
 
-interface Level<Tcb> {
-  readonly tcb: Tcb;
-  readonly tcbStatus: TcbStatus;
-}
-type VersionLevels = readonly Level<{ readonly isvsvn: number }>[];
-type Components = readonly { readonly svn: number }[];
-
-interface ModuleIdentity {
-  readonly mrsigner: string;
-  readonly attributes: string;
-  readonly attributesMask: string;
-}
-
-/** Fields in use of the signed JSON. */
-interface TcbInfo {
-  readonly tcbEvaluationDataNumber: number;
-  readonly id: string;
-  readonly version: number;
-  readonly fmspc: string;
-  readonly pceId: string;
-  readonly tcbType: number;
-  readonly tdxModule?: ModuleIdentity;
-  readonly tdxModuleIdentities?: readonly (ModuleIdentity & {
-    readonly id: string;
-    readonly tcbLevels: VersionLevels;
-  })[];
-  readonly tcbLevels: readonly Level<{
-    readonly sgxtcbcomponents: Components;
-    readonly tdxtcbcomponents?: Components;
-    readonly pcesvn: number;
-  }>[];
-}
-
-interface EnclaveIdentity {
-  readonly tcbEvaluationDataNumber: number;
-  readonly id: string;
-  readonly version: number;
-  readonly miscselect: string;
-  readonly miscselectMask: string;
-  readonly attributes: string;
-  readonly attributesMask: string;
-  readonly mrsigner: string;
-  readonly isvprodid: number;
-  readonly tcbLevels: VersionLevels;
-}
-
+/** Intel may add statuses, so an unknown status is refused only if it applies to the platform. */
+const STATUS = v.custom<TcbStatus>((status) => typeof status === "string", "a string");
 const COMMON = {
-  id: "string",
-  version: "number",
-  tcbEvaluationDataNumber: "number",
-  issueDate: "string",
-  nextUpdate: "string",
-} as const;
-const MODULE = { mrsigner: "string", attributes: "string", attributesMask: "string" } as const;
-const COMPONENTS: Shape = [{ svn: "number" }];
-const VERSION_LEVELS: Shape = [{ tcb: { isvsvn: "number" }, tcbStatus: "string" }];
-const TCB_INFO: Shape = {
-  ...COMMON,
-  fmspc: "string",
-  pceId: "string",
-  "tdxModule?": MODULE,
-  "tdxModuleIdentities?": [{ ...MODULE, id: "string", tcbLevels: VERSION_LEVELS }],
-  tcbLevels: [
-    {
-      tcb: { "sgxtcbcomponents?": COMPONENTS, "tdxtcbcomponents?": COMPONENTS, pcesvn: "number" },
-      tcbStatus: "string",
-    },
-  ],
+  id: v.string(),
+  version: v.number(),
+  tcbEvaluationDataNumber: v.number(),
+  issueDate: v.string(),
+  nextUpdate: v.string(),
 };
-const ENCLAVE_IDENTITY: Shape = {
+const MODULE = { mrsigner: v.string(), attributes: v.string(), attributesMask: v.string() };
+const COMPONENTS = v.optional(v.array(v.object({ svn: v.number() })));
+type Components = v.InferOutput<typeof COMPONENTS>;
+const VERSION_LEVELS = v.array(v.object({ tcb: v.object({ isvsvn: v.number() }), tcbStatus: STATUS }));
+
+/** The fields of the signed JSON that are in use. */
+const TCB_INFO = v.object({
+  ...COMMON,
+  fmspc: v.string(),
+  pceId: v.string(),
+  tcbType: v.optional(v.unknown()),
+  tdxModule: v.optional(v.object(MODULE)),
+  tdxModuleIdentities: v.optional(v.array(v.object({ ...MODULE, id: v.string(), tcbLevels: VERSION_LEVELS }))),
+  tcbLevels: v.array(
+    v.object({
+      tcb: v.object({ sgxtcbcomponents: COMPONENTS, tdxtcbcomponents: COMPONENTS, pcesvn: v.number() }),
+      tcbStatus: STATUS,
+    }),
+  ),
+});
+type TcbInfo = v.InferOutput<typeof TCB_INFO>;
+
+const ENCLAVE_IDENTITY = v.object({
   ...COMMON,
   ...MODULE,
-  miscselect: "string",
-  miscselectMask: "string",
+  miscselect: v.string(),
+  miscselectMask: v.string(),
+  isvprodid: v.optional(v.unknown()),
   tcbLevels: VERSION_LEVELS,
-};
+});
 
 interface Signed {
   readonly json: Uint8Array;
@@ -186,11 +153,16 @@ interface Signed {
 }
 
 /** Verifies and parses signed JSON that is valid at `time`. @throws EvidenceError; Refusal `malformed` */
-function readSigned<T>({ json, signature, signer }: Signed, shape: Shape, time: number, field: string): T {
+function readSigned<T extends { issueDate: string; nextUpdate: string }>(
+  { json, signature, signer }: Signed,
+  schema: v.Schema<T>,
+  time: number,
+  field: string,
+): T {
   if (!isSignedBy(keyOfCertificate(signer, field), { hash: "sha256", form: "raw" }, json, signature)) {
     throw new EvidenceError("evidence-forged", field, "is not signed by Intel");
   }
-  const content = jsonOfShape<T & { issueDate: string; nextUpdate: string }>(json, shape, field);
+  const content = readVendorJson(schema, json, field);
   const [from, until] = [secondsOf(content.issueDate), secondsOf(content.nextUpdate)];
   if (from === undefined || until === undefined || !isValidAt(time, from, until)) {
     const period = `is valid from ${content.issueDate} to ${content.nextUpdate}`;
@@ -201,7 +173,7 @@ function readSigned<T>({ json, signature, signer }: Signed, shape: Shape, time: 
 
 const isWrittenAs = (bytes: Uint8Array, hex: string): boolean => bytesToHex(bytes) === hex.toLowerCase();
 
-/** Compares hex in either case with the masked bytes. */
+/** Returns whether `value` AND `mask` equals `expected`. Both strings are hex, in upper or lower case. */
 function isMasked(value: Uint8Array, mask: string, expected: string): boolean {
   const bits = readHex(mask, value.length);
   return (
@@ -218,18 +190,18 @@ function reaches(versions: readonly number[], required: Components | undefined, 
   return required?.length === 16 && required.every(({ svn }, at) => at < from || (versions[at] as number) >= svn);
 }
 
-/** The platform's status, made worse by that of a part of it. */
+/** Combines the platform's status with a component's status, which can only downgrade it. */
 function worse(platform: TcbStatus, part: TcbStatus): TcbStatus {
   if (part === "UpToDate" || platform === "Revoked") return platform;
   if (part === "Revoked") return part;
   return platform.includes("Configuration") ? "OutOfDateConfigurationNeeded" : "OutOfDate";
 }
 
-/** What the TDX module reports about itself and its platform. */
+/** The values that the TDX module reports about itself and its platform. */
 export interface TdxModule {
   /** TEE_TCB_SVN: version and major version of the module, then components of the platform. */
   readonly versions: readonly number[];
-  /** TEE_TCB_SVN_2 of TDX 1.5: the same now, while `versions` are those at the machine's launch. */
+  /** TEE_TCB_SVN_2 of TDX 1.5: the current versions. `versions` contains the versions at the machine's launch. */
   readonly current?: readonly number[] | undefined;
   readonly signer: Uint8Array;
   readonly attributes: Uint8Array;
@@ -279,13 +251,16 @@ export interface StatusRequest {
   readonly signer: VendorCertificate;
   readonly platform: Platform;
   readonly quotingEnclave: EnclaveReport;
-  /** Of TDX only. */
+  /** The TDX module; undefined for SGX. */
   readonly module: TdxModule | undefined;
 }
 
 export interface PlatformStatus {
   readonly status: TcbStatus;
-  /** Intel's number of the evaluation, which increases when vulnerabilities make versions outdated: the older one of both files. */
+  /**
+   * Intel's TCB evaluation number, which increases when vulnerabilities make versions outdated. This is the lower of
+   * the numbers in the TCB info and the enclave identity.
+   */
   readonly evaluation: number;
 }
 
@@ -293,7 +268,7 @@ export interface PlatformStatus {
 export function platformStatus(request: StatusRequest): PlatformStatus {
   const { tee, time, collateral, signer, platform, quotingEnclave, module } = request;
   const infoField = "evidence.tcbInfo";
-  const info = readSigned<TcbInfo>(
+  const info = readSigned(
     { json: collateral.tcbInfo, signature: collateral.tcbInfoSignature, signer },
     TCB_INFO,
     time,
@@ -337,7 +312,7 @@ function statusOfQuotingEnclave(
 ): PlatformStatus {
   const field = "evidence.enclaveIdentity";
   const signed = { json: collateral.enclaveIdentity, signature: collateral.enclaveIdentitySignature, signer };
-  const identity = readSigned<EnclaveIdentity>(signed, ENCLAVE_IDENTITY, time, field);
+  const identity = readSigned(signed, ENCLAVE_IDENTITY, time, field);
   if (identity.id !== (tee === "tdx" ? "TD_QE" : "QE") || identity.version !== 2) {
     throw new EvidenceError("evidence-unsupported", field, `is not version 2 of the identity for ${tee.toUpperCase()}`);
   }

@@ -1,14 +1,18 @@
 /**
- * Intel's collateral as people have it: one JSON file of a verification library, or the answers of the Provisioning Certification
- * Service (PCS) or of a caching service (PCCS): https://api.portal.trustedservices.intel.com/content/documentation.html
+ * Reads Intel's collateral from the files that users supply: one JSON file of a verification library, or the answers of
+ * the Provisioning Certification Service (PCS) or of a caching service (PCCS):
+ * https://api.portal.trustedservices.intel.com/content/documentation.html
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { readHex } from "../../base/encoding/hex.js";
 import { parseJsonObject } from "../../base/statements/json.js";
 import { decodeText } from "../../base/statements/text.js";
-import type { Collateral } from "./dcap-collateral.js";
-import { chainAbove } from "./vendor-certificate.js";
-import { listIssuer } from "./vendor-crl.js";
+import { type Collateral, platformOf } from "./dcap-collateral.js";
+import type { Tee } from "./dcap-quote.js";
+import { chainAbove, unlessRefused } from "./vendor-certificate.js";
+import { newestList } from "./vendor-crl.js";
 import { type VendorObjects, derObjectsIn, notEvidence } from "./vendor-objects.js";
 import { isSelfIssued, readVendorCertificate } from "./vendor-x509.js";
 
@@ -46,7 +50,10 @@ export function parseSignedAnswer(text: string, name: "tcbInfo" | "enclaveIdenti
   return { json: new TextEncoder().encode(textOfField(text, name)), signature };
 }
 
-/** Reads the JSON of a verification library: certificates in PEM, lists in PEM or hex, and texts of JSON. */
+/**
+ * Reads a verification library's collateral file, which has certificates in PEM, CRLs in PEM or hex, and Intel's signed
+ * JSON as strings.
+ */
 export function parseCollateral(content: Uint8Array): Collateral {
   const fields = fieldsOf(decodeText(content));
   const text = (name: string): string => {
@@ -93,26 +100,56 @@ function present<T>(value: T | undefined, what: string): T {
 }
 
 /**
- * Finds the collateral of a quote among the files.
- * @param chain the quote's own certificates, whose authorities the lists have to be from
+ * Returns the most recently issued candidate whose signed JSON has the wanted fields. If none has them, it returns the first
+ * candidate, so that the verification names the mismatch.
+ */
+function newestWith<T>(
+  wanted: Readonly<Record<string, string>>,
+  candidates: readonly T[],
+  jsonOf: (one: T) => Uint8Array,
+): T | undefined {
+  const matching = candidates.flatMap((candidate) => {
+    const fields = unlessRefused(() => fieldsOf(decodeText(jsonOf(candidate)))) ?? {};
+    const text = (name: string): string => (typeof fields[name] === "string" ? fields[name].toLowerCase() : "");
+    const matches = Object.entries(wanted).every(([name, value]) => text(name) === value);
+    return matches ? [{ candidate, issued: text("issueDate") }] : [];
+  });
+  return matching.sort((one, other) => other.issued.localeCompare(one.issued))[0]?.candidate ?? candidates[0];
+}
+
+/**
+ * Finds the collateral of a quote among the files, which may include that of other platforms.
+ * @param chain the quote's own certificates, which name its platform and the issuers of the CRLs
  * @throws SwarmkeepError `evidence-files`; Refusal `malformed`
  */
 export function collateralAmong(
   { json, certificates, lists }: VendorObjects,
   chain: readonly Uint8Array[],
+  tee: Tee,
 ): Collateral {
-  const whole = json.find((text) => fieldsOf(text)["tcb_info"] !== undefined);
-  if (whole !== undefined) return parseCollateral(new TextEncoder().encode(whole));
-  const answer = (name: "tcbInfo" | "enclaveIdentity"): SignedJson | undefined =>
-    json.map((text) => parseSignedAnswer(text, name)).find((one) => one !== undefined);
-  const info = present(answer("tcbInfo"), "the collateral in JSON, or the TCB info of Intel's PCS,");
-  const identity = present(answer("enclaveIdentity"), "the identity of the quoting enclave");
   const own = chain.map((encoded, at) => readVendorCertificate(encoded, `quote.certificates[${at}]`));
   const [platform, root] = [own[0], own.find(isSelfIssued)];
+  const fmspc = platform && unlessRefused(() => bytesToHex(platformOf(platform, "quote.certificates[0]").fmspc));
+  const wholes = json
+    .filter((text) => fieldsOf(text)["tcb_info"] !== undefined)
+    .map((text) => parseCollateral(new TextEncoder().encode(text)));
+  const answers = (name: "tcbInfo" | "enclaveIdentity"): SignedJson[] =>
+    json.flatMap((text) => parseSignedAnswer(text, name) ?? []);
+  const info = present(
+    newestWith({ id: tee, fmspc: fmspc ?? "" }, [...wholes, ...answers("tcbInfo")], (one) =>
+      "json" in one ? one.json : one.tcbInfo,
+    ),
+    "the collateral in JSON, or the TCB info of Intel's PCS,",
+  );
+  if (!("json" in info)) return info;
+  const identity = present(
+    newestWith({ id: tee === "tdx" ? "td_qe" : "qe" }, answers("enclaveIdentity"), (one) => one.json),
+    "the identity of the quoting enclave",
+  );
   const isOfRoot = (issuer: Uint8Array): boolean => root !== undefined && equalBytes(issuer, root.subject);
   const signer = certificates.find(({ isAuthority, issuer }) => !isAuthority && isOfRoot(issuer));
-  const ofPlatforms = lists.find((list) => platform && equalBytes(listIssuer(list, "list"), platform.issuer));
-  const ofRoot = lists.find((list) => isOfRoot(listIssuer(list, "list")));
+  const ofPlatforms = platform && newestList(lists, platform.issuer);
+  const ofRoot = root && newestList(lists, root.subject);
   return collateralOf(info, identity, {
     signers: chainAbove(present(signer, "the header TCB-Info-Issuer-Chain, or its certificates,"), own),
     rootCrl: present(ofRoot, "the revocation list of Intel's root"),

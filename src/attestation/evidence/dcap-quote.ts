@@ -19,7 +19,7 @@ const REPORTS: Readonly<Record<Tee, ReadonlyMap<number, number>>> = {
     [4, 885],
   ]),
 };
-/** The type in earlier versions. */
+/** The report type of quotes before version 5, which do not state one. */
 const FIRST_TYPE = { sgx: 1, tdx: 2 } as const;
 /** Versions of the quote. */
 const VERSIONS = { sgx: [3, 4, 5], tdx: [4, 5] } as const;
@@ -67,7 +67,7 @@ export function readEnclaveReport(report: Uint8Array): EnclaveReport {
   };
 }
 
-/** Returns the technology if a file begins like a quote, with a small version and type of key. */
+/** Returns `sgx` or `tdx` if a file begins with a plausible quote header, and otherwise undefined. */
 export function teeOfQuote(file: Uint8Array): Tee | undefined {
   const [version = 0, high, keyType = 0, ...rest] = file.subarray(0, 8);
   const isHeader = version >= 3 && version < 16 && high === 0 && keyType >= ECDSA_P256 && rest[0] === 0;
@@ -112,7 +112,7 @@ export function withoutExtraBytes(file: Uint8Array, tee: Tee): Uint8Array {
   return file.subarray(0, readFrame(file, tee).length);
 }
 
-/** @throws Refusal `malformed`; EvidenceError `evidence-unsupported` */
+/** Parses an Intel DCAP quote. @throws Refusal `malformed`; EvidenceError `evidence-unsupported` */
 export function parseDcapQuote(encoded: Uint8Array, tee: Tee): DcapQuote {
   const { version, report, signed, data, length } = readFrame(encoded, tee);
   // Drivers return a buffer of fixed length, with zeros after the quote.
@@ -141,7 +141,7 @@ export function parseDcapQuote(encoded: Uint8Array, tee: Tee): DcapQuote {
   };
 }
 
-/** Enters certification data of the given type. */
+/** Checks the type of the quote's next certification data, and returns a reader for its content. */
 function enter(reader: ByteReader, expected: number): ByteReader {
   const type = reader.u16("the type of certification");
   if (type !== expected) {

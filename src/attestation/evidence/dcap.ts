@@ -33,7 +33,7 @@ export const INTEL_ROOTS: VendorRoots = new Map([
 export interface DcapEvidence {
   readonly quote: Uint8Array;
   readonly collateral: Collateral;
-  /** Of TDX in Azure. */
+  /** Present only for TDX machines in Azure. */
   readonly paravisor?: Paravisor | undefined;
 }
 
@@ -53,7 +53,7 @@ export function encodeDcap({ quote, collateral, paravisor }: DcapEvidence): Uint
   ]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `DcapEvidence`. @throws Refusal `malformed` */
 export function decodeDcap(evidence: Uint8Array): DcapEvidence {
   const limits = { maximumLength: MAXIMUM_DCAP_LENGTH, maximumDepth: 3 };
   return readEvidence(decodeCbor(evidence, "evidence", limits), "evidence");

@@ -16,7 +16,10 @@ function changes(before: readonly string[], after: readonly string[]): string[] 
   ];
 }
 
-/** Returns a line for each value. Only the positions of chains and of their programs matter. */
+/**
+ * Flattens JSON into one line per value, with its path. Only nested arrays (boot chains and their stages) get an index,
+ * because the order of other lists does not matter.
+ */
 function flattened(value: unknown, place: string): string[] {
   if (Array.isArray(value))
     return value.flatMap((one, at) => flattened(one, Array.isArray(one) ? `${place}[${at}]` : place));

@@ -7,7 +7,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
  * - `evidence-unbound`: the evidence was made for another request.
  * - `evidence-expired`: a certificate or other collateral of the evidence is not valid at this time.
  * - `evidence-revoked`: the vendor revoked a certificate of the evidence.
- * - `evidence-unsupported`: the evidence has a version or algorithm that this release does not know.
+ * - `evidence-unsupported`: the evidence has a version or algorithm that this version of Swarmkeep does not know.
  */
 export type EvidenceErrorCode =
   | "evidence-forged"
@@ -24,7 +24,7 @@ const ADVICE: Readonly<Record<EvidenceErrorCode, string>> = {
   "evidence-unbound": "Collect new evidence for the nonce of the current request.",
   "evidence-expired": "Fetch the vendor's current certificates and collateral, and check the clock.",
   "evidence-revoked": "Do not trust the machine. Ask its vendor for the reason.",
-  "evidence-unsupported": "Use a format that docs/protocol.md lists, or a newer release of Swarmkeep.",
+  "evidence-unsupported": "Use a format that docs/protocol/attestation.md lists, or a newer version of Swarmkeep.",
 };
 
 export class EvidenceError extends SwarmkeepError {

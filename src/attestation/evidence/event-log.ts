@@ -1,6 +1,7 @@
 /**
- * Reads and replays the log in which UEFI firmware lists its measurements: "TCG PC Client Platform Firmware Profile", section "Event
- * Logging". A replay shows only that register and digest of each event are genuine; `boot/events.ts` has the rules for the rest.
+ * Reads and replays the log in which UEFI firmware lists its measurements: "TCG PC Client Platform Firmware Profile",
+ * section "Event Logging". A replay shows only that register and digest of each event are genuine; `boot/events.ts`
+ * explains how far an event's type and data can be trusted.
  */
 import { createHash } from "node:crypto";
 
@@ -80,7 +81,11 @@ export function banksOfLog(log: Uint8Array): readonly Bank[] {
   return [...(algorithmsOf(log)?.keys() ?? [SHA1])].flatMap((algorithm) => BANKS.get(algorithm) ?? []);
 }
 
-/** @param bank that of the digests to keep @throws Refusal `malformed` */
+/**
+ * Parses a firmware event log.
+ * @param bank that of the digests to keep
+ * @throws Refusal `malformed`
+ */
 export function parseEventLog(log: Uint8Array, bank: Bank): EventLog {
   const reader = new ByteReader(log, FIELD, "little-endian");
   if (log.length > MAXIMUM_EVENT_LOG)
@@ -129,7 +134,7 @@ export function registersOf(
   return registers;
 }
 
-/** @throws Refusal `malformed` */
+/** Parses a TPM event log and computes the PCR values that its events produce. @throws Refusal `malformed` */
 export function replayEventLog(
   log: Uint8Array,
   bank: Bank,

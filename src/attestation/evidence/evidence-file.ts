@@ -4,7 +4,7 @@ import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, tuple, uint } from "../../base/encoding/reader.js";
 
 export interface CollectedEvidence {
-  /** Number of the kind. */
+  /** The number that identifies the kind of evidence, such as 1 for a TPM quote. */
   readonly kind: number;
   readonly evidence: Uint8Array;
 }
@@ -18,7 +18,7 @@ export function encodeEvidenceFile({ kind, evidence }: CollectedEvidence): Uint8
   return encodeCbor([kind, evidence]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `CollectedEvidence`. @throws Refusal `malformed` */
 export function decodeEvidenceFile(encoded: Uint8Array): CollectedEvidence {
   const limits = { maximumLength: MAXIMUM_EVIDENCE_FILE, maximumDepth: 1 };
   return readFile(decodeCbor(encoded, "evidence file", limits), "evidence file");

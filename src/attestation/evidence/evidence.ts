@@ -4,12 +4,12 @@ import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import type { Boot } from "./boot/events.js";
 
 /**
- * SHA-256 of the certificate of the authority that certifies a machine's endorsement key. Appraisal adds this measurement, since
- * the swarm's signature is verified there.
+ * Name of the measurement that holds the SHA-256 of the CA certificate above a machine's endorsement key.
+ * `appraisal.ts` adds it, because the value comes from the committee's activation statement, which is verified there.
  */
 export const ENDORSEMENT_AUTHORITY = "endorsementAuthority";
 
-/** Keys in one piece of hardware. */
+/** Links a device's key to the TPM that made the evidence. */
 export interface Endorsement {
   /** The committee's statement about the attestation key (`tpm/activation.ts`), not verified yet. */
   readonly activation: Uint8Array;
@@ -38,7 +38,7 @@ export interface Claims {
   readonly boot?: Boot | undefined;
   /** Whether the registers or their signature rely on SHA-1, which needs the approval of a policy. */
   readonly usesSha1?: boolean | undefined;
-  /** 2 if members of revision 1 refuse this evidence (`revision.ts`). */
+  /** 2 if members that implement only revision 1 of the appraisal rules refuse this evidence (`revision.ts`). */
   readonly revision?: 2 | undefined;
 }
 
@@ -50,20 +50,25 @@ export interface EvidenceKind {
   /** Maximum length of the evidence in bytes, which `verify` has to enforce. */
   readonly maximumLength: number;
   /**
-   * Names of measurements and the lengths in bytes that each may have, for policies; undefined if machines choose the names of
-   * digests of 32 bytes.
+   * The measurement names that a policy may use, each with its allowed lengths in bytes. Undefined if any name is
+   * allowed, with a 32-byte digest.
    */
   readonly measurements: ReadonlyMap<string, readonly number[]> | undefined;
   /** Names of security versions, for policies. */
   readonly versions: readonly string[];
-  /** The vendor's status of a current platform; others need the approval of a policy. */
+  /**
+   * The status that the vendor gives an up-to-date platform. Any other status is accepted only if the policy lists it.
+   */
   readonly currentStatus: string | undefined;
   /**
-   * Measurements of which every policy has to list one, and what it would accept otherwise; undefined if each measurement
-   * identifies software.
+   * A policy must list at least one of `names`; `otherwise` describes what it would accept without. Undefined if every
+   * measurement identifies software.
    */
   readonly identifying: { readonly names: readonly string[]; readonly otherwise: string } | undefined;
-  /** Measurements of which a policy may have one, `listed`, only together with one of `names`, or with rules for the boot's programs. */
+  /**
+   * Dependencies: a policy that uses a measurement in `listed` also needs one in `names`, or rules for the boot
+   * programs.
+   */
   readonly needs?: readonly {
     readonly listed: readonly string[];
     readonly names: readonly string[];
@@ -77,7 +82,7 @@ export interface EvidenceKind {
   verify(evidence: Uint8Array, time: number): Claims;
 }
 
-/** Gives all names the same lengths. */
+/** Builds entries of `EvidenceKind.measurements` that allow the same byte lengths for each of the names. */
 export function lengths(
   names: readonly string[],
   ...allowed: readonly number[]
@@ -89,12 +94,12 @@ export function lengths(
 export type VendorRoots = ReadonlyMap<string, string>;
 
 /**
- * The time of a verdict is that of a revocation head, which is older than the evidence. Certificates and lists that the vendor
- * issued since then are accepted.
+ * Evidence is appraised at the time of a revocation head, which is older than the evidence. So a vendor's certificates
+ * and CRLs are accepted up to this many seconds before their validity begins.
  */
 const MAXIMUM_HEAD_AGE = 3_600;
 
-/** Returns whether certificates and lists with this validity are accepted at `time`; all in seconds since 1970. */
+/** Returns whether certificates and CRLs with this validity are accepted at `time`; all in seconds since 1970. */
 export function isValidAt(time: number, from: number, until: number): boolean {
   return time >= from - MAXIMUM_HEAD_AGE && time <= until;
 }

@@ -1,4 +1,7 @@
-/** Everything that a policy objects to in the claims of a machine, in the order of docs/protocol.md, section 22.2. */
+/**
+ * Everything that a policy objects to in the claims of a machine, in the order of docs/protocol/attestation.md, section
+ * 22.2. Revision 1 means the appraisal rules of Swarmkeep 0.2.0 and earlier.
+ */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -19,7 +22,9 @@ export interface Finding extends Pick<AttestationVerdict, "reason" | "detail"> {
   readonly value?: string | undefined;
 }
 
-/** Returns "name: cause". Rules share the reasons of measurements, since programs of revision 1 read no others. */
+/**
+ * Returns "name: cause". Rule failures reuse the reason codes for measurements, since revision 1 knows no other codes.
+ */
 function detailOf(name: string, { event, problem }: Objection): string {
   const detail = `${name}: ${event === undefined ? "" : `${eventInWords(event)} `}${problem}`;
   return detail.slice(0, MAXIMUM_DETAIL).replaceAll(/[^ -~]/g, "?");
@@ -39,7 +44,7 @@ function* ofMeasurements({ measurements, boot }: Claims, policy: KindPolicy): Ge
   }
 }
 
-/** Yields nothing for a machine that satisfies the policy. */
+/** Yields each way in which a machine's verified evidence violates the policy; nothing if it satisfies the policy. */
 export function* findings(claims: Claims, kind: EvidenceKind, { kinds }: AttestationPolicy): Generator<Finding> {
   const policy = kinds.find((one) => one.kind === kind.number);
   if (policy === undefined) return yield { reason: ATTESTATION_REASON.kind, detail: kind.name };
@@ -61,7 +66,7 @@ export function* findings(claims: Claims, kind: EvidenceKind, { kinds }: Attesta
   }
 }
 
-/** Returns the first finding, or the acceptance. */
+/** Returns the first policy violation as the verdict, or a positive verdict if there is none. */
 export function judge(
   claims: Claims,
   kind: EvidenceKind,

@@ -1,4 +1,6 @@
-/** Public keys of hardware and their signatures, verified by Node. Only sizes in use, since a huge key takes seconds. */
+/**
+ * Hardware public keys and signature verification. Only common key sizes are accepted, since a huge key takes seconds.
+ */
 import { type KeyObject, constants, createPublicKey, verify } from "node:crypto";
 
 import { EvidenceError } from "./errors.js";
@@ -12,7 +14,10 @@ export type Curve = keyof typeof CURVES;
 const CURVE_NAMES = new Set<string | undefined>(["prime256v1", "secp384r1", "secp521r1"]);
 const RSA_KEY_BITS = new Set<number | undefined>([2_048, 3_072, 4_096]);
 
-/** Returns the key if its type and size are in use. @throws EvidenceError `evidence-unsupported` */
+/**
+ * Creates a key, and checks that its type and size are among the supported ones.
+ * @throws EvidenceError `evidence-unsupported`
+ */
 export function supportedKey(create: () => KeyObject, field: string): KeyObject {
   let key: KeyObject;
   try {
@@ -33,12 +38,20 @@ export function supportedKey(create: () => KeyObject, field: string): KeyObject 
 
 const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
 
-/** @param info SubjectPublicKeyInfo, DER. @throws EvidenceError `evidence-unsupported` */
+/**
+ * Imports a public key of a supported type.
+ * @param info SubjectPublicKeyInfo, DER.
+ * @throws EvidenceError `evidence-unsupported`
+ */
 export function keyOfInfo(info: Uint8Array, field: string): KeyObject {
   return supportedKey(() => createPublicKey({ key: Buffer.from(info), format: "der", type: "spki" }), field);
 }
 
-/** @param point x | y. @throws EvidenceError `evidence-unsupported`, also for a point that is not on the curve */
+/**
+ * Imports an elliptic curve public key from its coordinates.
+ * @param point x | y.
+ * @throws EvidenceError `evidence-unsupported`, also for a point that is not on the curve
+ */
 export function keyOfPoint(curve: Curve, point: Uint8Array, field: string): KeyObject {
   const size = CURVES[curve];
   const [x, y] = [base64url(point.subarray(0, size)), base64url(point.subarray(size))];

@@ -11,7 +11,7 @@ import { TPM2 } from "./kinds/tpm2.js";
 
 export const EVIDENCE_KINDS: readonly EvidenceKind[] = [TPM2, sevSnp(), sgx(), tdx(), nitro(), SOFTWARE, PSA];
 
-/** @throws EvidenceError `evidence-unsupported` */
+/** Looks up a kind of evidence by its number. @throws EvidenceError `evidence-unsupported` */
 export function evidenceKind(number: number): EvidenceKind {
   const found = EVIDENCE_KINDS.find((kind) => kind.number === number);
   if (found !== undefined) return found;

@@ -10,14 +10,15 @@ import type { CborValue } from "../../base/encoding/cbor.js";
 import { readHex } from "../../base/encoding/hex.js";
 import { bytes, nullable, tuple } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
+import * as v from "../../base/encoding/schema.js";
 import { IMAGE_SIGNER } from "./boot/image-signature.js";
 import { ByteReader } from "./byte-reader.js";
 import { EvidenceError } from "./errors.js";
 import { type Claims, ENDORSEMENT_AUTHORITY, type EvidenceKind, lengths, nonceOf } from "./evidence.js";
-import { type Shape, jsonOfShape } from "./json-shape.js";
 import { keyOfModulus } from "./keys.js";
 import { TPM2, decodeTpm2 } from "./kinds/tpm2.js";
 import { parsePublicArea } from "./tpm/structures.js";
+import { readVendorJson } from "./vendor-json.js";
 
 const MAXIMUM_CLAIMS = 8_192;
 const FIELD = "evidence.paravisor";
@@ -34,11 +35,11 @@ export const readParavisor = tuple<Paravisor>({
   quote: nullable(bytes(1, TPM2.maximumLength)),
 });
 
-/** Returns the optional last item of a kind's evidence. */
+/** Returns the CBOR item that is appended to SEV-SNP or TDX evidence from Azure; none without a paravisor. */
 export const paravisorItems = (paravisor: Paravisor | undefined): readonly CborValue[] =>
   paravisor === undefined ? [] : [[paravisor.claims, paravisor.quote]];
 
-/** Measurements of a TPM that say nothing here: `vtpmKey` names the key, and the hardware vouches for it. */
+/** TPM measurements that are dropped for Azure, where the hardware vouches for the key and `vtpmKey` identifies it. */
 const OF_KEYS: readonly string[] = ["attestationKey", ENDORSEMENT_AUTHORITY];
 
 const OF_GUEST = [
@@ -47,12 +48,13 @@ const OF_GUEST = [
 ];
 const OF_PARAVISOR = ["paravisor", "paravisorKey"];
 
-/** Measurements that the kinds have in Azure, besides their own. */
+/** The additional measurements that SEV-SNP and TDX evidence has in Azure. */
 export const PARAVISOR_MEASUREMENTS = [...lengths(["paravisor"], 48), ...OF_GUEST];
 
 /**
- * All customers have the same paravisor. PCR 4 has boot loader and kernel. PCR 9 and 11 are not enough: a system whose loader leaves
- * them unused can extend them to approved values.
+ * All Azure customers run the same paravisor, so a policy that lists it must also identify the guest. PCR 4 has boot
+ * loader and kernel. PCR 9 and 11 are not enough: a system whose loader leaves them unused can extend them to approved
+ * values.
  */
 export const PARAVISOR_NEEDS: NonNullable<EvidenceKind["needs"]> = [
   {
@@ -68,8 +70,8 @@ export const PARAVISOR_NEEDS: NonNullable<EvidenceKind["needs"]> = [
 ];
 
 /**
- * Measurements that identify the software at the hardware's level get other names. Prevents: one report of an approved ordinary
- * image, whose challenge was the digest of invented claims, that vouches for an invented TPM from then on.
+ * Launch measurements are renamed behind a paravisor. Otherwise an attacker could challenge an approved ordinary image
+ * with the digest of forged runtime claims, and use that one report to vouch for a fake TPM indefinitely.
  */
 const RENAMED = new Map([
   ["launch", "paravisor"],
@@ -77,11 +79,11 @@ const RENAMED = new Map([
   ["idKey", "paravisorKey"],
 ]);
 
-interface RuntimeClaims {
-  readonly keys: readonly { readonly kid: string; readonly e?: string; readonly n?: string }[];
-  readonly "user-data"?: string;
-}
-const RUNTIME_CLAIMS: Shape = { keys: [{ kid: "string", "e?": "string", "n?": "string" }], "user-data?": "string" };
+const RUNTIME_CLAIMS = v.object({
+  keys: v.array(v.object({ kid: v.string(), e: v.optional(v.string()), n: v.optional(v.string()) })),
+  "user-data": v.optional(v.string()),
+});
+type RuntimeClaims = v.InferOutput<typeof RUNTIME_CLAIMS>;
 
 function attestationKeyIn({ keys }: RuntimeClaims): KeyObject {
   const { e, n } = keys.find(({ kid }) => kid === "HCLAkPub") ?? {};
@@ -114,7 +116,7 @@ export function behindParavisor(hardware: Claims, paravisor: Paravisor | undefin
   if (!isDigestOf(paravisor.claims, hardware.nonce)) {
     throw new EvidenceError("evidence-forged", `${FIELD}.claims`, "are not those in the hardware's report");
   }
-  const runtime = jsonOfShape<RuntimeClaims>(paravisor.claims, RUNTIME_CLAIMS, `${FIELD}.claims`);
+  const runtime = readVendorJson(RUNTIME_CLAIMS, paravisor.claims, `${FIELD}.claims`);
   const key = attestationKeyIn(runtime);
   const guest = paravisor.quote === null ? undefined : claimsOfQuote(paravisor.quote, key, time);
   const info = key.export({ format: "der", type: "spki" });
@@ -142,7 +144,7 @@ export const isHclReport = (file: Uint8Array): boolean => equalBytes(file.subarr
 
 export interface HclReport {
   readonly hardware: "sev-snp" | "tdx";
-  /** The report of SEV-SNP. That of TDX has no signature: Azure's metadata service makes a quote of it. */
+  /** The SEV-SNP report. A TDX report is unsigned, and must be converted to a quote by Azure's metadata service. */
   readonly report: Uint8Array;
   readonly claims: Uint8Array;
 }

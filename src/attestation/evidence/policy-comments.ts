@@ -2,10 +2,13 @@
 
 const TOKEN = /"(?:[^"\\\n]|\\.)*"|\/\/.*|\/\*[^]*?\*\/|\n/g;
 
-/** Digests may have been written in another form. */
+/** Normalises a token, since the same digest can be written in several forms. */
 const normal = (text: string): string => text.toLowerCase().replaceAll(/0x|[\s:]/g, "");
 
-/** Returns the comments by the name or value that they follow on a line, or else precede; "" for those outside the fields. */
+/**
+ * Groups a file's comments by the JSON name or value that they belong to: the one before them on the same line, or else
+ * the next one. Comments outside the fields have the key "".
+ */
 function commentsIn(text: string): Map<string, string[]> {
   const comments = new Map<string, string[]>();
   const attach = (anchor: string, found: readonly string[]): void => {

@@ -83,7 +83,10 @@ function kindAt(kind: EvidenceKind, value: unknown, place: string, refuse: Refus
   return { kind: kind.number, measurements, versions, statuses, acceptsDebug, rules };
 }
 
-/** @throws SwarmkeepError `bad-policy`, with the place and the correct form */
+/**
+ * Parses and validates a policy file.
+ * @throws SwarmkeepError `bad-policy`, with the place and the correct form
+ */
 export function parsePolicyFile(content: Uint8Array, path: string): AttestationPolicy {
   const refuse: Refuse = (place, problem) =>
     new SwarmkeepError(`${path}: ${place}${place === "" ? "" : " "}${problem}`, {

@@ -13,18 +13,26 @@ import type { Claims, EvidenceKind } from "./evidence.js";
 import { type AttestationPolicy, type KindPolicy, isUnset } from "./policy.js";
 import { versionsToDemand, versionsWith } from "./versions.js";
 
-/** Code of the firmware and of extension cards, which no rule describes. */
+/** The PCRs for firmware and option ROM code, which no rule covers. */
 const FIRMWARE_CODE = [0, 2];
+/** Windows measures binary structures into PCR 12, which begin like UTF-16 but are no text. */
+const BINARY = /(?!\s)\p{Cc}|\p{Cs}/u;
 
 /** Returns every rule that the log can support, with the values of this machine. */
 function rulesOf(boot: Boot): BootRules {
   const { bank, explained } = boot;
   const { objection, authorities, revoked } = secureBootOf(explained.get(PCR.secureBoot) ?? [], bank);
-  const { lines, addOns } = commandLinesOf(
-    explained.get(PCR.commands) ?? [],
-    explained.get(PCR.parameters) ?? [],
-    bank,
-  );
+  const {
+    lines,
+    addOns,
+    objection: unreadable,
+  } = commandLinesOf(explained.get(PCR.commands) ?? [], explained.get(PCR.parameters) ?? [], bank);
+  const patterns = lines.length === 0 ? [""] : [...new Set(lines.map(({ text }) => exactPattern(text)))];
+  const isReadable = unreadable === undefined && !patterns.some((pattern) => BINARY.test(pattern));
+  // If the command lines are unreadable, the policy lists the values of PCR 8 and 12 instead of a `commandLines` rule.
+  // That requires both to be quoted; otherwise nothing would restrict the missing one.
+  const isQuoted = [PCR.commands, PCR.parameters].every((one) => explained.has(one) || boot.unexplained.has(one));
+  const hasCommandLines = isReadable || !isQuoted;
   const programs = programsOf(boot).map(({ digest }) => [digest]);
   const isEnforced = objection === undefined;
   const revocations = distinct(revoked?.fingerprints() ?? []);
@@ -34,8 +42,7 @@ function rulesOf(boot: Boot): BootRules {
     revocations: isEnforced && revocations.length > 0 ? revocations : undefined,
     bootChains: programs.length > 0 ? [programs] : undefined,
     files: distinct(contentOf(boot, PCR.files).map(({ digest }) => digest)),
-    commandLines: lines.length === 0 ? [""] : [...new Set(lines.map(({ text }) => exactPattern(text)))],
-    addOns: distinct(addOns.map(({ digest }) => digest)),
+    ...(hasCommandLines && { commandLines: patterns, addOns: distinct(addOns.map(({ digest }) => digest)) }),
   };
 }
 
@@ -50,7 +57,7 @@ function knownEventsOf(boot: Boot | undefined, measurements: KindPolicy["measure
   return known.length > 0 ? known : undefined;
 }
 
-/** @throws SwarmkeepError `rules-unsatisfied` */
+/** Checks that the measured boot satisfies the rules. @throws SwarmkeepError `rules-unsatisfied` */
 function expectRulesHold({ boot }: Claims, rules: BootRules): void {
   const [failure] = ruleFailures(boot, rules);
   if (failure === undefined) return;
@@ -63,17 +70,23 @@ function expectRulesHold({ boot }: Claims, rules: BootRules): void {
   );
 }
 
-/** @throws SwarmkeepError `rules-unsatisfied` */
+/**
+ * Derives boot rules from a good machine's event log, and checks that the machine satisfies them.
+ * @throws SwarmkeepError `rules-unsatisfied`
+ */
 function rulesFor(claims: Claims): BootRules {
   const all = claims.boot === undefined ? { secureBoot: true } : rulesOf(claims.boot);
-  // The signature stands for each release of the image, and covers its kernel and initrd.
+  // An image signature covers kernel and initrd across updates, so their digests need not be listed.
   const isSigned = claims.measurements.has(IMAGE_SIGNER) && all.authorities !== undefined;
   const rules = isSigned ? { ...all, bootChains: undefined, files: undefined } : all;
   expectRulesHold(claims, rules);
   return rules;
 }
 
-/** Returns the machine's measurements without identifying ones that are unset, which every machine without them shares. */
+/**
+ * Returns the machine's measurements for a policy. Omits identifying measurements that are all zeros, since they would
+ * match every machine that has not set them.
+ */
 function measurementsOf(kind: EvidenceKind, claims: Claims): KindPolicy["measurements"] {
   return [...claims.measurements]
     .filter(([name, value]) => !(kind.identifying?.names.includes(name) && isUnset(value)))
@@ -95,7 +108,12 @@ export function policyFor(
   options: { readonly rules?: boolean | undefined } = {},
 ): AttestationPolicy {
   const described = options.rules ? rulesFor(claims) : undefined;
-  const kept = (described?.bootChains ?? described?.authorities) ? FIRMWARE_CODE : [...FIRMWARE_CODE, PCR.applications];
+  // For PCRs that no rule covers, the policy lists their quoted values.
+  const kept = [
+    ...FIRMWARE_CODE,
+    ...((described?.bootChains ?? described?.authorities) ? [] : [PCR.applications]),
+    ...(described?.commandLines ? [] : [PCR.commands, PCR.parameters]),
+  ];
   const measurements = measurementsOf(kind, claims).filter(({ name }) => {
     if (described === undefined) return name !== IMAGE_SIGNER;
     const register = registerNamed(name);
@@ -116,7 +134,9 @@ export function policyFor(
 
 const union = (a: readonly Uint8Array[] = [], b: readonly Uint8Array[] = []): Uint8Array[] => distinct([...a, ...b]);
 
-/** Adds the programs to the chain of the same length, unless one has them already. */
+/**
+ * Merges the booted programs into the approved boot chain of the same length, unless an approved chain already matches.
+ */
 function chainsWith(chains: readonly BootChain[], boot: Boot, added: BootChain | undefined): readonly BootChain[] {
   if (added === undefined || ruleFailures(boot, { bootChains: chains }).length === 0) return chains;
   const at = chains.findIndex(({ length }) => length === added.length);
@@ -127,7 +147,9 @@ function chainsWith(chains: readonly BootChain[], boot: Boot, added: BootChain |
   );
 }
 
-/** Widens the lists of the rules that the policy has. A requirement of Secure Boot is never dropped. */
+/**
+ * Adjusts the policy's existing rules so that they also admit this boot. A Secure Boot requirement is never dropped.
+ */
 function rulesWith(rules: BootRules, boot: Boot, measurements: KindPolicy["measurements"]): BootRules {
   const own = rulesOf(boot);
   const { authorities, revocations, bootChains, files, commandLines, addOns, knownEvents } = rules;
@@ -154,8 +176,8 @@ function rulesWith(rules: BootRules, boot: Boot, measurements: KindPolicy["measu
 }
 
 /**
- * Returns a policy that also admits this machine. Measurements and rules that the registrar has removed stay away; measurements
- * that the evidence lacks stay as they are.
+ * Returns a policy that also admits this machine. Measurements and rules that the registrar has removed are not added
+ * again, and measurements that the evidence lacks are left unchanged.
  * @throws SwarmkeepError `rules-unsatisfied`
  */
 export function policyWith(policy: AttestationPolicy, kind: EvidenceKind, claims: Claims): AttestationPolicy {
@@ -163,7 +185,7 @@ export function policyWith(policy: AttestationPolicy, kind: EvidenceKind, claims
   if (known === undefined)
     return { ...policy, kinds: [...policy.kinds, ...policyFor(kind, claims, policy.maximumAge).kinds] };
   const own = new Map(measurementsOf(kind, claims).map(({ name, values }) => [name, values]));
-  // Adding the state "off" would end the requirement.
+  // Never add "off" as an approved value: that would remove the Secure Boot requirement.
   if (claims.measurements.get("secureBoot")?.[0] !== 1) own.delete("secureBoot");
   const measurements = known.measurements.map(({ name, values }) => ({ name, values: union(values, own.get(name)) }));
   const widened = known.rules && claims.boot ? rulesWith(known.rules, claims.boot, measurements) : known.rules;

@@ -1,6 +1,7 @@
 /**
- * Appraisal policies: which evidence a machine has to show, and what it may run. All members judge by the same bytes, which
- * records name by their SHA-256 (docs/protocol.md, section 22.2).
+ * Appraisal policies define which evidence a machine must present and which software it may run. All members use the
+ * same encoded policy, which records identify by its SHA-256 (docs/protocol/attestation.md, section 22.2). Revision 1
+ * means the appraisal rules of Swarmkeep 0.2.0 and earlier.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -13,31 +14,34 @@ import { compareBytes, equalBytes } from "../../base/crypto/bytes.js";
 import { type BootRules, bootRulesValue, readBootRules } from "./boot/rules.js";
 import { laterPartsOfKind } from "./revision.js";
 
-/** Limits of a record's validity in seconds. It starts at the time of a revocation head, which may be half an hour old. */
+/**
+ * Limits of an attestation record's validity in seconds. It starts at the time of a revocation head, which may be half
+ * an hour old.
+ */
 export const RECORD_AGE = { minimum: 3_600, maximum: 30 * 86_400 } as const;
 const LIMITS: CborLimits = { maximumLength: MAXIMUM_POLICY_LENGTH, maximumDepth: 7 };
 const MAXIMUM_VALUES = 4_096;
 const MAXIMUM_NAMES = 64;
 
-/** What a policy demands of one kind of evidence. */
+/** A policy's requirements for one kind of evidence. */
 export interface KindPolicy {
-  /** Number of the kind. */
+  /** The number that identifies the kind of evidence, such as 1 for a TPM quote. */
   readonly kind: number;
-  /** Approved values of each measurement, ascending. The machine has to show every one of them. */
+  /** The approved values for each measurement, sorted. The evidence must contain every listed measurement. */
   readonly measurements: readonly { readonly name: string; readonly values: readonly Uint8Array[] }[];
   /** Minimum security versions. */
   readonly versions: readonly { readonly name: string; readonly minimum: number }[];
   /** The vendor's statuses that are accepted besides that of a current platform. */
   readonly statuses: readonly string[];
   readonly acceptsDebug: boolean;
-  /** For evidence with a quote of a TPM. A policy without them has the encoding of revision 1. */
+  /** Event log rules, for evidence with a TPM quote. A policy without rules keeps the encoding of revision 1. */
   readonly rules?: BootRules | undefined;
 }
 
 export interface AttestationPolicy {
-  /** Seconds from a verdict to the end of its record. */
+  /** Lifetime of an attestation record under this policy, in seconds. */
   readonly maximumAge: number;
-  /** By ascending number of the kind. */
+  /** The requirements for each kind of evidence, sorted by kind number. */
   readonly kinds: readonly KindPolicy[];
 }
 
@@ -62,7 +66,10 @@ const readPolicy = tuple<AttestationPolicy>({
 
 const byName = <T extends { readonly name: string }>(a: T, b: T): number => (a.name < b.name ? -1 : 1);
 
-/** Rules are present, if only as an empty map, whenever revision 1 would misjudge the row: its members then refuse the policy. */
+/**
+ * Encodes one kind's policy. If revision 1 would misjudge it, the rules field is included even when empty, which makes
+ * members with that revision reject the policy.
+ */
 function rowOf(policy: KindPolicy): CborValue[] {
   const { kind, measurements, versions, statuses, acceptsDebug, rules } = policy;
   return [
@@ -81,7 +88,10 @@ export function encodePolicy({ maximumAge, kinds }: AttestationPolicy): Uint8Arr
   return encodeCbor([maximumAge, rows]);
 }
 
-/** @throws Refusal `malformed`, also if a part is repeated or not in order */
+/**
+ * Decodes a CBOR-encoded `AttestationPolicy`.
+ * @throws Refusal `malformed`, also if a part is repeated or not in order
+ */
 export function decodePolicy(encoded: Uint8Array): AttestationPolicy {
   const field = "policy";
   const policy = readPolicy(decodeCbor(encoded, field, LIMITS), field);

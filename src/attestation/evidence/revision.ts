@@ -1,10 +1,12 @@
 /**
- * Revisions of the rules of appraisal (docs/protocol.md, section 22.11). A later one gives the same verdict wherever an earlier one
- * gives any: it only judges more kinds of evidence and policies.
+ * Revisions of the appraisal rules (docs/protocol/attestation.md, section 22.11). A later revision never changes an
+ * earlier revision's verdict: it only supports more kinds of evidence and policies.
  */
 import { type BootRules, bootRulesValue } from "./boot/rules.js";
 
-/** The parts of a kind's policy that decide its revision; `policy.ts` needs this file for its encoding. */
+/**
+ * The policy fields that determine the required revision. They are declared here because `policy.ts` imports this file.
+ */
 interface Names {
   readonly kind: number;
   readonly measurements: readonly { readonly name: string }[];
@@ -13,7 +15,7 @@ interface Names {
 }
 type Policy = { readonly kinds: readonly Names[] };
 
-/** 1 is that of Swarmkeep up to 0.2.0. */
+/** Swarmkeep up to 0.2.0 implements revision 1. */
 export type Revision = 1 | 2;
 export const REVISION: Revision = 2;
 
@@ -27,7 +29,7 @@ const FIRST_NAMES: ReadonlyMap<number, RegExp> = new Map([
   [7, /^(?:attestationKey|implementation|components|component\d+)$/],
 ]);
 
-/** Returns the parts of a kind's policy that members of revision 1 cannot read, or would judge differently. */
+/** Returns the parts of a kind's policy that members on revision 1 cannot parse, or would evaluate differently. */
 export function laterPartsOfKind({ kind, measurements, versions, rules = {} }: Names): string[] {
   return [
     ...[...measurements, ...versions]

@@ -31,17 +31,23 @@ export const TCB_LAYOUTS: Readonly<Record<string, Readonly<Record<string, number
 
 export interface SnpReport {
   readonly signer: (typeof SIGNING_KEYS)[number];
-  /** A key of `TCB_LAYOUTS`, by the processor's family and model; undefined before version 3. Only the root proves it. */
+  /**
+   * The processor generation that the report states, as a key of `TCB_LAYOUTS`; undefined before report version 3. It
+   * is only a hint: the AMD root certificate at which the chain ends proves the generation.
+   */
   readonly generation: string | undefined;
   readonly reportData: Uint8Array;
-  /** Undefined if the host masks it. */
+  /** The chip identifier; undefined if the host masks it. */
   readonly chip: Uint8Array | undefined;
   readonly vmpl: number;
   readonly isDebug: boolean;
   readonly measurements: ReadonlyMap<string, Uint8Array>;
   /** Returns REPORTED_TCB, from which the key is derived. @param generation a key of `TCB_LAYOUTS` */
   versions(generation: string): Map<string, number>;
-  /** @throws Refusal `malformed` if the padding of the signature is not zero */
+  /**
+   * Verifies the report's signature.
+   * @throws Refusal `malformed` if the padding of the signature is not zero
+   */
   isSignedBy(key: KeyObject): boolean;
 }
 
@@ -84,7 +90,8 @@ export function parseSnpReport(report: Uint8Array): SnpReport {
       ["hostData", report.subarray(0xc0, 0xe0)],
       ["idKey", report.subarray(0xe0, 0x110)],
       ["guestPolicy", report.subarray(0x08, 0x10).toReversed()],
-      // Software at a level above 0 is not in the launch measurement if level 0 loads it later.
+      // Policies can restrict the privilege level (VMPL), since level 0 may load software at higher levels that the
+      // launch measurement does not cover.
       ["vmpl", report.subarray(0x30, 0x31)],
     ]),
     versions: (generation) =>

@@ -1,4 +1,7 @@
-/** Chains of certificates of hardware vendors (RFC 5280): finds them among other certificates, and verifies them. */
+/**
+ * Chains of certificates of hardware vendors (RFC 5280): finds them among other certificates, and verifies them.
+ * Revision 1 means the appraisal rules of Swarmkeep 0.2.0 and earlier.
+ */
 import { type X509Certificate, createHash } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -34,7 +37,7 @@ const UNDERSTOOD = [
   EXTENSION.keyUsage,
   EXTENSION.nameConstraints,
   EXTENDED_KEY_USAGE,
-  // Alternative names, distribution points of lists, and certificate policies.
+  // Alternative names, distribution points of CRLs, and certificate policies.
   ...["2.5.29.17", "2.5.29.31", "2.5.29.32"].map(derOid),
 ];
 /** tcg-kp-EKCertificate ("TCG EK Credential Profile", section 3.2). */
@@ -42,7 +45,7 @@ const ENDORSEMENT_PURPOSE = derOid("2.23.133.8.1");
 
 export interface VendorChain {
   readonly leaf: VendorCertificate;
-  /** From the leaf's issuer to the root. */
+  /** The CA certificates, ordered from the leaf's issuer to the root. */
   readonly authorities: readonly VendorCertificate[];
   /** Name of the pinned root. */
   readonly root: string;
@@ -59,16 +62,19 @@ function expectUsable({ notBefore, notAfter, critical }: VendorCertificate, time
 }
 
 /**
- * SHA-256 of the issuer whose signature was verified. Only authorities occur again, since vendor-x509.ts caches their
- * objects. The issuer's object would keep all those above it in memory, beyond the bound of that cache.
+ * Caches the SHA-256 of each certificate's verified issuer. Only CA certificates hit this cache, since vendor-x509.ts
+ * reuses their objects. Storing the issuer object instead would keep its whole chain in memory.
  */
 const verifiedIssuers = new WeakMap<X509Certificate, string>();
 
-/** @throws EvidenceError `evidence-unsupported` for the algorithm or the issuer's key; Refusal `malformed` */
+/**
+ * Returns whether `issuer` has signed the certificate.
+ * @throws EvidenceError `evidence-unsupported` for the algorithm or the issuer's key; Refusal `malformed`
+ */
 function hasSigned(issuer: VendorCertificate, { encoded, x509, algorithm }: VendorCertificate, field: string): boolean {
-  // OpenSSL would verify MD5 too.
+  // Check the algorithm first, because OpenSSL would also accept MD5.
   signatureAlgorithm(algorithm, field);
-  // It also reads BER after the signed part, which anyone can change, and which members of revision 1 refuse.
+  // OpenSSL also accepts BER after the signed part, which anyone can alter. Require DER there, as revision 1 does.
   const outer = readSequence(encoded, field, "certificate");
   outer.any();
   if (!outer.skipIf(algorithm)) return false;
@@ -116,7 +122,10 @@ export function verifyChain(
   return { leaf, authorities, root };
 }
 
-/** Returns the result, or undefined for a certificate that is damaged or not supported: a spare one must not spoil a chain. */
+/**
+ * Returns the result of `run`, or undefined if it rejects its input as damaged or unsupported. This lets callers skip
+ * an unusable extra certificate instead of failing.
+ */
 export function unlessRefused<T>(run: () => T): T | undefined {
   try {
     return run();
@@ -127,8 +136,9 @@ export function unlessRefused<T>(run: () => T): T | undefined {
 }
 
 /**
- * Returns a certificate with those above it, as far as they are there. Vendors reissue authorities under one name, so an issuer is
- * recognised by its signature; among several, the first that is valid at `time`, or else the first.
+ * Builds the chain from `leaf` upwards, as far as `others` has issuers. Vendors reissue CA certificates under one name,
+ * so an issuer is recognised by its signature. Among several, the first that is valid at `time` is chosen, or else the
+ * first.
  * @param others in any order
  */
 export function chainAbove(
@@ -144,7 +154,8 @@ export function chainAbove(
     const named = others.filter((one) => !chain.includes(one) && below.x509.checkIssued(one.x509));
     const signers = named.filter((one) => signs(one, below));
     const valid = signers.find((one) => time !== undefined && isValidAt(time, one.notBefore, one.notAfter));
-    // A forged leaf keeps the issuer that it names, so that its verification reports the signature.
+    // If no certificate has signed the leaf, use the issuer that it names, so that verification reports a bad signature
+    // instead of a missing issuer.
     const next = valid ?? signers[0] ?? (below === leaf ? named[0] : undefined);
     if (next === undefined) break;
     chain.push(next);
@@ -170,7 +181,7 @@ export function endorsementChain(
   return chainAbove(read(certificate, "certificate"), others, time);
 }
 
-/** Some manufacturers state no purpose. */
+/** Checks the extended key usage. A missing extension is accepted, since some manufacturers omit it. */
 function isForEndorsement({ extensions }: VendorCertificate): boolean {
   const value = extensions.get(bytesToHex(EXTENDED_KEY_USAGE));
   if (value === undefined) return true;
@@ -180,8 +191,9 @@ function isForEndorsement({ extensions }: VendorCertificate): boolean {
 }
 
 /**
- * Verifies the certificate of a TPM's endorsement key up to the last certificate, which a policy names: there are too many
- * manufacturers to pin their roots. Prevents: a key outside any TPM that the same authority has certified for TLS.
+ * Verifies the certificate of a TPM's endorsement key up to the last certificate, which a policy names: there are too
+ * many manufacturers to pin their roots. The extended key usage is checked, so that a TLS key certified by the same CA
+ * cannot pass for a TPM's key.
  * @param chain DER, the endorsement key's first
  * @throws Refusal `malformed` or `wrong-kind`; EvidenceError
  */

@@ -24,16 +24,29 @@ export function isRevocationList(encoded: Uint8Array): boolean {
   return new DerReader(encoded, "file").enter(DER.sequence, "object").enter(DER.sequence, "tbs").has(DER.integer);
 }
 
-/** Returns the name of the issuer, DER. @throws Refusal `malformed` */
-export function listIssuer(encoded: Uint8Array, field: string): Uint8Array {
+function readerAtIssuer(encoded: Uint8Array, field: string): DerReader {
   const tbs = readSequence(encoded, field, "list").enter(DER.sequence, "tbs");
   if (!tbs.skipIf(VERSION_2)) throw tbs.problem("does not have version 2");
   tbs.whole(DER.sequence);
-  return tbs.whole(DER.sequence);
+  return tbs;
+}
+
+/** Returns the name of the issuer, DER. @throws Refusal `malformed` */
+export function listIssuer(encoded: Uint8Array, field: string): Uint8Array {
+  return readerAtIssuer(encoded, field).whole(DER.sequence);
+}
+
+/** Returns an issuer's newest list, since an older one may lack a revocation. @throws Refusal `malformed` */
+export function newestList(lists: readonly Uint8Array[], issuer: Uint8Array): Uint8Array | undefined {
+  const own = lists.flatMap((list) => {
+    const tbs = readerAtIssuer(list, "list");
+    return equalBytes(tbs.whole(DER.sequence), issuer) ? [{ list, issued: readVendorTime(tbs) }] : [];
+  });
+  return own.sort((one, other) => other.issued - one.issued)[0]?.list;
 }
 
 /**
- * Checks the certificate of a chain that the issuer of the list has issued.
+ * Finds the certificate in the chain that has the same issuer as the CRL `list`, and checks that it is not revoked.
  * @throws Refusal `malformed`; EvidenceError, also for a list of another authority
  */
 export function checkAgainst(

@@ -30,7 +30,7 @@ function isSign1(file: Uint8Array): boolean {
   return array === 0x84 && header >> 5 === 2 && (header === 0x58 || map >> 5 === 5) && file.length > 64;
 }
 
-/** A file of this program is an array of two items. */
+/** Decodes Swarmkeep's own evidence file, which is a CBOR array of two items. */
 const ownEvidence = (file: Uint8Array): CollectedEvidence | undefined =>
   file[0] === 0x82 ? unlessRefused(() => decodeEvidenceFile(file)) : undefined;
 
@@ -50,7 +50,7 @@ function ofAmd(report: Uint8Array, files: Files, paravisor?: Paravisor): Collect
   const isOwn = (name: Uint8Array): boolean =>
     all.some(({ subject, encoded }) => equalBytes(subject, name) && certificates.includes(encoded));
   const own = lists.filter((list) => isOwn(listIssuer(list, "list")));
-  // Foreign lists alone are a mistake, which the verification reports.
+  // If no CRL belongs to this chain, pass on the unrelated CRLs, so that verification reports the mistake.
   const evidence = encodeSevSnp({ report, certificates, lists: own.length > 0 ? own : lists, paravisor });
   return { kind: sevSnp().number, evidence };
 }
@@ -58,7 +58,7 @@ function ofAmd(report: Uint8Array, files: Files, paravisor?: Paravisor): Collect
 function ofIntel(file: Uint8Array, files: Files, paravisor?: Paravisor): CollectedEvidence {
   const tee = teeOfQuote(file) as Tee;
   const quote = withoutExtraBytes(file, tee);
-  const collateral = collateralAmong(objectsIn(files), parseDcapQuote(quote, tee).chain);
+  const collateral = collateralAmong(objectsIn(files), parseDcapQuote(quote, tee).chain, tee);
   return { kind: (tee === "tdx" ? tdx() : sgx()).number, evidence: encodeDcap({ quote, collateral, paravisor }) };
 }
 
@@ -71,7 +71,7 @@ function ofAzure(file: Uint8Array, files: Files): CollectedEvidence {
   return ofIntel(quote, files, paravisor);
 }
 
-/** Only a token of PSA has its key in another file. */
+/** Converts a COSE_Sign1 file to PSA or Nitro evidence. Only a PSA token comes with a separate key file. */
 function ofSign1(token: Uint8Array, files: Files): CollectedEvidence {
   const [key] = objectsIn(files).keys;
   if (key !== undefined && isTagged(token)) return { kind: PSA.number, evidence: encodePsa({ token, key }) };
@@ -79,7 +79,7 @@ function ofSign1(token: Uint8Array, files: Files): CollectedEvidence {
   throw notEvidence("the public key is missing beside the token");
 }
 
-/** By precedence: Azure's report has a quote beside it. */
+/** Formats in order of precedence. Azure's report comes first, because a quote accompanies it. */
 const FORMATS: readonly (readonly [
   is: (file: Uint8Array) => boolean,
   make: (file: Uint8Array, others: Files) => CollectedEvidence,
@@ -91,7 +91,10 @@ const FORMATS: readonly (readonly [
   [isSign1, ofSign1],
 ];
 
-/** @throws SwarmkeepError `evidence-files`; Refusal `malformed`; EvidenceError for a report of an unknown version */
+/**
+ * Detects the format of a vendor tool's output files and converts them to evidence.
+ * @throws SwarmkeepError `evidence-files`; Refusal `malformed`; EvidenceError for a report of an unknown version
+ */
 export function evidenceFromFiles(files: Files): CollectedEvidence {
   for (const [is, make] of FORMATS) {
     const [file, ...more] = files.filter(is);

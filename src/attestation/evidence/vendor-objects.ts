@@ -9,15 +9,15 @@ import { unlessRefused } from "./vendor-certificate.js";
 import { isRevocationList } from "./vendor-crl.js";
 import { type VendorCertificate, certificatesIn, readVendorCertificate } from "./vendor-x509.js";
 
-/** Maximum number of certificates, lists and keys in all files. */
+/** Maximum number of certificates, CRLs and keys in all files. */
 const MAXIMUM_OBJECTS = 64;
 
 export function notEvidence(problem: string): SwarmkeepError {
-  return new SwarmkeepError(`the files are not known as evidence: ${problem}`, {
+  return new SwarmkeepError(`the files are not recognised as evidence: ${problem}`, {
     kind: "usage",
     code: "evidence-files",
     advice:
-      "Give a file of `swarmkeep attest evidence`; a report of SEV-SNP or Azure and its certificates; an SGX or TDX quote and Intel's collateral; a Nitro document; or a PSA token and its public key.",
+      "Give a file written by `swarmkeep attest evidence`; a report of SEV-SNP or Azure and its certificates; an SGX or TDX quote and Intel's collateral; a Nitro document; or a PSA token and its public key.",
   });
 }
 
@@ -62,7 +62,8 @@ function isKey(encoded: Uint8Array): boolean {
 const pemInJson = (text: string): string => text.replaceAll(/\\[rn]/g, "\n").replaceAll("\\/", "/");
 
 /**
- * Sorts the contents of files. Others are ignored, such as the request of snpguest and the attributes of configfs-tsm.
+ * Classifies the files' contents as certificates, CRLs, keys and JSON. Anything else is ignored, such as snpguest's
+ * request file and the attributes of configfs-tsm.
  * @throws Refusal `malformed`; SwarmkeepError `evidence-files`
  */
 export function objectsIn(files: readonly Uint8Array[]): VendorObjects {

@@ -34,7 +34,7 @@ export interface VendorCertificate {
   readonly pathLength: number;
   /** Values of all extensions, by the hex of their DER object identifier. */
   readonly extensions: ReadonlyMap<string, Uint8Array>;
-  /** Object identifiers of the critical ones, DER. */
+  /** The DER-encoded OIDs of the critical extensions. */
   readonly critical: readonly Uint8Array[];
 }
 
@@ -45,7 +45,7 @@ export interface SignatureAlgorithm {
 
 const key = (dotted: string): string => bytesToHex(derOid(dotted));
 const RSASSA_PSS = key("1.2.840.113549.1.1.10");
-/** With SHA-1, since authorities for TPMs of Infineon and Nuvoton that are still valid have used it. */
+/** Accepted signature algorithms. SHA-1 is included, because still valid TPM CAs of Infineon and Nuvoton use it. */
 const ALGORITHMS = new Map<string, SignatureAlgorithm>([
   [key("1.2.840.10045.4.3.2"), { hash: "sha256", form: "der" }],
   [key("1.2.840.10045.4.3.3"), { hash: "sha384", form: "der" }],
@@ -116,12 +116,15 @@ function pathLengthIn(constraints: Uint8Array | undefined, field: string): numbe
   return reader.done ? Infinity : reader.integer(4).reduce((value, byte) => 256 * value + byte, 0);
 }
 
-/** Authorities by their PEM text. All machines of a vendor send the same few, and parsing one takes longer than a signature. */
+/**
+ * Cache of parsed CA certificates, by PEM text. All machines of a vendor send the same few, and parsing one takes
+ * longer than verifying a signature.
+ */
 const authorities = new BoundedMap<string, X509Certificate>(64);
 
 /**
- * Gives OpenSSL the certificate as PEM. Prevents: a forged certificate with a genuine one as text in an extension, which Node
- * would read instead.
+ * Parses the certificate as PEM. Given DER, Node would read a genuine PEM certificate that an attacker embedded in an
+ * extension of a forged certificate.
  */
 function parsedByOpenSsl(encoded: Uint8Array, field: string): X509Certificate {
   try {
@@ -153,7 +156,10 @@ export function readVendorCertificate(encoded: Uint8Array, field: string): Vendo
   return { encoded, x509, ...fields, isAuthority: x509.ca, pathLength };
 }
 
-/** @throws EvidenceError `evidence-unsupported` */
+/**
+ * Returns the certificate's public key, if its type and size are supported.
+ * @throws EvidenceError `evidence-unsupported`
+ */
 export function keyOfCertificate({ x509 }: VendorCertificate, field: string): KeyObject {
   return supportedKey(() => x509.publicKey, field);
 }

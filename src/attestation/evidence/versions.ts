@@ -10,18 +10,21 @@ type Minima = readonly { readonly name: string; readonly minimum: number }[];
 /** Returns whether a minimum applies to one generation alone. */
 const isOfGeneration = (name: string): boolean => name.includes(".");
 
-/** Number of the vendor's revocation lists in the evidence. A policy that demands one refuses machines that leave it out. */
+/**
+ * Name of a pseudo-version that counts the vendor's CRLs in the evidence. A policy that sets its minimum to 1 refuses
+ * evidence without a CRL.
+ */
 export const REVOCATION_LISTS = "revocationLists";
 
-/** Returns a machine's versions under the names with which a policy demands them of its generation. */
+/** Returns a machine's security versions under their policy names, which are prefixed with the hardware generation. */
 export function versionsToDemand({ versions, generation }: Versioned): ReadonlyMap<string, number> {
   if (generation === undefined) return versions;
   return new Map([...versions].map(([name, at]) => [name === REVOCATION_LISTS ? name : `${generation}.${name}`, at]));
 }
 
 /**
- * Returns the name of the first minimum that a machine does not reach, or its generation if only others have minima. Prevents:
- * any firmware on a generation that the policy's author did not think of.
+ * Returns the name of the first minimum version that a machine misses. Returns its processor generation if the policy
+ * sets minima only for other generations, since an overlooked generation could otherwise run any firmware.
  */
 export function unmetVersion(claims: Versioned, minima: Minima): string | undefined {
   const own = new Map([...claims.versions, ...versionsToDemand(claims)]);
@@ -31,7 +34,10 @@ export function unmetVersion(claims: Versioned, minima: Minima): string | undefi
   return unmet?.name ?? (isLeftOut ? (claims.generation ?? "generation") : undefined);
 }
 
-/** Lowers minima to those of a machine, and adds those of its generation if only others have any. */
+/**
+ * Lowers a policy's minimum versions so that a machine satisfies them. If the policy has minimums only for other
+ * hardware generations, adds minimums for the machine's generation.
+ */
 export function versionsWith(minima: Minima, claims: Versioned): Minima {
   const demanded = versionsToDemand(claims);
   const own = new Map([...claims.versions, ...demanded]);

@@ -1,10 +1,10 @@
-/** Explains records for people. */
+/** Describes the verdicts of attestation records in plain text. */
 import { ATTESTATION_REASON, type AttestationRecord } from "../../ca/core/attestation-record.js";
 import { registerNamed } from "./boot/needs.js";
 import { SHA1 } from "./findings.js";
 import { EVIDENCE_KINDS } from "./kinds.js";
 
-/** Returns the name of a kind in policies; kinds of later releases have only a number. */
+/** Returns the name that policies use for an evidence kind, or its number if this version does not know the kind. */
 export function kindName(number: number): string {
   return EVIDENCE_KINDS.find((kind) => kind.number === number)?.name ?? `kind ${number}`;
 }

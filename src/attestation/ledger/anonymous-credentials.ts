@@ -1,4 +1,4 @@
-/** Reads and sets the key for anonymous credentials (docs/protocol.md, section 26.1). */
+/** Reads and sets the key for anonymous credentials (docs/protocol/anonymous-credentials.md, section 26.1). */
 import { AnonymousCredentials__factory } from "../../../typechain-types/factories/AnonymousCredentials__factory.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { thirds } from "../core/anonymous/credential.js";
@@ -7,7 +7,10 @@ import type { LedgerSource } from "../../base/ledger/source.js";
 import { type VerifiedHeader, wordHex } from "../../base/ledger/state-proof.js";
 import { bitsOf } from "../../base/ledger/storage-layout.js";
 
-/** `IAnonymousCredentials.Newest`; slot 0 is the mapping of used statements. */
+/**
+ * The storage slots of `IAnonymousCredentials.Newest`. They start at 1, because slot 0 is the mapping of used
+ * statements.
+ */
 const NEWEST_SLOTS = [1n, 2n];
 
 export interface NewestKey {
@@ -21,13 +24,16 @@ export interface NewestKey {
 /** A key with the swarm's signature. */
 export interface SignedKey {
   readonly number: number;
-  /** X | Y | Z. */
+  /** The credential public key: the points X, Y and Z, concatenated. */
   readonly key: Uint8Array;
   readonly dealingsHash: Uint8Array;
   readonly signature: Uint8Array;
 }
 
-/** Proves the newest key at a final block. @throws LedgerError */
+/**
+ * Reads the newest credential key's entry at a final block, with a storage proof.
+ * @throws LedgerError
+ */
 export async function readNewestKey(
   source: Pick<LedgerSource, "storage">,
   address: string,

@@ -1,24 +1,30 @@
-/** Compares devices' deadlines with their holds on the ledger, and builds the call that corrects these (docs/protocol.md, section 22.7). */
+/**
+ * Compares devices' attestation deadlines with their holds on the ledger, and builds the call that corrects the holds
+ * (docs/protocol/attestation.md, section 22.7).
+ */
 import { bytesToNumberBE, chunks } from "../../base/crypto/bytes.js";
 import { type DeadlineTable, type DeadlineWord, passedIn } from "../core/attestation-deadlines.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
 import { LedgerError } from "../../base/ledger/errors.js";
 
-/** Words in one transaction: at most 3 million gas. */
+/** Maximum number of words per transaction, which keeps it within 3 million gas. */
 export const ENFORCED_AT_ONCE = 32;
 
-/** The state of an AttestationLog. */
+/** The ledger state that decides which holds have to change: the current holds, and each fleet's policy term. */
 export interface HoldState {
-  /** The devices of a word that are on hold, as bits. */
+  /** Returns a bitmask of the devices on hold among the 256 devices of a word. */
   held(word: number): bigint;
-  /** The term of a fleet's policy; 0 if it has none. */
+  /**
+   * Returns the fleet's policy term, which identifies the uninterrupted time in which it has had an appraisal policy; 0
+   * if it has none. Deadlines from another term do not apply.
+   */
   termOf(fleetId: number): number;
 }
 
-/** A word whose holds differ from its deadlines. */
+/** A word of 256 devices in which some have to be held or released, according to their deadlines. */
 export interface DueWord {
   readonly word: DeadlineWord;
-  /** Devices as bits. */
+  /** Bitmasks of the devices to hold and to release. */
   readonly toHold: bigint;
   readonly toRelease: bigint;
 }

@@ -1,6 +1,8 @@
 /**
- * Reads the log of attestation records (docs/protocol.md, section 22.4). State is proven under the state root of a final
- * block, and events are checked against it, so that a single endpoint is enough.
+ * Reads the log of attestation records (docs/protocol/attestation.md, section 22.4). State is proven under the state
+ * root of a final block, and events are checked against it, so that a single endpoint is enough. A batch here is a set
+ * of attestation records whose Merkle root one transaction appends to the log. "Head" here means the log's newest hash,
+ * not a revocation head.
  */
 import { sha256 } from "ethers";
 
@@ -18,11 +20,11 @@ import { isHistoryMissing } from "../../base/ledger/pruning.js";
 const APPENDED = INTERFACES.attestations.getEvent("RecordsAppended")?.topicHash;
 
 /** The log, and where to read it. */
-export interface LogPlace {
+export interface LogLocation {
   readonly source: Pick<LedgerSource, "storage" | "logs">;
-  /** The AttestationLog. */
+  /** The address of the AttestationLog contract. */
   readonly address: string;
-  /** Its EIP-712 domain separator. */
+  /** The contract's EIP-712 domain separator. */
   readonly separator: Uint8Array;
 }
 
@@ -38,23 +40,23 @@ export interface LogHead {
 export interface LogBatch extends LogHead {
   /** SHA-256 Merkle root over the records. */
   readonly root: Uint8Array;
-  /** Number of its records. */
+  /** The number of records in the batch. */
   readonly records: number;
-  /** Root of all devices' deadlines after it. */
+  /** The Merkle root of all devices' deadlines after the batch is applied. */
   readonly deadlines: Uint8Array;
   /** The block whose policies apply to its records. */
   readonly policyBlock: number;
 }
 
 /** Reads the newest head at a final block. @throws LedgerError */
-export async function readLogHead(place: LogPlace, block: VerifiedHeader): Promise<LogHead> {
+export async function readLogHead(place: LogLocation, block: VerifiedHeader): Promise<LogHead> {
   const { allRecords: _, ...head } = await readLogTotals(place, block);
   return head;
 }
 
 /** Reads the newest head, and the number of records in all batches. @throws LedgerError */
 export async function readLogTotals(
-  { source, address }: LogPlace,
+  { source, address }: LogLocation,
   block: VerifiedHeader,
 ): Promise<LogHead & { readonly allRecords: number }> {
   const [packed = 0n, digest = 0n] = await source.storage(address, ATTESTATION_SLOTS.head, block);
@@ -79,14 +81,14 @@ function batchOf({ topics, data, blockNumber }: LedgerLog): LogBatch {
 }
 
 /**
- * Returns all batches after a head that is trusted, up to a final block. Each head is recomputed from the previous one, and the last
- * one proven, so that no batch can be missing, invented or exchanged.
- * @param after the trusted head; a number of blocks if none is, and then all batches since that block
- * @throws LedgerError `log-forked` if the trusted head is not part of the log; `bad-proof` if an endpoint withholds or changes a
- * batch
+ * Returns all batches after a head that is trusted, up to a final block. Each head is recomputed from the previous one,
+ * and the last one proven, so that no batch can be missing, invented or exchanged.
+ * @param after the trusted head; or a block number, to read all batches since that block
+ * @throws LedgerError `log-forked` if the trusted head is not part of the log; `bad-proof` if an endpoint withholds or
+ *   changes a batch
  */
 export async function readBatches(
-  place: LogPlace,
+  place: LogLocation,
   after: LogHead | number,
   block: VerifiedHeader,
 ): Promise<readonly LogBatch[]> {
@@ -135,13 +137,16 @@ function forked({ number, digest }: Pick<LogHead, "number" | "digest">, found: L
 
 /** The appraisal policy that the registrar of a fleet has set. */
 export interface FleetAppraisalPolicy {
-  /** Number of changes. */
+  /** How many times the fleet's policy has been changed. */
   readonly version: number;
   /** Block of the newest change. */
   readonly blockNumber: number;
   /** SHA-256 of the policy, 32 bytes. */
   readonly digest: Uint8Array;
-  /** As in docs/protocol.md, section 22.2. The registrar may have set bytes that are not a policy. */
+  /**
+   * The CBOR-encoded policy (docs/protocol/attestation.md, section 22.2). The registrar may have set bytes that are not
+   * a policy.
+   */
   readonly encoded: Uint8Array;
 }
 
@@ -151,7 +156,7 @@ export interface FleetAppraisalPolicy {
  * @throws LedgerError `history-missing`; `bad-proof` if an endpoint withholds the policy or returns another one
  */
 export async function readFleetAppraisalPolicy(
-  { source, address }: Omit<LogPlace, "separator">,
+  { source, address }: Omit<LogLocation, "separator">,
   fleetId: bigint,
   block: VerifiedHeader,
   fallback?: (digest: string) => Promise<string | undefined>,

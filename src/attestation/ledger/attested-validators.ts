@@ -1,12 +1,16 @@
 /**
- * Rules for meshes whose validators have to be attested (docs/protocol.md, section 22.8). Members apply them beside the draw,
- * which knows of a passed deadline only by its hold, and in earlier contracts not at all.
+ * Eligibility check for meshes that require attested validators (docs/protocol/attestation.md, section 22.8). Members
+ * apply it in addition to the draw. The draw excludes a validator that missed its attestation deadline only once its
+ * device is on hold, and in older contracts not at all.
  */
 import type { Projection } from "../../base/ledger/projection.js";
 import type { DeadlineTable } from "../core/attestation-deadlines.js";
 import { deviceOfOperator } from "../../base/statements/device-operator.js";
 
-/** @param time seconds since 1970 */
+/**
+ * Returns whether a validator satisfies the mesh's attestation requirement, if there is one.
+ * @param time seconds since 1970
+ */
 export function isAttestedValidator(
   projection: Pick<Projection, "attestation" | "member">,
   table: DeadlineTable,

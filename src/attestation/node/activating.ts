@@ -1,6 +1,6 @@
 /**
- * Activates attestation keys of TPMs (docs/protocol.md, section 22.5): this member challenges the TPM by itself, and signs once the
- * machine has decrypted its secret. Nothing is stored between the two requests.
+ * Activates attestation keys of TPMs (docs/protocol/attestation.md, section 22.5): this member challenges the TPM by
+ * itself, and signs once the machine has decrypted its secret. Nothing is stored between the two requests.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 
@@ -15,7 +15,7 @@ import { encodePartialAnswer } from "../../committee/core/api.js";
 import { refused } from "../../base/statements/errors.js";
 import type { IssuingOptions } from "../../ca/node/published.js";
 
-/** Requests from one address: two for each TPM. */
+/** Rate limit per source address. Each TPM needs two requests. */
 export const ACTIVATION_QUOTA = { perSecond: 2, burst: 64 } as const;
 
 export type ActivatingOptions = Pick<IssuingOptions, "context" | "signingStatus" | "nowSeconds">;
@@ -23,7 +23,7 @@ export type ActivatingOptions = Pick<IssuingOptions, "context" | "signingStatus"
 /** Returns the handler of requests, which returns a challenge, or this member's part of the swarm's signature. */
 export function tpmActivation(options: ActivatingOptions): (body: Uint8Array) => Uint8Array {
   const { context, signingStatus, nowSeconds } = options;
-  // Secrets follow from the request, and are worthless when the process ends.
+  // Challenge secrets are derived from the request with this key, so a restart invalidates open challenges.
   const key = randomBytes(32);
   return (body) => {
     const { signer, committee } = signingStatus.inOffice();
@@ -37,8 +37,8 @@ export function tpmActivation(options: ActivatingOptions): (body: Uint8Array) =>
     }
     throw refused(
       "activation-failed",
-      "the secret is not that of this member's challenge",
-      "Request a new challenge, and decrypt it with the TPM of both keys.",
+      "the secret does not match this member's challenge",
+      "Request a new challenge, and decrypt it with the TPM that holds both the endorsement key and the attestation key.",
     );
   };
 }

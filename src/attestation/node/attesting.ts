@@ -1,6 +1,7 @@
 /**
- * Judges evidence of devices, and returns this member's part of the swarm's signature over the record (docs/protocol.md, section
- * 22.3). Members judge by themselves: only equal verdicts add up to a signature.
+ * Appraises a device's evidence and returns this member's partial signature over the record
+ * (docs/protocol/attestation.md, section 22.3). Each member appraises independently, and only partial signatures over
+ * identical verdicts can be combined.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -16,7 +17,7 @@ import type { PartialAnswer } from "../../committee/core/api.js";
 import { expectDevice, expectRegistered } from "../../ca/core/issuance-rules.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
 import { deviceRevoked, refused } from "../../base/statements/errors.js";
-import { formerKeys, notInOffice } from "../../committee/node/published.js";
+import { committeeTrust, notInOffice } from "../../committee/node/published.js";
 import { type IssuingOptions, expectSameChannel, issuanceLedger } from "../../ca/node/published.js";
 import type { PendingRecords } from "./pending-records.js";
 import type { LastClaims } from "./policy-trials.js";
@@ -26,23 +27,28 @@ export interface AttestingOptions extends Pick<
   IssuingOptions,
   "context" | "signingStatus" | "prover" | "checks" | "nowSeconds"
 > {
-  /** Records that wait for a batch on the ledger; undefined if the mesh has no log of them. */
+  /** Signed attestation records that are not in the attestation log yet; undefined if the mesh has no such log. */
   readonly pending: Pick<PendingRecords, "add"> | undefined;
   readonly verdictChecks?: Pick<VerdictChecks, "check">;
-  /** @throws SwarmkeepError `committee-outdated` unless enough members judge by this revision to sign a record */
+  /**
+   * Checks that a quorum implements this revision of the appraisal rules.
+   * @throws SwarmkeepError `committee-outdated` unless enough members judge by this revision to sign a record
+   */
   readonly expectRevision: (revision: number) => Promise<void>;
   readonly lastClaims?: Pick<LastClaims, "add">;
-  /** Requests of each device. */
+  /** Rate limiter keyed by device. */
   readonly quota: TokenBuckets;
 }
 
-/** Requests of a device: one a minute, and some at once after failures. */
+/** Rate limit per device: one request a minute, with a burst for retries. */
 export const ATTESTATION_QUOTA = { perSecond: 1 / 60, burst: 20 } as const;
 
 /**
+ * Verifies an attestation request, appraises its evidence, and returns this member's partial signature over the record.
  * @param binding the `tls-exporter` of the connection
- * @throws SwarmkeepError of kind `refused`: `verdict-differs` if the device expects another record, `committee-outdated`; Refusal and EvidenceError for
- * evidence that no record can be made of; LedgerError if the device's state cannot be proven; `records-waiting` as `PendingRecords.add`
+ * @throws SwarmkeepError of kind `refused`: `verdict-differs` if the device expects another record,
+ *   `committee-outdated`; Refusal and EvidenceError for evidence that no record can be made of; LedgerError if the
+ *   device's state cannot be proven; `records-waiting` as `PendingRecords.add`
  */
 export async function coSignAttestation(
   options: AttestingOptions,
@@ -54,13 +60,13 @@ export async function coSignAttestation(
   const { generation, keys } = committee;
   const { anchor: externalAad, revocations } = context.separators;
   const now = nowSeconds();
-  const trust = { externalAad, revocations, generation, keys, former: formerKeys(projection, generation, now) };
+  const trust = { ...committeeTrust(context, { committee, projection }, now), revocations };
 
   const request = decodeAttestationRequest(body);
   const { subject, head, kind, recordHash, channelBinding } = verifyAttestationRequest(request, trust, now, checks);
   const { index, key, enrolment } = subject;
   expectSameChannel(channelBinding, binding);
-  // A device that is held because of its attestation has to be judged to be released.
+  // Ignore attestation holds: a held device must be able to attest again in order to be released.
   const isRevoked = (): boolean => projection.bitmap.isBarred(index);
   if (enrolment !== undefined) {
     const ledger = { ...issuanceLedger(projection, finalised), isRevoked };
@@ -68,7 +74,7 @@ export async function coSignAttestation(
   }
   expectToken(quota.take(String(index)), `for attestation of device ${index}`);
   const signedHead = { head: head.head, algorithm: COSE_ALG.bls, signature: head.bls };
-  // Heads of other requests do not matter: each one has to be valid now.
+  // Use an empty head memory: any currently valid head is accepted, even if another request had a newer head.
   verifyDrlHead(signedHead, trust, now, new HeadMemory(undefined, () => undefined), checks);
 
   const { policy, evidence } = request;
@@ -88,7 +94,7 @@ export async function coSignAttestation(
   await prover.prove(index, finalised);
   await pending?.add(payload);
   if (signingStatus.inOffice().signer !== signer) throw notInOffice();
-  // The proof may be a few blocks old.
+  // Check revocation again: the storage proof may be a few blocks old.
   signingStatus.expectLedger();
   if (isRevoked()) throw deviceRevoked(index);
   options.lastClaims?.add({ index, issued: head.head.issued, kind, claims, bytes: body.length });

@@ -1,6 +1,7 @@
 /**
- * Contents of batches, one file for each. A member stores a batch before it signs it, so that more than f honest members have
- * every batch on the ledger. A batch is kept until its last record has expired.
+ * Contents of batches, one file for each. A member stores a batch before it signs it, so that more than f honest
+ * members have every batch on the ledger. A batch is kept until its last record has expired. A batch here is a set of
+ * attestation records whose Merkle root one transaction appends to the log.
  */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -11,7 +12,7 @@ import { BATCH_BYTES, encodeBatchContent } from "../core/attestation-batches.js"
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { rootOf, summaryOf } from "./record-summary.js";
 
-/** `<number>-<root>-<end of the last record>.cbor` */
+/** The file name format: `<batch number>-<Merkle root>-<latest expiry of its records>.cbor`. */
 const NAME = /^(\d{1,15})-([0-9a-f]{64})-(\d{1,15})\.cbor$/;
 
 interface StoredBatch {
@@ -38,7 +39,10 @@ export class BatchFiles {
     return files;
   }
 
-  /** @param payloads by ascending leaf */
+  /**
+   * Stores a batch's content.
+   * @param payloads by ascending leaf
+   */
   async write(number: number, payloads: readonly Uint8Array[]): Promise<void> {
     const root = bytesToHex(rootOf(payloads));
     const end = payloads.reduce((last, one) => Math.max(last, summaryOf(one).expires), 0);
@@ -57,8 +61,11 @@ export class BatchFiles {
     );
   }
 
-  /** Deletes other batches that were signed for this number, and expired ones. @param now seconds since 1970 */
-  async settle(number: number, root: string, now: number): Promise<void> {
+  /**
+   * Deletes expired batches, and proposed batches with this number whose root is not `root`, the one on the ledger.
+   * @param now seconds since 1970
+   */
+  async prune(number: number, root: string, now: number): Promise<void> {
     for (const [name, one] of this.#batches) {
       const isOther = one.number === number && one.root !== root;
       if (!isOther && one.expires > now) continue;

@@ -1,6 +1,7 @@
 /**
- * Collects the swarm's signature over a batch of attestation records. Records that too few members can confirm are left for a later
- * batch, so that a single one never prevents the others from being logged.
+ * Collects the swarm's signature over a batch of attestation records. Records that too few members can confirm are left
+ * for a later batch, so that a single one never prevents the others from being logged. A batch here is a set of
+ * attestation records whose Merkle root one transaction appends to the log.
  */
 import { type PartialSignature, assembleSignature } from "../../base/crypto/threshold-bls.js";
 import type { Bls } from "../../base/crypto/bls.js";
@@ -18,14 +19,17 @@ import type { Clock } from "../../base/runtime/clock.js";
 import { type Committee, type Peers, type Signer, pollMembers } from "../../committee/node/published.js";
 import { leafOf } from "./record-summary.js";
 
-/** Milliseconds that remaining members have to answer once enough have, for each page of records, and until fewer are enough. */
+/**
+ * Grace: how long to wait for slower members after enough have answered, per page of records. Patience: how long to
+ * wait before continuing with fewer answers.
+ */
 const TIMES = { graceMilliseconds: 1_000, patienceMilliseconds: 30_000 } as const;
 /** A member receives some megabytes, and may have to read the pending records of all others before it answers. */
 const LIMITS = {
   timeoutMilliseconds: TIMES.patienceMilliseconds,
   maximumAnswerBytes: 3 * MAXIMUM_BATCH + 1_024,
 } as const;
-/** Rounds in which other records take the places of those that were left out. Members limit the requests of a proposer. */
+/** Maximum number of rounds that replace excluded records with others. Kept low, since members rate-limit proposers. */
 const REFILLS = 3;
 
 export interface BatchSigning {
@@ -48,13 +52,14 @@ export interface SignedBatch {
 
 type SeatAnswer = BatchAnswer & { readonly seat: number };
 
-/** Returns positions to leave out, so that as many members as needed can sign the others. */
+/** Returns the positions of the records to drop from the batch, so that `needed` members can sign the rest. */
 function excluded(answers: readonly SeatAnswer[], needed: number): ReadonlySet<number> {
   const objections = new Map<number, number>();
   for (const { unknown = [] } of answers) {
     for (const position of new Set(unknown)) objections.set(position, (objections.get(position) ?? 0) + 1);
   }
-  // First those that no choice of members can sign. Prevents: a dishonest member whose short list has good records left out.
+  // First exclude only records that no quorum can confirm, so that a dishonest member cannot get good records excluded
+  // by objecting to a few of them.
   const hopeless = [...objections].flatMap(([position, count]) => (answers.length - count < needed ? [position] : []));
   if (hopeless.length > 0) return new Set(hopeless);
   const best = answers.toSorted((a, b) => (a.unknown?.length ?? 0) - (b.unknown?.length ?? 0)).slice(0, needed);
@@ -62,8 +67,9 @@ function excluded(answers: readonly SeatAnswer[], needed: number): ReadonlySet<n
 }
 
 /**
- * @param all payloads in the order in which they get a place
- * @returns undefined if too few members can confirm any of the records, or answer
+ * Collects a quorum's signature over a batch with as many of the records as the members can confirm.
+ * @param all the payloads, in order of priority
+ * @returns undefined if too few members answer or can confirm any of the records
  */
 export async function signBatch(
   batch: Omit<BatchProposal, "payloads">,
@@ -91,7 +97,7 @@ export async function signBatch(
     });
     if (answers.length < needed) {
       if (payloads.length <= PAGE_RECORDS) return undefined;
-      // Members may be of an earlier release, or have slow connections.
+      // Retry with a smaller batch: members may run an older version or have slow connections.
       size = PAGE_RECORDS;
       continue;
     }
@@ -111,7 +117,8 @@ export async function signBatch(
       }
     }
     const left = excluded(answers, needed);
-    // An answer without a part names at least one record, but may name positions that do not exist.
+    // A member that refuses to sign has to name records that it cannot confirm. If the named positions do not exist,
+    // nothing is dropped, so stop asking the members that refused.
     const dropped = new Set(payloads.filter((_, position) => left.has(position)));
     if (dropped.size === 0) {
       for (const { seat, part } of answers) if (part === undefined) trusted.delete(seat);

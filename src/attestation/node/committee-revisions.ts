@@ -1,6 +1,7 @@
 /**
- * Tracks which members can judge by the newer rules (docs/protocol.md, section 22.11). More than f members get a record into the
- * log, so that a few updated ones could otherwise put a device on hold by a verdict that the committee never signed.
+ * Tracks which members support newer appraisal rules (docs/protocol/attestation.md, section 22.11). A record is logged
+ * once more than f members have signed it, so without this check a few updated members could put a device on hold with
+ * a verdict that no quorum signed.
  */
 import type { Peers } from "../../committee/node/published.js";
 import { quorumOf } from "../../base/statements/quorum.js";
@@ -18,7 +19,9 @@ interface Survey {
 
 export class CommitteeRevisions {
   readonly #nowSeconds: () => number;
-  /** Each term of office has its own peers. */
+  /**
+   * The surveys are keyed by `Peers`, which is recreated for each term of office, so each committee is surveyed afresh.
+   */
   readonly #surveys = new WeakMap<Peers, Survey>();
 
   constructor(nowSeconds: () => number) {
@@ -39,14 +42,17 @@ export class CommitteeRevisions {
     return survey;
   }
 
-  /** Returns the last answer of each seat that has given one. */
+  /** Returns the revision that each seat last reported. Seats that never answered are missing. */
   async of(peers: Peers): Promise<ReadonlyMap<number, number>> {
     const { answered, revisions } = this.#survey(peers);
     await answered;
     return revisions;
   }
 
-  /** @throws SwarmkeepError `committee-outdated` unless t members, this one included, have the revision */
+  /**
+   * Checks that a quorum implements this revision of the appraisal rules.
+   * @throws SwarmkeepError `committee-outdated` unless t members, this one included, have the revision
+   */
   async expect(peers: Peers, revision: number): Promise<void> {
     const { t } = quorumOf(peers.seats.length + 1);
     const { answered, revisions } = this.#survey(peers);

@@ -1,4 +1,7 @@
-/** Finds the attested candidates that the ledger does not know as such yet (docs/protocol.md, section 22.8). */
+/**
+ * Finds candidates that have passed attestation, but still need a `confirmCandidates` transaction before the draw
+ * treats them as attested (docs/protocol/attestation.md, section 22.8).
+ */
 import { WORD_BITS } from "../../ca/core/drl.js";
 import { confirmCall } from "../ledger/attestation-holds.js";
 import type { Projection } from "../../base/ledger/projection.js";
@@ -6,7 +9,7 @@ import type { DeadlineTable } from "../core/attestation-deadlines.js";
 import { deviceOfOperator } from "../../base/statements/device-operator.js";
 import { isAttestedValidator } from "../ledger/attested-validators.js";
 
-/** Candidates in one transaction: at most 3 million gas. */
+/** Maximum number of candidates per transaction, which keeps it within 3 million gas. */
 const CONFIRMED_AT_ONCE = 64;
 
 /** Returns the data of a call that confirms candidates of one word; undefined if none is due. @param time seconds since 1970 */

@@ -1,6 +1,8 @@
 /**
- * Holds devices that have failed or are overdue, and releases those that have recovered (docs/protocol.md, section 22.7). Confirms
- * attested candidates for the draw. Any account may send the transactions; members take turns after each batch and in each interval, so that nobody else has to.
+ * Holds devices that have failed or are overdue, and releases those that have recovered (docs/protocol/attestation.md,
+ * section 22.7). Confirms attested candidates for the draw. Any account may send the transactions; members take turns
+ * after each batch of attestation records and in each scheduled interval of the attestation log, so that nobody else
+ * has to.
  */
 import { WORD_BITS } from "../../ca/core/drl.js";
 import { ENFORCED_AT_ONCE, dueWords, enforceCall, isRefusedWith } from "../ledger/attestation-holds.js";
@@ -11,10 +13,10 @@ import type { Logger } from "../../base/runtime/log.js";
 import { type FinalisedBlock, type SigningStatus, Turns } from "../../committee/node/published.js";
 import { dueConfirmation } from "./confirmations.js";
 import { inFairOrder } from "./fair-order.js";
-import { AttestationBook } from "../ledger/attestation-book.js";
+import { AttestationLogState } from "../ledger/attestation-log-state.js";
 
 export interface EnforcerOptions {
-  /** The AttestationLog. */
+  /** The address of the AttestationLog contract. */
   readonly address: string;
   readonly signingStatus: SigningStatus;
   readonly sender: Pick<TransactionSender, "send">;
@@ -35,14 +37,15 @@ export class Enforcer {
   }
 
   /**
-   * Sends at most one transaction of each kind for each interval and batch, which limits what silent devices can cost a member.
+   * Sends at most one `enforce` and one `confirmCandidates` transaction for each interval and log batch. This limits
+   * the fees that a member pays for devices that stop attesting.
    * @param table that of the newest final batch
    * @throws the signal's reason
    */
   async advance(table: DeadlineTable, finalised: FinalisedBlock, interval: number, signal: AbortSignal): Promise<void> {
     const { committee, signer, projection } = this.#options.signingStatus;
     const { attestation, bitmap } = projection;
-    const name = `${interval}/${projection.stateOf(AttestationBook).newest?.number}`;
+    const name = `${interval}/${projection.stateOf(AttestationLogState).newest?.number}`;
     if (committee === undefined || signer === undefined || name === this.#done) return;
     if (!this.#turns.hasCome(name, placeInTurn(signer.seat, interval, committee.quorum.n), finalised.timestamp)) return;
     this.#done = name;
@@ -64,7 +67,8 @@ export class Enforcer {
       log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
     } catch (error) {
       signal.throwIfAborted();
-      // Another member's transaction or the next batch is in a block that is not final yet.
+      // These errors are harmless: another member's transaction, or the next log batch, is already in a block that is
+      // not final yet.
       const isLate = isRefusedWith(error, "NothingToEnforce", "WrongDeadlines");
       log[isLate ? "debug" : "warn"]({ action, error }, "not sent");
     }

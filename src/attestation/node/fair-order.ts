@@ -1,6 +1,7 @@
 /**
- * Shares limited room among the tenants of a mesh (docs/protocol.md, section 22.4): equally among registrars, and a registrar's
- * part equally among its fleets, so that registering more fleets gains nothing.
+ * Divides the limited capacity for attestation records among the tenants of a mesh (docs/protocol/attestation.md,
+ * section 22.4): equally among registrars, and a registrar's part equally among its fleets, so that registering more
+ * fleets gains nothing.
  */
 import type { Projection } from "../../base/ledger/projection.js";
 
@@ -47,7 +48,7 @@ export function inFairOrder<T>(projection: Projection, items: readonly T[], inde
 
 /** Counts the items of tenants in a common store. */
 export class TenantCounts {
-  /** By registrar, then by fleet; without zeros. */
+  /** Item counts by registrar and fleet. Zero counts are removed. */
   readonly #counts = new Map<string, Map<bigint, number>>();
 
   /** @returns the fleet's new count */
@@ -62,9 +63,9 @@ export class TenantCounts {
   }
 
   /**
-   * Whether one more item is within the fleet's max-min fair share of `room`. Others count with at most as many items as this
-   * tenant has, so that nobody takes its share by coming first. The price is a total above `room`: the k-th fleet to arrive can
-   * still add room / k items.
+   * Returns whether one more item fits into the fleet's max-min fair share of `room`. Other tenants' counts are capped
+   * at this tenant's, so that early arrivals cannot use up its share. The total can therefore exceed `room`: the k-th
+   * fleet to arrive can still add room / k items.
    */
   hasRoom({ registrar, fleetId }: Tenant, room: number): boolean {
     const own = this.#counts.get(registrar) ?? new Map<bigint, number>();

@@ -1,22 +1,26 @@
-/** Which attestation records move the deadline of their device, and how far (docs/protocol.md, section 22.7). */
+/**
+ * Which attestation records move the deadline of their device, and how far (docs/protocol/attestation.md, section
+ * 22.7).
+ */
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import type { Projection } from "../../base/ledger/projection.js";
 import type { Heartbeat } from "../core/attestation-deadlines.js";
 import { summaryOf } from "./record-summary.js";
-import { AttestationBook } from "../ledger/attestation-book.js";
+import { AttestationLogState } from "../ledger/attestation-log-state.js";
 
-/** Intervals of batches from the end of a record to the deadline, in which the next record gets to the ledger. */
+/** Batch intervals between a record's expiry and the device's deadline, to let the next record reach the ledger. */
 const GRACE_INTERVALS = 2;
 
 /**
- * Returns undefined for a record that is not under the policy of its device's fleet: anybody can be judged by any policy.
+ * Converts an attestation record to a heartbeat, an update of its device's deadline. Returns undefined unless the
+ * record was issued under the fleet's policy, because a device can request an appraisal under any policy.
  * @param block whose fleets and policies apply
  */
 export function heartbeatOf(projection: Projection, payload: Uint8Array, block: number): Heartbeat | undefined {
   const { index, policy, reason, issued, expires } = summaryOf(payload);
   const batch = projection.batchOf(BigInt(index));
   if (batch === undefined || batch.blockNumber > block) return undefined;
-  const term = Number(projection.stateOf(AttestationBook).termFor(batch.fleetId, policy, issued, block));
+  const term = Number(projection.stateOf(AttestationLogState).termFor(batch.fleetId, policy, issued, block));
   if (term === 0) return undefined;
   const grace = GRACE_INTERVALS * Number(projection.genesis?.parameters.headSeconds ?? 0n);
   const deadline = reason === ATTESTATION_REASON.accepted ? expires + grace : issued;

@@ -12,7 +12,7 @@ import { CommitteeRevisions } from "./committee-revisions.js";
 import { VerdictChecks } from "./verdict-checks.js";
 import { verdictRoutes } from "./verdict-routes.js";
 import type { IssuingHost } from "../../ca/node/published.js";
-import { AttestationBook } from "../ledger/attestation-book.js";
+import { AttestationLogState } from "../ledger/attestation-log-state.js";
 import { ROUTES_WITHOUT_CREDENTIALS } from "./anonymous/switched-off.js";
 import { claimRoute } from "./anonymous/claim-signing.js";
 
@@ -20,7 +20,7 @@ export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<Va
   const member = await host.connect();
   const { issuing, signingStatus, nowSeconds, term } = member;
   const { projection, log } = host;
-  projection.register(AttestationBook);
+  projection.register(AttestationLogState);
   const office = (): CommitteeTerm["speaking"] => term().speaking;
   const revisions = new CommitteeRevisions(nowSeconds);
   const expectRevision = async (revision: number): Promise<void> => {
@@ -48,7 +48,7 @@ export async function openAttestation(host: DaemonHost<IssuingHost>): Promise<Va
       ...verdictRoutes({ issuing, verdictChecks, expectRevision, pending }),
       ...attestationLogRoutes(opened, signingStatus),
     ],
-    // Not awaited: it asks other members.
+    // Runs in the background, because it waits for other members.
     onFinalised: (finalised) => void keeper.advance(finalised),
     isEligible: (account) =>
       isAttestedValidator(projection, deadlines.table, account, signingStatus.finalised?.timestamp ?? 0),
@@ -71,6 +71,6 @@ export async function openAnonymousCredentials(host: DaemonHost<IssuingHost>): P
     secret: member.keys.blsSecret,
     peers: () => member.term().speaking?.peers,
   });
-  // Not awaited: it asks other members.
+  // Runs in the background, because it waits for other members.
   return { routes: [claims, ...routes], onFinalised: (finalised) => void keeper.advance(finalised) };
 }

@@ -1,18 +1,20 @@
 /**
- * Keeps the log of attestation records (docs/protocol.md, section 22.4). At regular times of the chain, one member in turn collects
- * the records that the committee has signed, has a batch of them signed, and sends it to the ledger. The ledger decides between
- * batches for the same number, so members sign every correct one and need no agreement.
+ * Keeps the log of attestation records (docs/protocol/attestation.md, section 22.4). At regular times of the chain, one
+ * member in turn collects the records that the committee has signed, has a batch of them signed, and sends it to the
+ * ledger. The ledger decides between batches for the same number, so members sign every correct one and need no
+ * agreement. A batch here is a set of attestation records whose Merkle root one transaction appends to the log.
  */
 import { ZeroHash } from "ethers";
 
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
+import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-time.js";
 import { type LogEntry, headAfter } from "../core/attestation-chain.js";
 import { expectAscending } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Bls } from "../../base/crypto/bls.js";
-import { AttestationBook, type LoggedBatch } from "../ledger/attestation-book.js";
+import { AttestationLogState, type LoggedBatch } from "../ledger/attestation-log-state.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
 import { signatureStruct } from "../../base/ledger/points.js";
 import type { Office } from "../../base/ledger/projection.js";
@@ -45,7 +47,7 @@ import {
 } from "../../committee/node/published.js";
 import type { BatchFiles } from "./batch-files.js";
 import { signBatch } from "./batch-signature.js";
-import type { DeadlineBook } from "./deadline-book.js";
+import type { DeadlineStore } from "./deadline-store.js";
 import { Enforcer } from "./enforcer.js";
 import { tenantOf } from "./fair-order.js";
 import { heartbeatOf, heartbeatsOf } from "./heartbeats.js";
@@ -54,19 +56,19 @@ import { leafOf, rootOf } from "./record-summary.js";
 import { discardHopeless, recordsToPropose } from "./waiting-records.js";
 import { type Reports, type Witnesses, collectReports } from "./witnesses.js";
 
-export interface LogKeeperOptions {
+export interface LogKeeperOptions extends ErasingOptions {
   readonly context: MeshContext;
-  /** The AttestationLog. */
+  /** The address of the AttestationLog contract. */
   readonly address: string;
   readonly signingStatus: SigningStatus;
   readonly pending: PendingRecords;
   readonly files: BatchFiles;
-  readonly deadlines: DeadlineBook;
+  readonly deadlines: DeadlineStore;
   /** Connects to the members whose records may be in no batch yet. */
   readonly witnesses: (office: Office) => readonly Witnesses[];
-  readonly source: Pick<LedgerSource, "endpoints">;
+  readonly source: Pick<LedgerSource, "endpoint">;
   readonly sender: Pick<TransactionSender, "send">;
-  /** Parts in office, if this process may sign. */
+  /** Returns the connections to the other members, or undefined if this process may not sign. */
   readonly office: () => Pick<InOfficeParts, "peers"> | undefined;
   /** Seconds between the turns of members. */
   readonly turnSeconds: number;
@@ -75,8 +77,8 @@ export interface LogKeeperOptions {
   readonly log: Logger;
 }
 
-/** A batch whose records are no longer pending. */
-interface Settled {
+/** A final batch whose records this member has removed from its pending records. */
+interface AppliedBatch {
   readonly number: number;
   readonly payloads: readonly Uint8Array[];
 }
@@ -88,12 +90,12 @@ export class LogKeeper {
   readonly #enforcer: Enforcer;
   readonly #stop = new AbortController();
   #committees: { readonly office: Office; readonly witnesses: readonly Witnesses[] } | undefined;
-  /** Runs while records are collected from others. */
+  /** The running request for the other members' pending records, if there is one. */
   #collecting: Promise<Reports> | undefined;
   #isBusy = false;
-  /** The last interval in which nothing is left to do. */
+  /** The last interval of the batch schedule for which this member has finished its work. */
   #done: number | undefined;
-  /** The last interval in which pending records were checked for those that no batch will have. */
+  /** The last interval in which pending records that can never be logged were discarded. */
   #swept: number | undefined;
 
   constructor(options: LogKeeperOptions) {
@@ -105,7 +107,7 @@ export class LogKeeper {
     this.#enforcer = new Enforcer(options);
   }
 
-  /** Does what a new finalised block makes due, unless it is still busy. Takes up to seconds, and never rejects. */
+  /** Performs the work due at a new final block, unless a previous call is running. May take seconds; never rejects. */
   async advance(finalised: FinalisedBlock): Promise<void> {
     if (this.#isBusy) return;
     this.#isBusy = true;
@@ -132,7 +134,7 @@ export class LogKeeper {
   async content(number: number): Promise<Uint8Array> {
     const { signingStatus, files } = this.#options;
     if (number > this.#head().number) {
-      // Members that lack the batch must not take it for deleted.
+      // Use a distinct error code, so that the requesting member does not conclude that the batch was deleted.
       throw new SwarmkeepError(`this validator has not read batch ${number} of the attestation records yet`, {
         kind: "refused",
         code: "batch-unread",
@@ -140,7 +142,7 @@ export class LogKeeper {
         details: { number },
       });
     }
-    const [batch] = signingStatus.projection.stateOf(AttestationBook).batchesAfter(BigInt(number) - 1n);
+    const [batch] = signingStatus.projection.stateOf(AttestationLogState).batchesAfter(BigInt(number) - 1n);
     const found =
       Number(batch?.number) === number ? await files.read(number, fromHex0x(batch?.root ?? "0x")) : undefined;
     if (found !== undefined) return found;
@@ -173,8 +175,8 @@ export class LogKeeper {
     const head = this.#head();
     const { table } = deadlines;
     const isNext = batch.number === head.number + 1 && equalBytes(batch.previousHead, head.digest);
-    const isSettled = pending.logged >= head.number && equalBytes(table.root, head.deadlines);
-    if (!isNext || !isSettled || batch.policyBlock > finalised.number) {
+    const isUpToDate = pending.logged >= head.number && equalBytes(table.root, head.deadlines);
+    if (!isNext || !isUpToDate || batch.policyBlock > finalised.number) {
       throw new SwarmkeepError(
         `batch ${batch.number} does not follow what this member has read: batch ${head.number}, and block ${finalised.number}`,
         {
@@ -216,34 +218,40 @@ export class LogKeeper {
     try {
       await this.#continueLog(finalised, interval);
     } finally {
-      // Also while no batch can be made. Last, since it may have to wait for other members.
-      const times = { now: finalised.timestamp, oldestHead: this.#oldestHead(finalised.timestamp) };
+      // Discard stale records even when no batch can be made. This comes last, since it may wait for other members.
+      const times = {
+        now: erasureTime(this.#options, finalised.timestamp),
+        oldestHead: this.#oldestHead(finalised.timestamp),
+      };
       if (isNew) await discardHopeless(pending, times, () => this.#reported());
     }
   }
 
   async #continueLog(finalised: FinalisedBlock, interval: number): Promise<void> {
-    const settled = await this.#settle(finalised);
+    const applied = await this.#applyFinalBatches(finalised);
     // After a restart, records wait for the next interval: another member may have its turn now.
     this.#done ??= interval;
-    // More records may be waiting.
-    if ((settled?.payloads.length ?? 0) >= PAGE_RECORDS) this.#done = interval - 1;
-    const table = await this.#newestDeadlines(finalised, settled);
+    // The last batch was large, so more records may be waiting: allow another batch in this interval.
+    if ((applied?.payloads.length ?? 0) >= PAGE_RECORDS) this.#done = interval - 1;
+    const table = await this.#newestDeadlines(finalised, applied);
     if (table === undefined) return;
-    // First, since the next batch replaces the root of its proofs.
+    // Enforce deadlines before proposing: a new batch changes the root against which the contract checks the proofs.
     await this.#enforcer.advance(table, finalised, interval, this.#stop.signal);
     if (interval === this.#done) return;
     if (await this.#propose(finalised, interval, table)) this.#done = interval;
   }
 
   /** Returns the deadlines after the newest batch; undefined if they are not available yet. */
-  async #newestDeadlines(finalised: FinalisedBlock, settled: Settled | undefined): Promise<DeadlineTable | undefined> {
+  async #newestDeadlines(
+    finalised: FinalisedBlock,
+    applied: AppliedBatch | undefined,
+  ): Promise<DeadlineTable | undefined> {
     const { signingStatus, deadlines, log } = this.#options;
     const { projection } = signingStatus;
-    const { newest } = projection.stateOf(AttestationBook);
+    const { newest } = projection.stateOf(AttestationLogState);
     if (newest === undefined || equalBytes(deadlines.table.root, fromHex0x(newest.deadlines))) return deadlines.table;
     const root = fromHex0x(newest.deadlines);
-    const payloads = settled?.number === Number(newest.number) ? settled.payloads : await this.#stored(newest);
+    const payloads = applied?.number === Number(newest.number) ? applied.payloads : await this.#stored(newest);
     const next = deadlines.table.after(heartbeatsOf(projection, payloads, Number(newest.policyBlock)));
     if (await deadlines.adopt(next, root)) return next;
     const peers = (this.#committees?.witnesses ?? []).map((witnesses) => witnesses.peers);
@@ -256,35 +264,35 @@ export class LogKeeper {
 
   /**
    * Removes the records of new batches from the pending ones, and stores the batches.
-   * @returns the newest one; undefined if there is none, or one is not available yet
+   * @returns the newest batch; undefined if there is no new batch, or the content of one is not available yet
    */
-  async #settle({ timestamp }: FinalisedBlock): Promise<Settled | undefined> {
+  async #applyFinalBatches({ timestamp }: FinalisedBlock): Promise<AppliedBatch | undefined> {
     const { signingStatus, pending, files, log } = this.#options;
-    let settled: Settled | undefined;
-    for (const batch of signingStatus.projection.stateOf(AttestationBook).batchesAfter(BigInt(pending.logged))) {
+    let applied: AppliedBatch | undefined;
+    for (const batch of signingStatus.projection.stateOf(AttestationLogState).batchesAfter(BigInt(pending.logged))) {
       const number = Number(batch.number);
       const payloads = await this.#contentOf(batch);
       if (payloads === undefined) {
         log.debug({ number }, "a batch of attestation records is not available yet");
         return undefined;
       }
-      settled = { number, payloads };
+      applied = { number, payloads };
       if (payloads.length > 0) await files.write(number, payloads);
-      await files.settle(number, batch.root.slice(2), timestamp);
+      await files.prune(number, batch.root.slice(2), erasureTime(this.#options, timestamp));
       await pending.remove(number, payloads);
       pending.recent.forget(number, this.#oldestHead(timestamp));
     }
-    return settled;
+    return applied;
   }
 
   /** Reads the leaves of recent batches from their files, after a start. */
   async #recall({ timestamp }: FinalisedBlock): Promise<void> {
     const { signingStatus, pending } = this.#options;
-    const settled = signingStatus.projection
-      .stateOf(AttestationBook)
+    const applied = signingStatus.projection
+      .stateOf(AttestationLogState)
       .batchesAfter(0n)
       .filter((one) => one.number <= pending.logged);
-    for (const batch of settled.toReversed()) {
+    for (const batch of applied.toReversed()) {
       if (pending.recent.add(Number(batch.number), await this.#stored(batch)) < this.#oldestHead(timestamp)) return;
     }
   }
@@ -301,13 +309,16 @@ export class LogKeeper {
     return payloads.length > 0 && equalBytes(rootOf(payloads), fromHex0x(root)) ? payloads : undefined;
   }
 
-  /** Returns the payloads of a batch from its file; none without an intact one. */
+  /** Reads a batch's payloads from disk. Returns an empty list if the file is missing or damaged. */
   async #stored({ number, root }: LoggedBatch): Promise<readonly Uint8Array[]> {
     const stored = await this.#options.files.read(Number(number), fromHex0x(root));
     return (stored && this.#withRoot(stored, root)) ?? [];
   }
 
-  /** Returns the payloads of a batch; none if its members deleted it, undefined if too few of them answer. */
+  /**
+   * Returns a batch's payloads: an empty list if the members have deleted the batch, or undefined if too few members
+   * respond.
+   */
   async #contentOf({ number, root }: LoggedBatch): Promise<readonly Uint8Array[] | undefined> {
     const own = await this.#options.files.read(Number(number), fromHex0x(root));
     if (own !== undefined) return this.#withRoot(own, root);
@@ -325,7 +336,7 @@ export class LogKeeper {
           if (error instanceof SwarmkeepError && error.code === "batch-unknown") refusals++;
         }
       }
-      // More than f honest members stored the batch before they signed it.
+      // More than f honest members stored the batch before signing, so if all but f report it missing, it was deleted.
       isGone &&= refusals >= peers.seats.length - f;
     }
     return isGone ? [] : undefined;
@@ -338,14 +349,14 @@ export class LogKeeper {
     const parts = office();
     if (committee === undefined || signer === undefined || parts === undefined) return true;
     const turn = placeInTurn(signer.seat, interval, committee.quorum.n);
-    // The first one in turn also looks for records that only others know, such as those of the previous committee.
+    // A member without pending records proposes nothing, unless it is first in turn. That member also looks for records
+    // that only others know, such as those of the previous committee.
     if (turn > 0 && pending.size === 0) return true;
     const head = this.#head();
     // Another batch became final while the deadlines were enforced.
     if (pending.logged < head.number || !equalBytes(table.root, head.deadlines)) return false;
     if (!this.#turns.hasCome(`${interval}/${head.number}`, turn, finalised.timestamp)) return false;
-    const [endpoint] = source.endpoints;
-    const newest = await AttestationLog__factory.connect(address, endpoint?.provider).head();
+    const newest = await AttestationLog__factory.connect(address, source.endpoint.provider).head();
     // Another member's batch is in a block that is not final yet.
     if (Number(newest.number) > head.number) return true;
     const chosen = recordsToPropose(signingStatus.projection, pending, await this.#reported());
@@ -388,7 +399,7 @@ export class LogKeeper {
       number = 0n,
       head = ZeroHash,
       deadlines = ZeroHash,
-    } = this.#options.signingStatus.projection.stateOf(AttestationBook).newest ?? {};
+    } = this.#options.signingStatus.projection.stateOf(AttestationLogState).newest ?? {};
     return { number: Number(number), digest: fromHex0x(head), deadlines: fromHex0x(deadlines) };
   }
 
@@ -401,8 +412,9 @@ export class LogKeeper {
   }
 
   /**
-   * Returns the positions of records that count differently at the batch's block than now. Prevents: a member that names an old
-   * block, so that a failure is logged without effect.
+   * Returns the positions of records that would count for their device's deadline differently at `policyBlock` than at
+   * `block`, because the fleet's policy has changed. Otherwise a proposer could choose an old block, so that a failed
+   * attestation is logged without causing a hold.
    */
   #outdated(payloads: readonly Uint8Array[], policyBlock: number, block: number): readonly number[] {
     const { projection } = this.#options.signingStatus;
@@ -410,7 +422,10 @@ export class LogKeeper {
     return payloads.flatMap((one, position) => (termAt(one, policyBlock) === termAt(one, block) ? [] : [position]));
   }
 
-  /** Returns the positions of records that neither this member nor more than f others have signed, or that are logged. */
+  /**
+   * Returns the positions of the records that this member cannot confirm: those already logged, and those that neither
+   * it nor more than f others have signed.
+   */
   async #unknown(leaves: readonly string[]): Promise<readonly number[]> {
     const { pending } = this.#options;
     const missing = (reported?: ReadonlyMap<string, unknown>): readonly number[] =>

@@ -1,4 +1,7 @@
-/** HTTP routes for the log of attestation records (docs/protocol.md, section 9). Only leaves and deadlines are public. */
+/**
+ * HTTP routes for the log of attestation records (docs/protocol/http.md, section 9). Only leaves and deadlines are
+ * public.
+ */
 import { addressKey } from "../../base/net/addresses.js";
 import { expectToken } from "../../base/net/server-errors.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
@@ -6,16 +9,18 @@ import { ATTESTATION_PATH } from "../core/paths.js";
 import { BATCH_BYTES, PENDING_PAGE_BYTES } from "../core/attestation-batches.js";
 import { type CalledRoute, type SigningStatus, expectValidator } from "../../committee/node/published.js";
 import { indexParameter } from "../../base/net/parameters.js";
-import type { DeadlineBook } from "./deadline-book.js";
+import type { DeadlineStore } from "./deadline-store.js";
 import type { LogKeeper } from "./log-keeper.js";
 
-/** Requests of each member to sign a batch, in pages of records: each batch is stored before it is signed. */
+/**
+ * Rate limit for each member's signing requests, in pages of records, because every signed batch is written to disk.
+ */
 const BATCHES = { perSecond: 0.2, burst: 32 } as const;
-/** Pages of deadlines for one address: those of two million devices at once. */
+/** Rate limit for deadline pages per address. The burst covers two million devices. */
 const PAGES = { perSecond: 16, burst: 256 } as const;
 
 export function attestationLogRoutes(
-  { keeper, deadlines }: { readonly keeper: LogKeeper; readonly deadlines: DeadlineBook },
+  { keeper, deadlines }: { readonly keeper: LogKeeper; readonly deadlines: DeadlineStore },
   signingStatus: Pick<SigningStatus, "inOffice">,
 ): CalledRoute[] {
   const batches = new TokenBuckets(BATCHES);
@@ -53,6 +58,8 @@ export function attestationLogRoutes(
       path: `${ATTESTATION_PATH.leaves}/:number`,
       handle: async ({ parameters }) => ({
         body: await keeper.leaves(indexParameter(parameters["number"])),
+        // Each request reads and hashes the whole batch.
+        isCheap: false,
         maximumAge: 3_600,
       }),
     },

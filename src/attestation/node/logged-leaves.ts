@@ -1,11 +1,12 @@
 /**
- * Leaves of the newest batches on the ledger. A record can reach a member again after its batch: the machine repeats its request,
- * or members that have not read the batch still report it.
+ * Remembers the Merkle leaves (record hashes) of the attestation log's newest batches, so that no record is logged
+ * twice. A logged record can reach a member again if the machine repeats its request, or if members that have not read
+ * the batch still report it.
  */
 import { leafOf, summaryOf } from "./record-summary.js";
 
 export class LoggedLeaves {
-  /** By number: the leaves in hexadecimal, and the time of the newest record. */
+  /** Maps each batch number to the batch's leaves in hex and the time of its newest record. */
   readonly #batches = new Map<number, { readonly leaves: ReadonlySet<string>; readonly issued: number }>();
 
   has(leaf: string): boolean {

@@ -3,7 +3,7 @@ import type { Office } from "../../base/ledger/projection.js";
 import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { openJournal } from "../../base/runtime/journal.js";
 import { BatchFiles } from "./batch-files.js";
-import { DeadlineBook } from "./deadline-book.js";
+import { DeadlineStore } from "./deadline-store.js";
 import { LogKeeper, type LogKeeperOptions } from "./log-keeper.js";
 import type { MemberChannel } from "../../committee/node/published.js";
 import { PendingRecords } from "./pending-records.js";
@@ -18,13 +18,16 @@ export interface OpenLogOptions extends Omit<LogKeeperOptions, "pending" | "file
   readonly atEnd: (step: () => Promise<void> | void) => void;
 }
 
-/** @throws SwarmkeepError naming the damaged file */
+/**
+ * Opens the pending records, stored batches and deadlines, and creates the `LogKeeper` that uses them.
+ * @throws SwarmkeepError naming the damaged file
+ */
 export async function openAttestationLog({ folder, account, channel, atEnd, ...options }: OpenLogOptions) {
   const journal = await openJournal(await folder.folder("attested"));
   atEnd(() => journal.close());
   const pending = await PendingRecords.open(journal);
   const files = await BatchFiles.open(await folder.folder("attestation-batches"));
-  const deadlines = await DeadlineBook.open(folder.file("attestation-deadlines.cbor"), options.log);
+  const deadlines = await DeadlineStore.open(folder.file("attestation-deadlines.cbor"), options.log);
   const { projection } = options.signingStatus;
   const witnesses = (office: Office): readonly Witnesses[] => witnessesOf(projection, office, account, channel);
   const keeper = new LogKeeper({ ...options, pending, files, deadlines, witnesses });

@@ -1,6 +1,8 @@
 /**
- * Attestation records that this member has signed, until a batch on the ledger has them. On disk before the member's part of
- * the signature is sent, so that a restart loses none. At a limit the new record is refused: a stored one may be complete.
+ * Stores the attestation records that this member has signed until a batch on the ledger includes them. Each record is
+ * on disk before the partial signature is sent, so a restart loses none. A full store rejects new records instead of
+ * evicting old ones, which a quorum may already have signed. A batch here is a set of attestation records whose Merkle
+ * root one transaction appends to the log.
  */
 import { PAGE_RECORDS, type PendingPage } from "../core/attestation-batches.js";
 import { MAXIMUM_BATCH } from "../core/attestation-chain.js";
@@ -13,39 +15,46 @@ import { hashLeaf, leafOf, summaryOf } from "./record-summary.js";
 interface Pending {
   readonly payload: Uint8Array;
   tenant: Tenant;
-  /** Place in the pages. Records that arrive or leave do not change it, so that a reader misses none. */
+  /** The pagination cursor. It is stable when other records are added or removed, so that readers skip no record. */
   position: number;
-  /** Number of its newest entry in the journal; undefined until the first one is on disk. */
+  /** The sequence number of the record's newest journal entry; undefined until the record is on disk. */
   sequence: number | undefined;
-  /** Resolves once it is on disk. */
+  /** Resolves once this record's journal entry is on disk. */
   stored: Promise<unknown>;
 }
 
-/** First byte of an entry in the journal: a signed payload, or the number of the last batch with leaves of removed records. */
+/**
+ * The type of a journal entry, in its first byte. `signed` is followed by a record's payload. `removed` is followed by
+ * the number of the last processed batch, and the Merkle leaves of the records that are no longer pending.
+ */
 const ENTRY = { signed: 0, removed: 1 } as const;
 const LEAF = 32;
-/** Leaves in one entry, which has at most 1 MiB. */
+/** Maximum number of leaves in one `removed` entry, since a journal entry has at most 1 MiB. */
 const LEAVES_OF_ENTRY = 16_384;
-/** Pending records of one device. */
+/** Maximum number of pending records per device. */
 export const MAXIMUM_OF_DEVICE = 32;
-/** Pending records that fleets share: a batch that is not final yet, the next one, and one in reserve. */
+/** Capacity shared by all fleets: a batch that is not final yet, the next batch, and one in reserve. */
 export const PENDING_ROOM = 3 * MAXIMUM_BATCH;
-/** A position is the fleet's count when the record arrived, then the number of its arrival. It has at most 15 digits. */
+/**
+ * Ranges of the two numbers that make up a record's `position`. The high part is how many records its fleet had pending
+ * when it arrived, so that sorting interleaves the fleets. The low part counts all arrivals. A position has at most 15
+ * digits.
+ */
 const POSITION = { counts: 2 ** 17, arrivals: 2 ** 32 } as const;
 
 export class PendingRecords {
-  /** Records that are not pending again. */
+  /** Recently logged records, which must not become pending again. */
   readonly recent = new LoggedLeaves();
   readonly #journal: Journal;
   readonly #room: number;
-  /** By leaf in hexadecimal, the oldest first. */
+  /** The pending records, keyed by their leaf in hex, oldest first. */
   readonly #records = new Map<string, Pending>();
   /** Leaves by device, the oldest first. */
   readonly #ofDevice = new Map<number, readonly string[]>();
   readonly #counts = new TenantCounts();
   #tenantOf: (index: number) => Tenant = () => UNKNOWN_TENANT;
   #arrivals = 0;
-  /** Number of the last batch whose records were removed here. */
+  /** Number of the last batch on the ledger whose records have been removed from this store. */
   #logged = 0;
 
   private constructor(journal: Journal, room: number) {
@@ -53,7 +62,10 @@ export class PendingRecords {
     this.#room = room;
   }
 
-  /** @param room records that fleets share */
+  /**
+   * Restores the pending records from the journal.
+   * @param room records that fleets share
+   */
   static async open(journal: Journal, room = PENDING_ROOM): Promise<PendingRecords> {
     const pending = new PendingRecords(journal, room);
     for await (const { sequence, payload: entry } of journal.replay()) {
@@ -69,7 +81,7 @@ export class PendingRecords {
     return pending;
   }
 
-  /** Number of the last batch whose records are removed here. */
+  /** Number of the last batch on the ledger whose records have been removed from this store. */
   get logged(): number {
     return this.#logged;
   }
@@ -82,7 +94,10 @@ export class PendingRecords {
     return this.#records.has(leaf);
   }
 
-  /** Replaces payloads that are pending by the equal ones here, which have been decoded already. */
+  /**
+   * Replaces each payload by this store's equal copy, if it has one. Hashes and decoded fields are cached per object,
+   * so this avoids computing them again.
+   */
   reuse(payloads: readonly Uint8Array[]): readonly Uint8Array[] {
     return payloads.map((payload) => this.#records.get(hashLeaf(payload))?.payload ?? payload);
   }
@@ -126,7 +141,7 @@ export class PendingRecords {
     try {
       await record.stored;
     } catch (error) {
-      // It was not signed, since it is not on disk.
+      // The write failed, so the record will not be signed.
       this.#forget(leaf);
       throw error;
     }
@@ -152,7 +167,8 @@ export class PendingRecords {
     do {
       const part = rest.slice(0, LEAVES_OF_ENTRY);
       rest = rest.slice(LEAVES_OF_ENTRY);
-      // A batch counts as removed with its last entry.
+      // Only the last journal entry carries the new batch number, so that a crash midway makes the batch be processed
+      // again.
       const logged = rest.length === 0 ? number : this.#logged;
       const entry = Buffer.alloc(9 + LEAF * part.length);
       entry.writeUInt8(ENTRY.removed);
@@ -166,8 +182,8 @@ export class PendingRecords {
   }
 
   /**
-   * Deletes segments without a pending record. Records that wait for long are written again, since one of them would keep all
-   * later segments.
+   * Deletes old journal segments. The journal is pruned only from its start, so one old pending record would keep all
+   * later segments; such records are first appended again.
    * @param newest number of the entry that has the last batch's number
    */
   async #compact(newest: number): Promise<void> {
@@ -200,7 +216,8 @@ export class PendingRecords {
   #restore(payload: Uint8Array, sequence: number): void {
     const known = this.#records.get(leafOf(payload));
     if (known === undefined) {
-      // Journals of Swarmkeep 0.2.0 have any number of records of a device, of which it kept the newest ones.
+      // A journal written by Swarmkeep 0.2.0 can exceed the per-device limit. Keep the newest records, as that version
+      // did.
       const ofDevice = this.#ofDevice.get(summaryOf(payload).index) ?? [];
       if (ofDevice.length >= MAXIMUM_OF_DEVICE) this.#forget(ofDevice[0] as string);
     }
@@ -215,7 +232,7 @@ export class PendingRecords {
     return record;
   }
 
-  /** Counts a record for a tenant. */
+  /** Increments a tenant's record count, and returns the new record's position. */
   #placed(tenant: Tenant): Pick<Pending, "tenant" | "position"> {
     const count = Math.min(this.#counts.change(tenant, 1), POSITION.counts);
     return { tenant, position: count * POSITION.arrivals + (this.#arrivals++ % POSITION.arrivals) };
@@ -234,7 +251,7 @@ export class PendingRecords {
 }
 
 function recordsWaiting(message: string, index: number): SwarmkeepError {
-  return new SwarmkeepError(`${message} that wait for the log`, {
+  return new SwarmkeepError(`${message} that are waiting to be added to the attestation log`, {
     kind: "network",
     code: "records-waiting",
     advice: "Attest again when the next batch of records is final, and less often from then on.",

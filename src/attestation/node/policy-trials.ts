@@ -1,4 +1,7 @@
-/** Judges the last evidence of a fleet's devices by a policy that the registrar has not set yet (docs/protocol.md, section 22.12). */
+/**
+ * Appraises the latest evidence of a fleet's devices against a policy that the registrar has not set yet
+ * (docs/protocol/attestation.md, section 22.12).
+ */
 import { addressKey } from "../../base/net/addresses.js";
 import { expectToken } from "../../base/net/server-errors.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
@@ -24,18 +27,18 @@ import { type AttestationPolicy, decodePolicy, policyDigest } from "../evidence/
 
 /** Memory for the claims of all devices: those of about 1,000 machines with an event log, or 15,000 without. */
 const ROOM_BYTES = 64 << 20;
-/** Estimates of the objects beside the bytes of a request, which claims refer to. */
+/** Estimated memory per entry and per event, in addition to the request bytes that the claims retain. */
 const ENTRY_BYTES = 3_072;
 const EVENT_BYTES = 320;
-/** Pages for one address. */
+/** Rate limit for pages per source address. */
 const PAGES = { perSecond: 4, burst: 64 } as const;
 /**
- * Milliseconds that all trials together may take, and after which a page ends. Prevents: a registrar whose logs and policy are
- * made to be slow, and keep a member from its other duties.
+ * Time budget in milliseconds for all trials, and for one page. Otherwise a registrar could stall a member with
+ * deliberately expensive event logs and policies.
  */
 const WORK = { perSecond: 100, burst: 4_000 } as const;
 const PAGE_MILLISECONDS = 100;
-/** A page starts only with this much left, since its last verdict may end late. */
+/** A page starts only if this much of the time budget remains, since its last verdict may overrun. */
 const RESERVED_MILLISECONDS = 1_000;
 
 export interface Shown {
@@ -52,10 +55,13 @@ function weightOf({ claims: { boot }, bytes }: Shown): number {
   return ENTRY_BYTES + bytes + EVENT_BYTES * events.reduce((sum, { length }) => sum + length, 0);
 }
 
-/** The verified claims that each device has shown last. In memory only: a trial reports the devices that it lacks. */
+/**
+ * Stores the claims (verified measurements) from each device's latest evidence. They are kept only in memory, so a
+ * trial may have no verdict for some devices, and reports that.
+ */
 export class LastClaims {
   readonly #room: number;
-  /** The oldest first. */
+  /** The claims by device index, oldest first. */
   readonly #shown = new Map<number, Shown>();
   #used = 0;
 
@@ -79,7 +85,10 @@ export class LastClaims {
     this.#used -= weightOf(shown);
   }
 
-  /** Judges the first devices that `isWanted` selects: at least one, and no more once it `isLate`. */
+  /**
+   * Appraises the devices that `isWanted` selects, in index order. Stops once `isLate` returns true, but not before the
+   * first device.
+   */
   page(
     policy: AttestationPolicy,
     isWanted: (index: number) => boolean,

@@ -1,4 +1,7 @@
-/** Leaf and fields of a record's payload. Cached, since each step of a batch needs them for thousands of records. */
+/**
+ * Computes the Merkle leaf and decodes the fields of an attestation record's payload. Results are cached, since
+ * proposing, signing and applying a log batch each need them for thousands of records.
+ */
 import crypto from "node:crypto";
 
 import { merkleRoot } from "../../base/crypto/merkle.js";
@@ -16,7 +19,7 @@ const summaries = new WeakMap<Uint8Array, RecordSummary>();
 
 const LEAF_TAG = Uint8Array.of(MERKLE.leaf);
 
-/** SHA-256 in hexadecimal digits. The single call exists since Node 20.12, and saves an object for each hash. */
+/** SHA-256 in hexadecimal digits. `crypto.hash` exists since Node 20.12, and saves an object for each hash. */
 const digestOf: (bytes: Uint8Array) => string =
   typeof crypto.hash === "function"
     ? (bytes) => crypto.hash("sha256", bytes)
@@ -34,7 +37,10 @@ export function leafOf(payload: Uint8Array): string {
   return leaf;
 }
 
-/** Returns the same as `batchRoot`. @param payloads by ascending leaf, at least one; the list must not change afterwards */
+/**
+ * Returns the Merkle root over the payloads, cached for each array.
+ * @param payloads by ascending leaf, at least one; the list must not change afterwards
+ */
 export function rootOf(payloads: readonly Uint8Array[]): Uint8Array {
   let root = roots.get(payloads);
   if (root === undefined) {
@@ -45,7 +51,10 @@ export function rootOf(payloads: readonly Uint8Array[]): Uint8Array {
   return root;
 }
 
-/** @throws Refusal `malformed` */
+/**
+ * Decodes the fields of an attestation record's payload, with caching.
+ * @throws Refusal `malformed`
+ */
 export function summaryOf(payload: Uint8Array): RecordSummary {
   let summary = summaries.get(payload);
   if (summary === undefined) {

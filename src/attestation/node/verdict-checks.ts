@@ -1,6 +1,7 @@
 /**
- * Checks that the other members judge evidence correctly, for their reputation (docs/protocol.md, section 22.9). Machines collect
- * partial signatures themselves, so a member sees others' verdicts only by asking for them.
+ * Checks that the other members appraise evidence correctly, which affects their reputation
+ * (docs/protocol/attestation.md, section 22.9). Machines collect partial signatures themselves, so a member sees its
+ * peers' verdicts only by requesting them. Revision 1 means the appraisal rules of Swarmkeep 0.2.0 and earlier.
  */
 import { randomInt } from "node:crypto";
 
@@ -20,10 +21,13 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type CalledRoute, type InOfficeParts, expectValidator } from "../../committee/node/published.js";
 import type { IssuingOptions } from "../../ca/node/published.js";
 
-/** Requests of each member: two for each check. */
+/** Rate limit per member. Each check takes two requests. */
 const CHECKS = { perSecond: 2, burst: 8 } as const;
 
-/** Returns the SHA-256 of the record's payload, or zeros if members of the revision refuse the evidence. */
+/**
+ * Returns the SHA-256 of the record's payload, or zeros if the requested revision of the appraisal rules refuses the
+ * evidence.
+ */
 function verdictOn(appraisal: Appraisal & VerdictCheck): Uint8Array {
   try {
     const { payload, revision } = appraised(appraisal);
@@ -56,7 +60,7 @@ export function verdictCheckRoute({
 }
 
 export interface VerdictChecksOptions {
-  /** Parts in office, if this member is. */
+  /** Returns the peers and their participation tracker, or undefined if this validator is not in office. */
   readonly office: () => Pick<InOfficeParts, "peers" | "participation"> | undefined;
   readonly revisions: Pick<CommitteeRevisions, "of">;
   /** Minimum seconds between two checks. */
@@ -79,9 +83,9 @@ export class VerdictChecks {
   }
 
   /**
-   * Has the others judge what this member has judged, unless the last check is recent. They also get a copy with one bit changed, at
-   * a random place in the order: a member that skips signatures gives a verdict on it. Each member is asked by its own revision.
-   * Never rejects.
+   * Asks the other members to appraise the same evidence, unless a check ran recently. They also get a copy with one
+   * bit flipped, in random order, which exposes members that skip signature verification. Each member is tested against
+   * its own revision of the rules. Never rejects.
    */
   async check(appraisal: Appraisal & VerdictCheck): Promise<void> {
     const { office, revisions, everySeconds, nowSeconds, log } = this.#options;
@@ -100,7 +104,7 @@ export class VerdictChecks {
       const { seats } = parts.peers;
       const current = questionsBy(REVISION);
       const first = seats.some(isFirst) ? questionsBy(undefined) : [];
-      // Refusing both shows nothing about a member.
+      // Skip members with revision 1 if that revision rejects both copies: their answers would prove nothing.
       const isJudged = first.some(({ verdict }) => verdict.some((byte) => byte !== 0));
       const asked = seats.filter((seat) => isJudged || !isFirst(seat));
       await Promise.all(asked.map((seat) => this.#ask(parts, seat, isFirst(seat) ? first : current)));

@@ -1,11 +1,10 @@
-/** Routes on which a validator judges evidence (docs/protocol.md, section 22). */
+/** The routes on which a validator appraises evidence (docs/protocol/attestation.md, section 22). */
 import { encodeCbor } from "../../base/encoding/cbor.js";
+import { countForAddress } from "../../base/net/request-rate.js";
 import { REVISION } from "../evidence/revision.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { MAXIMUM_ACTIVATION_REQUEST } from "../evidence/tpm/activation.js";
 import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
-import { addressKey } from "../../base/net/addresses.js";
-import { expectToken } from "../../base/net/server-errors.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
 import { encodePartialAnswer } from "../../committee/core/api.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
@@ -17,7 +16,7 @@ import { ATTESTATION_QUOTA, type AttestingOptions, coSignAttestation } from "./a
 import type { PendingRecords } from "./pending-records.js";
 import { LastClaims, trialRoute } from "./policy-trials.js";
 import { type VerdictChecks, verdictCheckRoute } from "./verdict-checks.js";
-import { AttestationBook } from "../ledger/attestation-book.js";
+import { AttestationLogState } from "../ledger/attestation-log-state.js";
 
 export interface VerdictRouteOptions {
   readonly issuing: IssuingOptions;
@@ -49,7 +48,7 @@ export function verdictRoutes({ issuing, ...options }: VerdictRouteOptions): Cal
       method: "GET",
       path: `${ATTESTATION_PATH.appraisalPolicy}/:digest`,
       handle({ parameters: { digest = "" } }) {
-        const found = signingStatus.projection.stateOf(AttestationBook).policyWith(`0x${digest.toLowerCase()}`);
+        const found = signingStatus.projection.stateOf(AttestationLogState).policyWith(`0x${digest.toLowerCase()}`);
         if (found !== undefined) return { body: fromHex0x(found.policy), maximumAge: 60 };
         const advice = "Request a certificate: the answer names the current policy.";
         throw refused("unknown-policy", "no fleet has this appraisal policy now", advice);
@@ -59,9 +58,9 @@ export function verdictRoutes({ issuing, ...options }: VerdictRouteOptions): Cal
       method: "POST",
       path: ATTESTATION_PATH.tpmActivation,
       bodyBytes: MAXIMUM_ACTIVATION_REQUEST,
-      handle: ({ body, peer }) => {
-        expectToken(activations.take(addressKey(peer.address)), "to activate a TPM's key from this address");
-        return { body: activate(body) };
+      handle: (exchange) => {
+        countForAddress(activations, exchange, "to activate a TPM's key");
+        return { body: activate(exchange.body) };
       },
     },
   ];

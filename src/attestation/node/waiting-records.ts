@@ -1,4 +1,7 @@
-/** Decides which pending records a member proposes, and which ones it gives up (docs/protocol.md, section 22.4). */
+/**
+ * Decides which of its signed attestation records a member proposes for the attestation log's next batch, and which
+ * ones it discards (docs/protocol/attestation.md, section 22.4).
+ */
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import type { Projection } from "../../base/ledger/projection.js";
 import { inFairOrder } from "./fair-order.js";
@@ -6,7 +9,7 @@ import type { PendingRecords } from "./pending-records.js";
 import { leafOf, summaryOf } from "./record-summary.js";
 import type { Reports } from "./witnesses.js";
 
-/** Seconds for which a record waits for members that do not answer. */
+/** Seconds for which a record with too few known signers is kept, in case unreachable members have signed it too. */
 const ABSENCE_SECONDS = 86_400;
 
 /** Returns the records that more than f members have signed, in the order in which they get a place in a batch. */
@@ -23,7 +26,8 @@ export function recordsToPropose(projection: Projection, pending: PendingRecords
 }
 
 /**
- * Removes records that have expired, and those that too few members have signed by the time when no other one can.
+ * Discards expired records. Also discards records with too few signers once their revocation head is too old for any
+ * further member to sign them.
  * @param times seconds since 1970: now, and of the oldest revocation head on which a request may still be based
  * @param ask requests the records of the other members
  */

@@ -1,6 +1,7 @@
 /**
- * Records that other members have signed. A record that more than f members of a committee report was judged by an honest one, so
- * that this member can sign batches with it although the machine did not ask this member.
+ * Collects the attestation records that other members have signed and that are not logged yet. If more than f members
+ * of a committee report a record, an honest member has appraised its evidence. This member can then sign a log batch
+ * with that record without having seen the evidence.
  */
 import { ZeroAddress } from "ethers";
 
@@ -18,9 +19,11 @@ import {
 } from "../../committee/node/published.js";
 import { hashLeaf } from "./record-summary.js";
 
-/** Milliseconds that remaining members have to answer once n - f have, and until fewer are enough. */
+/** Grace: how long to wait for slower members after n - f have answered. Patience: how long to wait for those n - f. */
 const TIMES = { graceMilliseconds: 500, patienceMilliseconds: 3_000 } as const;
-/** Number of pages that are read from one member: those of its room for pending records, and more for fleets above their share. */
+/**
+ * Limit on the pages read from one member: its capacity for pending records, plus a margin for fleets that exceed it.
+ */
 const MAXIMUM_PAGES = 64;
 /** Milliseconds after which no further page is requested. */
 const READING_MILLISECONDS = 15_000;
@@ -30,14 +33,18 @@ export interface Witnesses {
   readonly peers: Peers;
   /** Members of the committee that may be faulty. */
   readonly f: number;
-  /** Whether a recovery has replaced it. All its members may be dishonest, so it supplies only what the ledger confirms. */
+  /**
+   * Whether a recovery replaced this committee. All its members may be dishonest, so only ledger-confirmed data is
+   * used.
+   */
   readonly isOusted?: boolean;
 }
 
 /** Connects to the committee in office and to the previous one, whose last records may be in no batch yet. */
 export function witnessesOf(projection: Projection, office: Office, account: string, channel: MemberChannel) {
   const before = projection.takeoverOf(office)?.before;
-  // A committee that returns to office has the number of its first ceremony again.
+  // Compare the ceremony numbers too: a committee that returns to office keeps its original, lower number, and its
+  // return is not a recovery.
   const isRecovery = projection.recoveries.has(office.ceremony) && office.ceremony > (before?.ceremony ?? 0n);
   return [office, ...(before === undefined ? [] : [before])].map(({ committee }, position): Witnesses => {
     const seats = committee.flatMap((one, i) => (one === ZeroAddress ? [] : [[i + 1, one] as const]));
@@ -54,7 +61,7 @@ export function witnessesOf(projection: Projection, office: Office, account: str
 /** Reports of the other members of one committee. */
 interface Tally {
   readonly f: number;
-  /** Number of members that report a leaf. */
+  /** For each record's Merkle leaf, the number of members that report having signed it. */
   readonly counts: ReadonlyMap<string, number>;
   /** Number of members whose records were not read to the end. */
   readonly unread: number;
@@ -72,15 +79,15 @@ export class Reports {
     this.#tallies = tallies;
   }
 
-  /** Whether a record that this member has signed has more than f signers with it, so that the others can confirm it. */
+  /** Whether at least f other members also signed this member's record, which lets everyone else confirm it. */
   isSeconded(leaf: string): boolean {
     return this.#tallies.some(({ f, counts }) => (counts.get(leaf) ?? 0) >= f);
   }
 
   /**
-   * Whether a record that this member has signed has at most f signers, even if all members that did not answer have it. A complete
-   * record has more than f honest ones.
-   * @param isOverdue disregards members that did not answer, if at most f of them are in office
+   * Whether this member's record has at most f signers, even if every silent member signed it. No quorum can then have
+   * signed it, since a quorum includes more than f honest members.
+   * @param isOverdue ignores silent members, provided that at most f members of the committee in office are silent
    */
   isRefuted(leaf: string, isOverdue: boolean): boolean {
     const [inOffice] = this.#tallies;
@@ -123,7 +130,7 @@ async function tallyOf(
     }
     return undefined;
   };
-  // Long lists take several rounds, which go on while any member returns pages.
+  // Reading many pages can outlast one poll, so poll again as long as any member returns pages.
   for (let needed = Math.max(0, peers.seats.length - f); ;) {
     const before = pages;
     const ended = await pollMembers({ seats: [...readers.keys()], ask: read, needed, ...TIMES, clock, signal });

@@ -1,4 +1,4 @@
-/** A map with a limited number of entries, for caches and for tables that others can fill. */
+/** A map with a limited number of entries, for caches and for tables that remote clients can fill. */
 export class BoundedMap<Key, Value> extends Map<Key, Value> {
   readonly #capacity: number;
   readonly #onEvict: ((value: Value) => void) | undefined;
@@ -22,7 +22,7 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
     return this;
   }
 
-  /** Returns the stored value or that of `make`, whose errors are not stored. Either way it becomes the newest. */
+  /** Returns the cached value, or caches the result of `make`, and marks the entry as newest. Errors are not cached. */
   remember(key: Key, make: () => Value): Value {
     const value = this.has(key) ? (this.get(key) as Value) : make();
     this.set(key, value);

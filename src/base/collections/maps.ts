@@ -1,6 +1,6 @@
-/** Changes of maps in place. */
+/** Helpers that modify a map in place. */
 
-/** Replaces the entries of a map, which readers may refer to. */
+/** Replaces a map's entries in place, so that existing references to the map stay valid. */
 export function refill<K, V>(map: Map<K, V>, entries: ReadonlyMap<K, V>): void {
   map.clear();
   for (const [key, value] of entries) map.set(key, value);

@@ -2,7 +2,7 @@
  * BLS signatures on BLS12-381: keys in G1 (48 bytes), signatures in G2 (96 bytes), suite
  * BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_ (draft-irtf-cfrg-bls-signature-05; Ethereum's consensus layer).
  *
- * `Bls` has two implementations with identical results: this portable one, and a native one that is some twenty times
+ * `Bls` has two implementations with identical results: this portable one, and a native one that is about twenty times
  * faster (`src/base/runtime/blst.ts`), which programs on Node pass in.
  */
 import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";

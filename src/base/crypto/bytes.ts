@@ -30,7 +30,7 @@ export function toBytes(value: bigint | number, width: number): Uint8Array {
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
   let difference = 0;
-  // By index: the iterator of entries is ten times slower, and all decoded data passes here.
+  // Use an index loop: `entries()` is ten times slower, and this function runs on all decoded data.
   for (let i = 0; i < a.length; i++) difference |= (a[i] as number) ^ (b[i] as number);
   return difference === 0;
 }

@@ -1,5 +1,6 @@
 /**
- * A dealing: one dealer's contribution to both keys, as the bytes that it posts (docs/protocol.md, section 4.2).
+ * A dealing: one dealer's contribution to both keys, as the bytes that it posts (docs/protocol/committee.md, section
+ * 4.2).
  *
  * The dealer shares f (G1) and h (Ed25519) of degree t - 1, commits to their coefficients (Feldman 1987), and seals
  * f(j), h(j) to each receiver j's one-time key with its own one-time key E = e*G. It proves that it knows e, and for
@@ -23,30 +24,30 @@ import { SEALED_LENGTH, sealedLeaves, sealShares, wipe } from "./sealing.js";
 /** Proof of knowledge of e, and for new keys also of f(0), under one challenge. */
 export interface DealingProof {
   readonly challenge: bigint;
-  /** s_E, and s_0 for new keys. */
+  /** The Schnorr responses: s_E for e and, in a key generation, s_0 for f(0). */
   readonly responses: readonly bigint[];
 }
 
 /**
- * A decoded dealing. Commitments remain bytes: the ledger accepts them unread, so they may not decode (`malformed`).
+ * A decoded dealing. The commitments stay encoded, because the ledger does not validate them and they may be malformed.
  */
 export interface Dealing {
   readonly ephemeralKey: G1Point;
-  /** C_0 for new keys; the dealing contains its y coordinate. */
+  /** The constant-term commitment C_0, present only in a key generation. The dealing contains its y coordinate. */
   readonly constant?: G1Point;
   readonly proof: DealingProof;
-  /** t of 48 bytes. */
+  /** The t commitments to f, 48 bytes each. */
   readonly g1Commitments: readonly Uint8Array[];
-  /** t of 32 bytes. */
+  /** The t commitments to h, 32 bytes each. */
   readonly edCommitments: readonly Uint8Array[];
-  /** One of 64 bytes for each seat, in seat order. */
+  /** The encrypted shares in seat order, 64 bytes each. */
   readonly sealedShares: readonly Uint8Array[];
 }
 
 const EPHEMERAL_LENGTH = 96;
 /**
- * Length of the fields before the commitments: E, challenge and response 32 each; for new keys also y of C_0 48 and
- * another response.
+ * Length in bytes of the fields before the commitments: E (96), the challenge (32) and a response (32). A key
+ * generation adds the y coordinate of C_0 (48) and a second response.
  */
 const HEADER_LENGTH = { resharing: EPHEMERAL_LENGTH + 2 * 32, generation: EPHEMERAL_LENGTH + 3 * 32 + 48 } as const;
 
@@ -64,7 +65,10 @@ export interface DealingInput {
   /** Resharing: the dealer's own shares of both keys, which become f(0) and h(0). Omitted in a key generation. */
   readonly constants?: { readonly g1: bigint; readonly ed25519: bigint };
   readonly random: Randomness;
-  /** Gets the secret point that the dealer shares with each seat, to seal further values to it. */
+  /**
+   * Called with the Diffie-Hellman point shared with each seat, so that the caller can encrypt further values to that
+   * seat.
+   */
   readonly onShared?: (seat: number, shared: G1Point) => void;
 }
 

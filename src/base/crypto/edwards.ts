@@ -1,5 +1,5 @@
 /**
- * Operations of edwards25519 that FROST needs, on encoded points. A native library can replace them, some twenty times
+ * Operations of edwards25519 that FROST needs, on encoded points. A native library can replace them, about twenty times
  * faster and with the same results (`src/base/runtime/sodium.ts`). The implementation here is portable and works in
  * browsers.
  */
@@ -34,7 +34,8 @@ const { Point } = ed25519;
 type EdPoint = InstanceType<typeof Point>;
 
 /**
- * Size of the cache of valid points: a session's points are checked by the combiner, and again when it adds the shares.
+ * Size of the cache of valid points. A FROST coordinator needs each signer's commitments twice: when it checks them,
+ * and when it combines the partial signatures.
  */
 const MAXIMUM_KNOWN = 512;
 const known = new BoundedMap<string, EdPoint>(MAXIMUM_KNOWN);
@@ -63,7 +64,8 @@ export const nobleEdwards: Edwards = {
     const sum = points.reduce((total, point) => total.add(decoded(point)), Point.ZERO);
     return sum.add(mulAddUnsafe(Point, multiplied.map(decoded), [...scalars])).toBytes();
   },
-  // The library ignores a part of R outside the subgroup, with which other software refuses the signature.
+  // Check R first. The library accepts an R outside the prime-order subgroup, but other verifiers reject such
+  // signatures.
   verify: (key, message, signature) =>
     nobleEdwards.isValid(signature.subarray(0, 32)) && ed25519.verify(signature, message, key, { zip215: false }),
   hash: (...parts) => sha512(concatBytes(...parts)),
@@ -77,7 +79,7 @@ export function edwards(): Edwards {
   return current;
 }
 
-/** Replaces the implementation, usually with the native one. A function is called at the first use. */
+/** Replaces the implementation, usually with the native library. A factory function is called lazily, on first use. */
 export function useEdwards(implementation: Edwards | (() => Edwards)): void {
   current = implementation;
 }

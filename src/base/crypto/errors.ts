@@ -13,7 +13,7 @@ export type CryptoErrorCode =
   /** A single-use value that was used again. */
   | "used";
 
-/** `culprits` has the seats at fault, if they can be determined. */
+/** An error caused by invalid cryptographic input. `culprits` lists the seats at fault, if they are known. */
 export class CryptoError extends Error {
   readonly code: CryptoErrorCode;
   readonly culprits: readonly number[];

@@ -16,7 +16,7 @@ const [RHO, NONCE, MESSAGE, COMMITMENTS] = ["rho", "nonce", "msg", "com"].map((n
   new TextEncoder().encode(`${CONTEXT}${name}`),
 ) as [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
 
-/** First round of a member: commitments to its two nonces, 32 bytes each. */
+/** A member's round-one message: the commitments to its two nonces, 32 bytes each. */
 export interface NonceCommitment {
   readonly seat: number;
   readonly hiding: Uint8Array;
@@ -39,7 +39,10 @@ export interface SigningSession {
   readonly commitments: readonly NonceCommitment[];
 }
 
-/** Scalar encoding of RFC 9591. Shares are stored big-endian, in the same format for both groups. */
+/**
+ * Encodes a scalar little-endian, as RFC 9591 requires. Key shares need this conversion, because Swarmkeep stores them
+ * big-endian, like its BLS shares.
+ */
 function littleEndian(scalar: bigint): Uint8Array {
   return toBytes(scalar, 32).reverse();
 }
@@ -55,11 +58,11 @@ interface Prepared {
 }
 
 /**
- * Sections 4.3 to 4.6 of RFC 9591.
- * @param own the caller's seat, and a function that returns its own commitment for a binding factor: ten times faster
- * than with another member's commitments
- * @param isVerified whether the caller verifies the resulting signature, which is invalid with invalid commitments: then
- * they are checked only if it is
+ * Computes the binding factors, the group commitment and the challenge (RFC 9591, sections 4.3 to 4.6).
+ * @param own the caller's seat, and a function that returns its combined nonce for a binding factor. Using the nonce is
+ *   ten times faster than multiplying the commitment
+ * @param isVerified whether the caller verifies the final signature. Invalid commitments make it invalid, so they then
+ *   need checking only after a failure
  * @throws CryptoError as `checkSession` does
  */
 function prepare(
@@ -183,8 +186,9 @@ export class FrostNonces {
   }
 
   /**
-   * Second round of the member that has the shares of all others: returns the signature, with half of the multiplications
-   * of `sign` and `aggregateShares`. @throws as both do
+   * Round two for the last signer, who has received all other signature shares. Returns the complete signature, using
+   * half as many multiplications as `sign` followed by `aggregateShares`.
+   * @throws the errors of `sign` and `aggregateShares`
    */
   signLast(
     key: SharedEdKey,

@@ -1,6 +1,6 @@
 /**
  * Encoding and decoding of G1 points from untrusted bytes: on the curve, and in the subgroup. In JavaScript the
- * subgroup check takes most of the time, so programs on Node pass in a native library, some twenty times faster and
+ * subgroup check takes most of the time, so programs on Node pass in a native library, about twenty times faster and
  * with the same results (`src/base/runtime/blst.ts`).
  */
 import { bls12_381 } from "@noble/curves/bls12-381.js";
@@ -10,7 +10,7 @@ import { bytesToNumberBE, concatBytes, toBytes } from "./bytes.js";
 const { Point } = bls12_381.G1;
 export type G1Point = InstanceType<typeof Point>;
 
-/** Results are coordinates x|y, 96 bytes. */
+/** G1 operations from a native library. Each returns the coordinates x|y, 96 bytes. */
 export interface NativeG1 {
   /**
    * Decodes a point from its coordinates or its compressed form (48 bytes). Throws any error if it is infinity or
@@ -37,7 +37,7 @@ function affine(coordinates: Uint8Array): G1Point {
 
 /** Decodes 48 bytes (ZCash); infinity has a single valid encoding. @throws Error */
 export function compressedG1(bytes: Uint8Array): G1Point {
-  // The flag of infinity; invalid encodings may have it too.
+  // Bit 0x40 marks the point at infinity. Invalid encodings may set it too, so JavaScript still decodes these.
   const isFinite = ((bytes[0] ?? 0) & 0x40) === 0;
   return native !== undefined && isFinite ? affine(native.decode(bytes)) : Point.fromBytes(bytes);
 }

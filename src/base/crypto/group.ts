@@ -20,7 +20,7 @@ export type { G1Point } from "./g1-decoding.js";
 export type G2Point = InstanceType<typeof bls12_381.G2.Point>;
 export type EdPoint = InstanceType<typeof ed25519.Point>;
 
-/** Operations on points; both libraries' points have them. */
+/** The point operations that both curves provide. */
 export interface GroupPoint<P> {
   add(other: P): P;
   double(): P;
@@ -28,13 +28,13 @@ export interface GroupPoint<P> {
   is0(): boolean;
   negate(): P;
   subtract(other: P): P;
-  /** Secret scalar from 1 to order - 1. */
+  /** Multiplies by a secret scalar from 1 to order - 1. */
   multiply(scalar: bigint): P;
-  /** Public scalar from 0 to order - 1. */
+  /** Multiplies, in variable time, by a public scalar from 0 to order - 1. */
   multiplyUnsafe(scalar: bigint): P;
 }
 
-/** Names of the groups, and of the two kinds of invalid shares. */
+/** Identifies one of the two groups. A complaint uses it to state which share is invalid. */
 export type GroupName = "g1" | "ed25519";
 
 export interface Group<P extends GroupPoint<P>> {

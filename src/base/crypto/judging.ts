@@ -19,7 +19,7 @@ import { evaluateCommitments } from "./lagrange.js";
 import { unsealShares, wipe, type SharePair } from "./sealing.js";
 import type { CeremonyContext } from "./transcript.js";
 
-/** The decoded commitments of a dealing. Those of Ed25519 may have a component of small order. */
+/** A dealing's decoded commitments. The Ed25519 points may have a small-order component. */
 export interface Commitments {
   readonly g1: readonly G1Point[];
   readonly ed25519: readonly EdPoint[];

@@ -1,7 +1,7 @@
 /**
- * Keccak-256 for large Merkle trees. Programs that build them, or check many paths, replace the portable implementation by one in
- * WebAssembly, some nine times faster and with the same results (`src/base/runtime/wasm-keccak.ts`). That one keeps its
- * last input in memory, so keys and codes are hashed with `@noble/hashes` directly.
+ * Keccak-256 for large Merkle trees. Programs that build such trees or check many paths switch to a WebAssembly
+ * implementation that is about nine times faster (`src/base/runtime/wasm-keccak.ts`). WebAssembly keeps its last input
+ * in memory, so secret keys and codes are hashed with `@noble/hashes` directly.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 

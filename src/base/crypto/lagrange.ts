@@ -30,7 +30,7 @@ export function lagrangeAtZero(seats: readonly number[], order: bigint): bigint[
   return lagrangeAt(seats, 0, order);
 }
 
-/** The coefficients at `point`, zero or another seat. */
+/** Returns the Lagrange coefficients for interpolating at `point`, which is zero or another seat. */
 export function lagrangeAt(seats: readonly number[], point: number, order: bigint): bigint[] {
   expectSeats(seats);
   return seats.map((seat) => {

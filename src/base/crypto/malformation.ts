@@ -24,7 +24,7 @@ const D = ed25519.Point.CURVE().d;
 export interface Malformation {
   readonly kind: GroupName;
   readonly index: number;
-  /** keccak256 of E in its 128 bytes. */
+  /** keccak256 of the dealer's ephemeral key E, in its 128-byte encoding. */
   readonly ephemeralHash: Uint8Array;
   readonly commitments: Uint8Array;
   readonly otherCommitments: Uint8Array;

@@ -1,6 +1,7 @@
 /**
- * Merkle trees in which an odd node is promoted unchanged (docs/protocol.md, sections 3.5 and 4). Hashes of leaves and
- * nodes start with different bytes, so that a node cannot pass as a leaf (RFC 6962, section 2.1).
+ * Merkle trees in which an odd node is promoted unchanged (docs/protocol/ledger.md, section 3.5;
+ * docs/protocol/committee.md, section 4). Hashes of leaves and nodes start with different bytes, so that a node cannot
+ * pass as a leaf (RFC 6962, section 2.1).
  */
 import { concatBytes } from "@noble/hashes/utils.js";
 
@@ -53,7 +54,7 @@ export class MerkleStream {
   add(leaf: Uint8Array): void {
     let node = leaf;
     for (let left = this.#count++; left % 2 === 1; left = (left - 1) / 2) {
-      // As `merkleNode`, whose new array would take as long as the hash.
+      // Inlines `merkleNode` to reuse the buffer: allocating costs as much as hashing.
       this.#input.set(this.#peaks.pop() as Uint8Array, 1);
       this.#input.set(node, 1 + 32);
       node = this.#hash(this.#input);

@@ -1,6 +1,6 @@
 /**
- * Opens one sealed share for the contract (docs/protocol.md, section 4.3): the receiver reveals S = k*E and proves that
- * log_G K = log_E S (Chaum and Pedersen 1992), so it can only show the share that it really received.
+ * Opens one sealed share for the contract (docs/protocol/committee.md, section 4.3): the receiver reveals S = k*E and
+ * proves that log_G K = log_E S (Chaum and Pedersen 1992), so it can only show the share that it really received.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
@@ -38,7 +38,7 @@ function openingChallenge(
   return challenge(TAG.shareOpening, context, [dealer, receiver], [receiverKey, ephemeralKey, shared, ...announced]);
 }
 
-/** `secret` = k, the logarithm of the receiver's one-time key. */
+/** Proves that the revealed shared point is correct. `secret` is k, the receiver's one-time private key. */
 export function proveOpening(
   context: CeremonyContext,
   dealer: number,
@@ -80,7 +80,10 @@ export interface Opening {
   readonly sealedShare: Uint8Array;
   /** Merkle path of the receiver's sealed share, bottom-up. */
   readonly path: readonly Uint8Array[];
-  /** `g1`: y of C_1 .. C_(t-1), 48 bytes each. `ed25519`: x of C_0 .. C_(t-1), 32 bytes each, big-endian. */
+  /**
+   * Coordinates that save the contract from computing square roots. For `g1`: y of C_1 .. C_(t-1), 48 bytes each. For
+   * `ed25519`: x of C_0 .. C_(t-1), 32 bytes each, big-endian.
+   */
   readonly hints: Uint8Array;
 }
 
@@ -113,7 +116,10 @@ export function openShare(
   };
 }
 
-/** Commitments of one kind, and keccak256 of the others: together they match the dealing's hash. */
+/**
+ * Returns one group's commitments and the keccak256 of the other group's, which the contract checks against the
+ * dealing's hash.
+ */
 export function splitCommitments(
   dealing: Pick<Dealing, "g1Commitments" | "edCommitments">,
   kind: GroupName,

@@ -1,6 +1,7 @@
 /**
- * Outcome of a ceremony, which everybody can derive from the counted dealings (docs/protocol.md, section 4.4): group
- * keys, verification keys, and the hash that members acknowledge. Also each member's combined shares.
+ * The outcome of a ceremony (docs/protocol/committee.md, section 4.4). Anyone can derive the group keys, the
+ * verification keys and the hash that members acknowledge from the "counted" dealings, which are those that the
+ * contract uses for the result. Each member also combines its own shares from them.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
@@ -23,7 +24,7 @@ import { blsKeyHash } from "./points.js";
 import type { SharePair } from "./sealing.js";
 import type { CeremonyKind } from "./transcript.js";
 
-/** share_j * base in both groups. */
+/** A member's public verification keys: share_j * base in each group. */
 export interface VerificationKey {
   readonly seat: number;
   /** 48 bytes. */

@@ -18,7 +18,7 @@ const FIELD = bls12_381.fields.Fp.ORDER;
 
 /** Converts a point of G2 between its compressed form and x.c1|x.c0|y.c1|y.c0 (ZCash, 192 bytes). */
 export interface NativeG2 {
-  /** Takes either form without the flag of infinity. Throws any error if the point is outside the subgroup. */
+  /** Converts a finite point in either form. Throws an unspecified error if the point is outside the subgroup. */
   convert(encoded: Uint8Array, compress: boolean): Uint8Array;
   /** Sums multiples of coordinates with public weights; undefined for infinity. */
   weightedSum(points: readonly Uint8Array[], weights: readonly bigint[]): Uint8Array | undefined;
@@ -31,7 +31,7 @@ export function useNativeG2(library: NativeG2 | undefined): void {
   nativeG2 = library;
 }
 
-/** Positions of the four coordinates of one encoding of G2 in the other. */
+/** Maps the order of a G2 point's four coordinates between the ZCash and EIP-2537 encodings. */
 const SWAPPED_HALVES = [1, 0, 3, 2];
 
 /** x|y of a G1 point, 96 bytes. @throws CryptoError `point` for infinity */
@@ -102,13 +102,16 @@ function unpackG2(bytes: Uint8Array): G2Point {
   return G2.fromAffine({ x: { c0: x0, c1: x1 }, y: { c0: y0, c1: y1 } });
 }
 
-/** Operations on G2's subgroup that use the native library if there is one. `decodeG2` never does, for `nobleBls`. */
+/**
+ * G2 subgroup operations that use the native library if it is loaded. `decodeG2` stays in JavaScript, because the
+ * portable `nobleBls` uses it.
+ */
 export const g2 = {
   /** @throws CryptoError `length` or `point` */
   decode(bytes: Uint8Array): G2Point {
     const native = nativeG2;
     expectLength(bytes, 96, "a compressed G2 point");
-    // The flag of infinity; invalid encodings may have it too.
+    // Bit 0x40 marks the point at infinity. Invalid encodings may set it too, so JavaScript still decodes these.
     if (native === undefined || ((bytes[0] as number) & 0x40) !== 0) return decodeG2(bytes);
     return unpackG2(checked(() => native.convert(bytes, false)));
   },

@@ -1,7 +1,8 @@
 /**
- * Sealed shares (docs/protocol.md, section 4.2): a receiver's two shares under a one-time pad derived by HKDF-SHA-256
- * (RFC 5869) from a Diffie-Hellman value in G1. There is no authentication tag: the commitments provide integrity, and
- * a contract can judge an opening, which is not possible with an authenticated cipher.
+ * Sealed shares (docs/protocol/committee.md, section 4.2): a receiver's two shares, encrypted with a one-time pad that
+ * HKDF-SHA-256 (RFC 5869) derives from a Diffie-Hellman value in G1. There is no authentication tag, since the dealer's
+ * commitments expose a wrong share. If a receiver complains and reveals the Diffie-Hellman value, the contract decrypts
+ * the shares itself, which it could not do with an authenticated cipher.
  */
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -35,7 +36,10 @@ export function wipe(...secrets: readonly (SharePair | Uint8Array)[]): void {
   }
 }
 
-/** `shared` = e * K_receiver = k_receiver * E, not infinity. Sealing and unsealing are the same operation. */
+/**
+ * Derives the one-time pad that both seals and unseals the shares. `shared` is e * K_receiver = k_receiver * E, and
+ * must not be infinity.
+ */
 function pad(context: CeremonyContext, dealer: number, receiver: number, shared: G1Point): Uint8Array {
   const secret = packG1(shared);
   const info = concatBytes(utf8ToBytes(TAG.sealedShare), encodeContext(context, dealer, receiver));

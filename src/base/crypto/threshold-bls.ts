@@ -44,7 +44,7 @@ export function combinePartials(
   return factor === 1n ? sum : bls.weightedSum([sum], [factor]);
 }
 
-/** The third bit of a compressed point selects one of the two values of y. */
+/** Negates a compressed point by flipping its third bit, which selects the sign of y. */
 function negated(point: Uint8Array): Uint8Array {
   return Uint8Array.from(point, (byte, i) => (i === 0 ? byte ^ 0x20 : byte));
 }
@@ -56,7 +56,7 @@ export function verifyPartial(bls: Bls, key: SharedBlsKey, message: Uint8Array, 
 }
 
 export interface AssembledSignature {
-  /** The swarm signature, verified. 96 bytes. */
+  /** The committee signature, verified. 96 bytes. */
   readonly signature: Uint8Array;
   /** Seats whose partial signature was found invalid. */
   readonly culprits: readonly number[];
@@ -94,7 +94,10 @@ export function assembleSignature(
   return { signature, culprits };
 }
 
-/** Combines partial signatures of t seats. @returns undefined unless the result is the swarm signature of `message` */
+/**
+ * Combines partial signatures of t seats.
+ * @returns undefined unless the result is the committee signature of `message`
+ */
 export function combineVerified(
   bls: Bls,
   key: SharedBlsKey,
@@ -105,7 +108,7 @@ export function combineVerified(
     const signature = combinePartials(partials, bls);
     return bls.verify(key.groupKey, message, signature) ? signature : undefined;
   } catch (error) {
-    // One of them is not a point.
+    // A partial signature is not a valid point.
     if (error instanceof CryptoError) return undefined;
     throw error;
   }

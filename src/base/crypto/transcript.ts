@@ -1,6 +1,6 @@
 /**
- * Context of the proofs in a ceremony, and their Fiat-Shamir challenges (docs/protocol.md, section 4). A proof is valid
- * for one mesh, contract, ceremony, attempt and seat only.
+ * Context of the proofs in a ceremony, and their Fiat-Shamir challenges (docs/protocol/committee.md, section 4). A
+ * proof is valid for one mesh, contract, ceremony, attempt and seat only.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";

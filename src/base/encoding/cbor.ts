@@ -25,6 +25,7 @@ export interface CborLimits {
 export const DEFAULT_LIMITS: CborLimits = { maximumLength: 16_384, maximumDepth: 8 };
 
 /**
+ * Encodes a value as deterministic CBOR (RFC 8949).
  * @example
  * ```ts
  * encodeCbor([1, "a"]); // => Uint8Array.of(0x82, 0x01, 0x61, 0x61)
@@ -80,7 +81,7 @@ class StrictTokenizer extends Tokenizer {
     } else if (!SCALAR_TYPES.has(token.type)) {
       throw new Error(`a ${token.type.name} is not allowed`);
     } else if (token.type === Type.string && token.byteValue !== undefined) {
-      // One character for each byte, and none replaced: the text is ASCII, which cborg has decoded.
+      // If each byte gave one character and none was replaced, the text is ASCII and needs no strict decoding.
       const isAscii = token.value.length === token.byteValue.length && !token.value.includes("\uFFFD");
       if (!isAscii) token.value = textOf(token.byteValue);
     }
@@ -116,7 +117,7 @@ export function decodeCbor(bytes: Uint8Array, name: string, limits: CborLimits =
     throw malformed(name, `has ${bytes.length} bytes, above the limit of ${limits.maximumLength}`);
   }
   try {
-    // cborg copies these options for each item, so those of tokens are given to the tokenizer alone.
+    // cborg copies these options for each item. To keep them small, the token options go only to the tokenizer.
     return decode(bytes, {
       useMaps: true,
       rejectDuplicateMapKeys: true,

@@ -1,6 +1,7 @@
 /**
- * Keys in certificates for other software (docs/protocol.md, section 6.2): those of devices, and also P-384 (RFC 5480) and
- * RSA (RFC 3279). The last two sign only in TLS and in certificate requests, never an object of the mesh's own protocol.
+ * The key types that can be certified for third-party software (docs/protocol/certificates.md, section 6.2): the device
+ * key types Ed25519 and P-256, plus P-384 (RFC 5480) and RSA (RFC 3279). P-384 and RSA keys sign only TLS handshakes
+ * and certificate requests, never Swarmkeep's own messages.
  */
 import { p384 } from "@noble/curves/nist.js";
 import { bytesToNumberBE } from "@noble/curves/utils.js";
@@ -23,9 +24,11 @@ export interface TlsOnlyKey {
 
 export type CertifiedKey = DeviceKey | TlsOnlyKey;
 
-/** Sizes of an RSA modulus. Below is too weak (NIST SP 800-131A); above, much TLS software refuses it. */
+/**
+ * Allowed RSA modulus sizes. Smaller keys are too weak (NIST SP 800-131A), and much TLS software rejects larger keys.
+ */
 const RSA_BITS = { least: 2_048, most: 4_096 } as const;
-/** Public exponents: from the least of FIPS 186-5 to the largest that Go reads. */
+/** Allowed public exponents: from the FIPS 186-5 minimum to the largest value that Go accepts. */
 const RSA_EXPONENT = { least: 65_537n, most: 2n ** 31n - 1n } as const;
 /** A modulus has no factor below this (Baseline Requirements of the CA/Browser Forum, section 6.1.6). */
 const LEAST_FACTOR = 752n;
@@ -41,7 +44,7 @@ export function isDeviceKey(key: CertifiedKey): key is DeviceKey {
   return key.type === KEY_TYPE.ed25519 || key.type === KEY_TYPE.p256;
 }
 
-/** For the mesh's own protocol. @throws Refusal `wrong-kind` */
+/** Requires an Ed25519 or P-256 key, the only types in Swarmkeep's own protocol. @throws Refusal `wrong-kind` */
 export function expectDeviceKey(key: CertifiedKey): DeviceKey {
   if (isDeviceKey(key)) return key;
   const name = key.type === "rsa" ? "RSA" : "P-384";
@@ -53,7 +56,7 @@ export function expectDeviceKey(key: CertifiedKey): DeviceKey {
 
 /**
  * Reads the next SubjectPublicKeyInfo if it has a P-384 or RSA key.
- * @throws Refusal `malformed`; `wrong-kind` for an RSA key that is not certified
+ * @throws Refusal `malformed`; `wrong-kind` for an RSA key whose modulus or exponent is not allowed
  */
 export function readTlsOnlyKey(parent: DerReader): TlsOnlyKey | undefined {
   const info = parent.peek(DER.sequence, "subjectPublicKeyInfo");

@@ -20,6 +20,7 @@ const EC2 = { keyType: 2, curve: 1 } as const;
 const SEC1 = { even: 2, odd: 3 } as const;
 
 /**
+ * Converts a device's public key to a COSE_Key map.
  * @example
  * ```ts
  * coseKey(device.key).get(1); // => 1
@@ -78,6 +79,7 @@ export function algorithmOf(key: DeviceKey): DeviceAlgorithm {
 }
 
 /**
+ * Verifies a device's signature with the algorithm of its key.
  * @example
  * ```ts
  * verifyByDevice(device.key, message, await device.sign(message), checks.device); // => true

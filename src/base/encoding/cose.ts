@@ -1,7 +1,7 @@
 /**
  * COSE_Sign1 (RFC 9052, section 4.2), in two layers. The general layer reads any message of the RFC. The profile above
  * it is the format of Swarmkeep's signed objects: tag 18, protected header `{1: alg, 16: typ}`, no unprotected header,
- * deterministic CBOR (docs/protocol.md, section 2.2).
+ * deterministic CBOR (docs/protocol/statements.md, section 2.2).
  */
 import { concatBytes } from "@noble/hashes/utils.js";
 
@@ -132,6 +132,7 @@ export function bytesToSign(kind: ObjectKind, externalAad: Uint8Array, payload: 
 }
 
 /**
+ * Encodes a signed object as COSE_Sign1.
  * @example
  * ```ts
  * const kind = { typ: 65004, algorithm: -8 };
@@ -152,6 +153,7 @@ export function encodeSignedObject(object: SignedObject): Uint8Array {
 export type Signer = (message: Uint8Array) => Uint8Array | Promise<Uint8Array>;
 
 /**
+ * Signs a payload and encodes the result as COSE_Sign1.
  * @example
  * ```ts
  * const object = await signObject({ typ: 65004, algorithm: -8 }, trust.externalAad, message, device.sign);
@@ -170,7 +172,7 @@ export async function signObject(
 /**
  * Decodes an object of the profile.
  * @param typ the accepted `typ`
- * @param algorithms those that the caller can verify
+ * @param algorithms the algorithms that the caller can verify
  * @throws Refusal `malformed`, or `wrong-kind` for another `typ` or algorithm
  * @example
  * ```ts

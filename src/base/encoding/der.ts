@@ -32,7 +32,8 @@ export function der(tag: number, ...content: readonly Uint8Array[]): Uint8Array 
   for (const part of content) size += part.length;
   let digits = 0;
   if (size >= 0x80) for (let rest = size; rest > 0; rest = Math.floor(rest / 256)) digits++;
-  // One array: a certificate has some 80 elements, and their allocation is most of its cost.
+  // Allocate only one array per element: a certificate has about 80 elements, and allocation dominates the encoding
+  // time.
   const element = new Uint8Array(2 + digits + size);
   element[0] = tag;
   element[1] = digits === 0 ? size : 0x80 | digits;
@@ -62,7 +63,7 @@ export function derBitString(bytes: Uint8Array, unusedBits = 0): Uint8Array {
   return der(DER.bitString, Uint8Array.of(unusedBits), bytes);
 }
 
-/** Arcs may have any size: those under 2.25 have 128 bits. */
+/** Encodes an object identifier. Arcs may have any size, since UUID arcs under 2.25 have 128 bits. */
 export function derOid(dotted: string): Uint8Array {
   const [first = 0n, second = 0n, ...others] = dotted.split(".").map(BigInt);
   const bytes = [first * 40n + second, ...others].flatMap((arc) => {

@@ -1,4 +1,7 @@
-/** ECDSA signatures of 256-bit curves as r | s, and as ECDSA-Sig-Value in DER (RFC 3279, section 2.2.3), which OpenSSL uses. */
+/**
+ * ECDSA signatures of 256-bit curves as r | s, and as ECDSA-Sig-Value in DER (RFC 3279, section 2.2.3), which OpenSSL
+ * uses.
+ */
 import { DER, DerReader, derInteger, derSequence } from "./der.js";
 import { Refusal } from "./refusal.js";
 

@@ -15,7 +15,10 @@ export function fromHex0x(text: string): Uint8Array<ArrayBuffer> {
   return hexToBytes(text.slice(2)) as Uint8Array<ArrayBuffer>;
 }
 
-/** Reads text from a person or a file, with or without the prefix. Returns undefined unless it has at least one byte, or `length`. */
+/**
+ * Reads hexadecimal text from a person or a file, with or without `0x`. Returns undefined if it is invalid or empty, or
+ * if `length` is given and the number of bytes differs.
+ */
 export function readHex(text: unknown, length?: number): Uint8Array | undefined {
   const digits = typeof text === "string" ? text.replace(/^0x/, "") : "";
   const isWhole = digits.length % 2 === 0 && (length === undefined || digits.length === 2 * length);

@@ -1,7 +1,9 @@
-/** IP addresses as text and as bytes. The URL parser has the grammar of IPv6, and its canonical form (RFC 5952). */
+/**
+ * Converts IP addresses between text and bytes. IPv6 parsing and canonical formatting (RFC 5952) use the URL parser.
+ */
 
 const OCTET = "(?:25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])";
-/** Without leading zeros, which some programs read as octal. */
+/** Matches an IPv4 address without leading zeros, which some programs would read as octal. */
 const IPV4 = new RegExp(`^${OCTET}(?:\\.${OCTET}){3}$`);
 const IPV6_CHARACTERS = /^[0-9A-Fa-f:.]{2,45}$/;
 

@@ -1,6 +1,8 @@
-/** Writes PEM (RFC 7468) in parts, between which a daemon can serve others: a revocation list has megabytes. */
+/**
+ * Encodes PEM (RFC 7468) in chunks, so that a daemon can serve requests while it encodes a CRL of several megabytes.
+ */
 
-/** Few enough for the arguments of one call. 48 bytes give a line of 64 characters. */
+/** The chunk size: a multiple of the 48 bytes in a line, and small enough to pass as the arguments of one call. */
 const PART_BYTES = 48 * 128;
 
 /** Yields whole lines. */

@@ -69,7 +69,7 @@ function dotted(oid: Uint8Array): string {
 }
 
 /**
- * Encoded P-256 keys, by the hex of their compressed point. Decompressing one takes 0.3 ms, and the key of a renewal
+ * Cache of encoded P-256 keys, by compressed point in hex. Decompression takes 0.3 ms, and in a renewal the same key
  * has just been read from the client's certificate.
  */
 const encodedKeys = new BoundedMap<string, Uint8Array>(256);
@@ -80,7 +80,15 @@ const p256Info = (point: Uint8Array): Uint8Array => derSequence(P256_KEY_ALGORIT
 export function subjectPublicKeyInfo(key: CertifiedKey): Uint8Array {
   if (!isDeviceKey(key)) return key.bytes;
   if (key.type === KEY_TYPE.ed25519) return derSequence(ED25519_ALGORITHM, derBitString(key.bytes));
-  return encodedKeys.remember(bytesToHex(key.bytes), () => p256Info(p256.Point.fromBytes(key.bytes).toBytes(false)));
+  return p256KeyInfo(key.bytes, (point) => p256.Point.fromBytes(point).toBytes(false));
+}
+
+/**
+ * Returns the SubjectPublicKeyInfo of a compressed P-256 point. It ends with the two coordinates.
+ * @param decompress called only if the key is not cached; it must throw for an invalid point
+ */
+export function p256KeyInfo(point: Uint8Array, decompress: (point: Uint8Array) => Uint8Array): Uint8Array {
+  return encodedKeys.remember(bytesToHex(point), () => p256Info(decompress(point)));
 }
 
 /** @throws Refusal `malformed`, or `wrong-kind` for a key that is neither Ed25519 nor P-256 */
@@ -88,7 +96,10 @@ export function readSubjectPublicKeyInfo(parent: DerReader): DeviceKey {
   return readDeviceKey(parent, "Ed25519 or P-256", "Use a P-256 or Ed25519 key.");
 }
 
-/** Reads the key of a leaf or of a request for one. @throws Refusal `malformed`, or `wrong-kind` for other keys */
+/**
+ * Reads the public key in a leaf certificate or a certificate request.
+ * @throws Refusal `malformed`, or `wrong-kind` for an unsupported key type
+ */
 export function readCertifiedKey(parent: DerReader): CertifiedKey {
   return readTlsOnlyKey(parent) ?? readDeviceKey(parent, CERTIFIED_KEYS, KEY_ADVICE);
 }

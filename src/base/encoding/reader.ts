@@ -2,7 +2,7 @@
 import type { CborKey, CborValue } from "./cbor.js";
 import { malformed } from "./refusal.js";
 
-/** @throws Refusal `malformed` with `field`. */
+/** Validates a decoded CBOR value and converts it to `T`. @throws Refusal `malformed` with `field`. */
 export type Reader<T> = (value: CborValue, field: string) => T;
 
 const describe = (value: CborValue): string => {
@@ -67,6 +67,7 @@ export function oneOf<const T extends number>(...allowed: readonly T[]): Reader<
 }
 
 /**
+ * Reads a CBOR boolean.
  * @example
  * ```ts
  * read.boolean(true, "held"); // => true
@@ -182,6 +183,7 @@ export interface Entry<T> {
 }
 
 /**
+ * Declares a required entry of a CBOR map.
  * @example
  * ```ts
  * read.map({ x: read.entry(1, read.uint()) })(new Map([[1, 5]]), "point"); // => { x: 5 }
@@ -192,6 +194,7 @@ export function entry<T>(key: CborKey, read: Reader<T>): Entry<T> {
 }
 
 /**
+ * Declares an optional entry of a CBOR map.
  * @example
  * ```ts
  * read.map({ x: read.optional(1, read.uint()) })(new Map(), "point").x; // => undefined

@@ -8,6 +8,9 @@ import { SwarmkeepError } from "../statements/errors.js";
  * - `wrong-mesh`: a bundle belongs to another mesh or root than the pinned one.
  * - `generation-old`: an object is signed by group keys that were replaced.
  * - `generation-unknown`: an object is signed by newer group keys than those in the trust bundle.
+ * - `root-forged`: a change of the root lacks the signature of the previous root or of the committee.
+ * - `root-replayed`: a root history repeats a key or a certificate.
+ * - `root-old`: a bundle or document is under an earlier root than one seen before.
  * - `not-yet-valid`: the validity period has not started.
  * - `expired`: the validity period is over.
  * - `head-stale`: the head of the revocation list has expired.
@@ -32,6 +35,9 @@ export type RefusalCode =
   | "wrong-mesh"
   | "generation-old"
   | "generation-unknown"
+  | "root-forged"
+  | "root-replayed"
+  | "root-old"
   | "not-yet-valid"
   | "expired"
   | "head-stale"
@@ -57,6 +63,9 @@ const ADVICE: Readonly<Record<RefusalCode, string>> = {
   "wrong-mesh": "Fetch the bundle of the mesh for which this device was provisioned.",
   "generation-old": "The sender has to fetch the newest bundle and renew its certificate.",
   "generation-unknown": "Fetch a newer trust bundle on this machine.",
+  "root-forged": "Fetch the bundle from another source, and inform the founder: a key may be stolen.",
+  "root-replayed": "Fetch the bundle from another source.",
+  "root-old": "Use the current root; validators serve its bundle at /v1/bundle?roots=1.",
   "not-yet-valid": "Check the clocks of both machines.",
   expired: "The holder has to renew the certificate.",
   "head-stale": "The presenter has to fetch a newer revocation proof.",
@@ -66,7 +75,7 @@ const ADVICE: Readonly<Record<RefusalCode, string>> = {
   "message-future": "Check the clocks of the signer and of the receiver.",
   "proof-missing":
     "Give the verifier a proof (drlProof, --proof or --validator): the device signed without a connection.",
-  revoked: "Do not admit the device. Its registrar knows the reason of the revocation.",
+  revoked: "Do not admit the device. Its registrar knows the reason for the revocation.",
   "not-listed": "The sender has to fetch a proof for its own index.",
   "wrong-challenge": "Answer the challenge of the current connection.",
   "wrong-audience": "Answer with the audience that the verifier expects.",
@@ -74,17 +83,18 @@ const ADVICE: Readonly<Record<RefusalCode, string>> = {
   "wrong-class": "Use a gateway-class device; the class is set in the registrar's manifest.",
   "out-of-scope": "Request a certificate whose scope covers the required one.",
   "name-not-allowed":
-    "Request only names below the device's own, or for a server below its scope's domain (docs/protocol.md, sections 6.3 and 23).",
+    "Request only names below the device's own, or for a server below its scope's domain (docs/protocol/certificates.md, section 6.3; docs/protocol/acme.md, section 23).",
 };
 
 export interface RefusalOptions {
   readonly field?: string;
-  /** Specific advice, if more is known than the code says. */
+  /** Replaces the default advice for the error code. */
   readonly advice?: string;
   readonly cause?: unknown;
 }
 
 /**
+ * The error thrown when an input is malformed or fails verification. `code` gives the reason.
  * @example
  * ```ts
  * new Refusal("malformed", "must be 32 bytes long", { field: "request.key" }).field; // => "request.key"

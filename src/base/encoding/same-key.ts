@@ -3,6 +3,7 @@ import { equalBytes } from "../crypto/bytes.js";
 import type { CertifiedKey } from "./certified-key.js";
 
 /**
+ * Returns whether two public keys have the same type and bytes.
  * @example
  * ```ts
  * isSameKey(keystore.identity.key, provisioning.enrolment.key); // => true

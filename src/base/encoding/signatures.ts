@@ -8,7 +8,7 @@ import { verifyEd25519 } from "./ed25519-key.js";
 import type { Bls } from "../crypto/bls.js";
 import { COSE_ALG, type GroupAlgorithm } from "../statements/cose.js";
 
-/** Verifies swarm signatures: `nobleBls` of src/base/crypto, or a native implementation with the same results. */
+/** Verifies committee signatures: `nobleBls` of src/base/crypto, or a native implementation with the same results. */
 export type SwarmSignatures = Pick<Bls, "verify">;
 
 /** Verifies signatures of devices and of the root. Returns false, and never throws, for invalid keys or signatures. */
@@ -17,13 +17,16 @@ export interface DeviceSignatures {
   verifyEd25519(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
   /** ECDSA with SHA-256 on P-256. `publicKey` 33 bytes (SEC 1 compressed), `signature` r | s with any valid s. */
   verifyP256(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
-  /** RSA, or ECDSA as r | s, by any key; only for requests of other software. `publicKey` is a SubjectPublicKeyInfo. */
+  /**
+   * Verifies an RSA or ECDSA (r | s) signature on a third-party client's request. `publicKey` is a
+   * SubjectPublicKeyInfo.
+   */
   verifyOther?(publicKey: Uint8Array, scheme: SignatureScheme, message: Uint8Array, signature: Uint8Array): boolean;
 }
 
 export interface SignatureScheme {
   readonly hash: "sha256" | "sha384" | "sha512";
-  /** Bytes; selects RSASSA-PSS. */
+  /** The salt length in bytes. Setting it selects RSASSA-PSS. */
   readonly saltLength?: number;
 }
 
@@ -56,7 +59,7 @@ export interface GroupKeys {
 }
 
 /**
- * Whether `signature` is a valid swarm signature over `message`.
+ * Whether `signature` is a valid committee signature over `message`.
  * @example
  * ```ts
  * verifyByGroup(-8, trust.keys, message, signByGroup(message), checks); // => true

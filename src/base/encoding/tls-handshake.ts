@@ -1,4 +1,4 @@
-/** Messages of a TLS handshake (RFC 5246, section 7.4; RFC 8446, section 4), as far as a client's signature covers them. */
+/** Parses the TLS handshake messages that a client's signature covers (RFC 5246, section 7.4; RFC 8446, section 4). */
 import { malformed } from "./refusal.js";
 
 export const HANDSHAKE = {
@@ -11,13 +11,16 @@ export const HANDSHAKE = {
   messageHash: 254,
 } as const;
 
-/** Bytes of all messages up to the client's signature: hellos with post-quantum shares, and two chains. */
+/**
+ * Size limit for the handshake up to the client's signature. It allows for post-quantum key shares and two certificate
+ * chains.
+ */
 export const MAXIMUM_HANDSHAKE_LENGTH = 16_384;
 
 export interface HandshakeMessage {
   readonly type: number;
   readonly body: Uint8Array;
-  /** With its header. */
+  /** The whole message, including its header. */
   readonly encoded: Uint8Array;
 }
 
@@ -44,7 +47,7 @@ export class TlsReader {
     return this.take(size).reduce((high, low) => 256 * high + low, 0);
   }
 
-  /** Reads bytes that follow their length of `size` bytes. */
+  /** Reads a byte string with a length prefix of `size` bytes. */
   vector(size: number): Uint8Array {
     return this.take(this.number(size));
   }
@@ -64,7 +67,7 @@ export function readHandshakeMessages(encoded: Uint8Array): HandshakeMessage[] {
 /** Returns the cipher suites that a ClientHello offers, or the one of a ServerHello. @throws Refusal `malformed` */
 export function suitesOf({ type, body }: HandshakeMessage): number[] {
   const hello = new TlsReader(body);
-  // Version and random bytes, then the session's identifier.
+  // Skip the version and the random bytes, then the session id.
   hello.take(34);
   hello.vector(1);
   const list = new TlsReader(type === HANDSHAKE.clientHello ? hello.vector(2) : hello.take(2));
@@ -79,7 +82,7 @@ export interface Tls13Suite {
   readonly keyLength: number;
 }
 
-/** Those of `OPEN_TLS_PROFILE`, by their number. */
+/** The TLS 1.3 cipher suites in `OPEN_TLS_PROFILE`, by their IANA number. */
 export const TLS13_SUITES: ReadonlyMap<number, Tls13Suite> = new Map<number, Tls13Suite>([
   [0x1301, { hash: "sha256", cipher: "aes-128-gcm", keyLength: 16 }],
   [0x1302, { hash: "sha384", cipher: "aes-256-gcm", keyLength: 32 }],

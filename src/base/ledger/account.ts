@@ -3,7 +3,7 @@ import type { BaseWallet, Signature } from "ethers";
 
 import { fromHex0x } from "../encoding/hex.js";
 
-/** An account whose signatures take requests to other machines. */
+/** An account that signs asynchronously, by requests to other machines. */
 export interface RemoteAccount extends Pick<BaseWallet, "address" | "signTransaction"> {
   signDigest(digest: Uint8Array): Promise<Signature>;
 }

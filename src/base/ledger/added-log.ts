@@ -1,6 +1,7 @@
 /**
- * Brings a stored state up to date with a log of attestation records that the mesh file did not name then. All members
- * meet this case at once, so no snapshot of the swarm has the log, and their nodes may lack the history of the mesh.
+ * Updates a stored ledger state after an AttestationLog contract was added to the mesh file. The state cannot simply be
+ * rebuilt: all members add the contract at the same time, so none has a signed snapshot that covers it, and their nodes
+ * may have pruned the mesh's old events.
  */
 import { eventDecoder } from "./events.js";
 import type { Places } from "./places.js";
@@ -11,9 +12,9 @@ import { ATTESTATION_SLOTS } from "./attestation-slots.js";
 import { bitsOf } from "./storage-layout.js";
 
 /**
- * Applies the changes of policies up to block `through`, each of which names the block of the previous one. Every other
- * event of the log needs a signature of the swarm, and so of members that follow it.
- * @returns false if the swarm has used the log: its members then have a snapshot with it
+ * Applies the log's policy changes up to block `through`, following each change's link to the block of the previous
+ * change. No other events can exist yet, because they need the signature of a committee that already follows the log.
+ * @returns false if the committee has already used the log, in which case its members have a snapshot that covers it
  * @throws LedgerError
  */
 export async function adoptAddedLog(
@@ -30,7 +31,7 @@ export async function adoptAddedLog(
   const eventsIn = async (block: number) => (await source.logs([address], block, block)).map(decode);
   const found = new Map<number, Awaited<ReturnType<typeof eventsIn>>>();
   const blocks = new Set(policies.map((word) => Number(bitsOf(word, 64n, 64n))));
-  // A set is iterated with the entries that are added meanwhile.
+  // The loop also visits the blocks that it adds to the set.
   for (const block of blocks) {
     if (block === 0) continue;
     const events = await eventsIn(block);

@@ -1,9 +1,9 @@
-/** Addresses of accounts, as people write them. */
+/** Parses account addresses entered by users. */
 import { getAddress } from "ethers";
 
 import { SwarmkeepError } from "../statements/errors.js";
 
-/** @throws SwarmkeepError `bad-address` */
+/** Validates an Ethereum address and returns its checksummed form. @throws SwarmkeepError `bad-address` */
 export function parseAddress(given: string, what: string): string {
   try {
     return getAddress(given);

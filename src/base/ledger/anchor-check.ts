@@ -1,5 +1,6 @@
 /**
- * Checks that a chain is the one on which a mesh was deployed. A development chain that was reset keeps its chain id.
+ * Checks that a chain has the mesh's anchor contract. Comparing chain ids is not enough, because a development chain
+ * that was reset keeps its id but loses its contracts.
  */
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";

@@ -1,4 +1,4 @@
-/** The anvil that comes with the package, and whether this machine can run it. */
+/** Locates the bundled anvil executable, and checks that this machine can run it. */
 import { execFile } from "node:child_process";
 import { createRequire } from "node:module";
 import { promisify } from "node:util";
@@ -27,7 +27,8 @@ export async function anvilProblem(program = anvilProgram()): Promise<string | u
   } catch (error) {
     const { stderr = "", message } = error as Error & { readonly stderr?: string };
     if (/GLIBC_[\d.]+' not found/.test(stderr)) return "it needs glibc 2.35 or newer, and this system has an older one";
-    // The file exists, so the missing one is glibc's loader. With a compatibility layer, musl's loader lacks symbols.
+    // The executable exists, so ENOENT means that glibc's loader is missing. With a compatibility layer, musl's loader
+    // fails to relocate symbols instead.
     if (systemCode(error) === "ENOENT" || stderr.includes("Error relocating")) {
       return "it needs glibc, and this system has another C library, such as Alpine's musl";
     }
@@ -35,7 +36,10 @@ export async function anvilProblem(program = anvilProgram()): Promise<string | u
   }
 }
 
-/** @throws LedgerError `node-ended`, with the cause and the other chains that a mesh can use */
+/**
+ * Checks that anvil can run on this machine.
+ * @throws LedgerError `node-ended`, with the cause and the other chains that a mesh can use
+ */
 export async function expectAnvil(program = anvilProgram()): Promise<void> {
   const problem = await anvilProblem(program);
   if (problem === undefined) return;

@@ -1,18 +1,24 @@
 /**
- * Requirements of attestation that the contracts impose on everybody (docs/protocol.md, sections 22.4 and 22.8). They
- * are in every projection, since a program without them would compute other weights than `Rotation`, and would certify
- * devices that have to be attested.
+ * Tracks the attestation requirements set in the contracts (docs/protocol/attestation.md, sections 22.4 and 22.8).
+ * Every projection of the ledger includes them. Without them, a program would compute candidate weights that differ
+ * from the `Rotation` contract's, and would certify devices that must be attested first.
  */
 import { SwarmkeepError } from "../statements/errors.js";
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
 import { History } from "./history.js";
 
-/** An appraisal policy without its content. */
+/**
+ * Identifies a fleet's appraisal policy by its digest. `term` is unrelated to a committee's term: it is the policy
+ * version since which the fleet has had a policy without interruption, or 0 while it has none.
+ */
 export type PolicyTerm = Pick<LedgerEventNamed<"PolicyChanged">["args"], "term" | "digest">;
 
 type RequirementChange = LedgerEventNamed<"PolicyChanged"> | LedgerEventNamed<"ValidatorFleetChanged">;
 
-/** The id of a fleet for its policy, the choice of the validators' fleet, or the holds of all devices. */
+/**
+ * Identifies a requirement: a fleet's policy (by fleet id), the fleet that validators must belong to, or the
+ * attestation holds on devices.
+ */
 type Requirement = bigint | "validators" | "holds";
 
 export function isRequirementChange(event: LedgerEvent): event is RequirementChange {
@@ -25,11 +31,11 @@ function requirementOf(event: RequirementChange): Requirement {
 
 export class AttestationRules {
   #validatorFleet = new History<bigint>();
-  /** By account in lower case. */
+  /** Each candidate's confirmed attestations, by lower-case account. */
   #confirmations = new Map<string, History<LedgerEventNamed<"CandidateConfirmed">["args"]>>();
-  /** By fleet; `isLifted` if its machines need not attest from then on. */
+  /** Each fleet's policy history. `isLifted` marks a change that removed the need to attest. */
   #changes = new Map<bigint, History<PolicyTerm & { readonly isLifted: boolean }>>();
-  /** Requirements whose last change may be a stranger's (false-naming.ts). */
+  /** Requirements whose last change may have come from an unauthenticated successor contract (false-naming.ts). */
   #distrusted = new Set<Requirement>();
 
   apply(event: Extract<LedgerEvent, { contract: "attestations" }>): void {
@@ -47,7 +53,11 @@ export class AttestationRules {
     } else if (event.name === "ValidatorFleetChanged") this.#validatorFleet.set(event.blockNumber, event.args.fleetId);
   }
 
-  /** Marks a change that was just applied, until the next change of its requirement, or a release that was left out. */
+  /**
+   * Marks the requirement that an event affects as untrusted, because an unauthenticated successor may have caused the
+   * event. A policy or validator fleet stays untrusted until it is changed again. For a hold release, which the caller
+   * has not applied, the attestation holds are marked.
+   */
   distrust(event: LedgerEvent): void {
     if (isRequirementChange(event)) this.#distrusted.add(requirementOf(event));
     else if (event.name === "AttestationReleased") this.#distrusted.add("holds");
@@ -67,13 +77,13 @@ export class AttestationRules {
         kind: "refused",
         code: "requirement-untrusted",
         advice:
-          "Have the founder withdraw a false successor with `swarmkeep mesh migrate --abandon`; add a true one to `confirmedAnchors` in the mesh file, and restart. Then the fleet's registrar sets an appraisal policy that differs from the one on the ledger, or the operators set the validators' fleet again.",
+          "Have the founder withdraw a false successor with `swarmkeep mesh migrate --abandon`; add a genuine one to `confirmedAnchors` in the mesh file, and restart. Then the fleet's registrar sets an appraisal policy that differs from the one on the ledger, or the operators set the validators' fleet again.",
         details: { subject },
       },
     );
   }
 
-  /** Drops what only a reader of blocks before `block` needs. */
+  /** Discards the history before `block`. */
   prune(block: number): void {
     for (const history of [this.#validatorFleet, ...this.#confirmations.values(), ...this.#changes.values()]) {
       history.prune(block);
@@ -95,19 +105,25 @@ export class AttestationRules {
     [this.#validatorFleet, this.#confirmations, this.#changes] = [validatorFleet, confirmations, changes];
   }
 
-  /** The fleet whose attested devices validators have to be; 0 if they need not be attested. */
+  /** The fleet in which each validator must be an attested device, or 0 if validators need no attestation. */
   get validatorFleet(): bigint {
     return this.#validatorFleet.latest ?? 0n;
   }
 
-  /** Fleet and term in which validators have to be attested at the end of `block`; undefined if they need not be. */
+  /**
+   * Returns the fleet in which validators have to be attested at the end of `block`, and the `term` of its policy (see
+   * `PolicyTerm`). Returns undefined if they need no attestation.
+   */
   requirementAt(block = Infinity): { readonly fleetId: bigint; readonly term: bigint } | undefined {
     const fleetId = this.#validatorFleet.at(block) ?? 0n;
     const term = this.#changes.get(fleetId)?.at(block)?.term ?? 0n;
     return term === 0n ? undefined : { fleetId, term };
   }
 
-  /** Whether the log has confirmed that the candidate's device had a record as required at the end of `block`. */
+  /**
+   * Whether, at the end of `block`, the attestation log had confirmed that the candidate's device meets the
+   * requirement.
+   */
   isConfirmed(account: string, device: number, block = Infinity): boolean {
     const required = this.requirementAt(block);
     const known = this.#confirmations.get(account.toLowerCase())?.at(block);

@@ -1,16 +1,19 @@
 /** Storage slots of the AttestationLog. */
 import { mappingSlot } from "./storage-layout.js";
 
-/** Slot 0 of the log is the mapping of used statements. */
+/** The slots begin at 1, because slot 0 holds the mapping in which the contract marks signed statements as used. */
 export const ATTESTATION_SLOTS = {
-  /** uint64 number, blockNumber and records from bit 0; and the digest. */
+  /**
+   * The log's newest state, in two slots: the uint64 fields number, blockNumber and records, packed from bit 0, and
+   * then the digest.
+   */
   head: [1n, 2n],
-  /** uint64 version, blockNumber and term from bit 0; and the digest. */
+  /** Two slots: the uint64 fields version, blockNumber and term, packed from bit 0, and then the digest. */
   policy: (fleetId: bigint): readonly [bigint, bigint] => {
     const first = mappingSlot(fleetId, 3n);
     return [first, first + 1n];
   },
   held: (word: number): bigint => mappingSlot(BigInt(word), 4n),
-  /** uint64 validatorFleet and decisions from bit 0. */
+  /** Two uint64 fields, packed from bit 0: `validatorFleet`, and `decisions`, which counts how often it was set. */
   decisions: 6n,
 } as const;

@@ -1,4 +1,4 @@
-/** Sends many requests of one method, in batches if the node supports them. */
+/** Sends many requests of one method, as JSON-RPC batch requests if the node supports them. */
 import { inParallel } from "../runtime/in-parallel.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
@@ -31,8 +31,8 @@ export async function sendAll(
 }
 
 /**
- * Treats a batch as unanswered if the node or a proxy refuses batches with anything but a list, or if the answer is too
- * long.
+ * Sends one JSON-RPC batch. Returns undefined for each of its requests if the response is not a JSON-RPC list, which is
+ * how some nodes and proxies refuse batches, or if the response is too long.
  */
 async function answered(
   endpoint: Endpoint,

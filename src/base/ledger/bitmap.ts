@@ -1,4 +1,8 @@
-/** The revocation bitmap at any block (docs/protocol.md, section 3.6). */
+/**
+ * The revocation bitmap and its history (docs/protocol/ledger.md, section 3.6). Each device has one bit, in words of
+ * 256 bits. A device is "listed" if it is revoked or on hold, and the "effective" word has a bit set for each listed
+ * device.
+ */
 import { History, type Version } from "./history.js";
 
 /** The two bitmaps of one word in the RevocationList, 256 bits each. */
@@ -9,7 +13,10 @@ export interface RevocationWord {
   readonly held: bigint;
 }
 
-/** A word with the holds of the AttestationLog, which registrars cannot change (docs/protocol.md, section 22.7). */
+/**
+ * A word with the holds of the AttestationLog, which registrars cannot change (docs/protocol/attestation.md, section
+ * 22.7).
+ */
 interface ListedWord extends RevocationWord {
   readonly unattested: bigint;
 }
@@ -17,16 +24,16 @@ interface ListedWord extends RevocationWord {
 const union = ({ revoked, held, unattested }: ListedWord): bigint => revoked | held | unattested;
 const hasDevice = (bits: bigint, index: number): boolean => ((bits >> BigInt(index % WORD_BITS)) & 1n) === 1n;
 
-/** A set bit of the effective word. */
+/** A device within a word that is revoked or on hold. */
 export interface ListedBit {
   readonly bit: number;
-  /** The block since which it has been set without interruption. */
+  /** The block since which the device has been continuously listed. */
   readonly since: number;
   /** Held and not revoked. */
   readonly held: boolean;
 }
 
-/** Hex digits of an entry, and of the word number at its start. */
+/** Lengths in hex digits. An event lists its devices as entries, each a word number followed by a 256-bit mask. */
 const ENTRY_DIGITS = 72;
 const WORD_DIGITS = 8;
 const WORD_BITS = 256;
@@ -41,7 +48,10 @@ export class RevocationBitmap {
   /** Revoked devices by their reason and word. */
   #reasons = new Map<number, Map<number, bigint>>();
 
-  /** Records the reason of a revocation. The first one stays: a move repeats revocations without their reasons. */
+  /**
+   * Records a revocation reason. The first reason is kept, because a move to new contracts repeats revocations without
+   * reasons.
+   */
   explain(entries: string, reason: number): void {
     const masks = this.#reasons.get(reason) ?? new Map<number, bigint>();
     this.#reasons.set(reason, masks);
@@ -79,12 +89,17 @@ export class RevocationBitmap {
     return { revoked, held };
   }
 
-  /** Whether a device is revoked, or held by its registrar or because of its attestation, now or at the end of `block`. */
+  /**
+   * Whether a device is revoked, or held by its registrar or because of its attestation, now or at the end of `block`.
+   */
   lists(index: number, block?: number): boolean {
     return hasDevice(union(this.#wordOf(index, block)), index);
   }
 
-  /** Whether the RevocationList has a device, which is all that the other contracts of a mesh read. */
+  /**
+   * Whether a device is revoked or held in the RevocationList. Ignores attestation holds, as the mesh's other contracts
+   * do.
+   */
   isBarred(index: number, block?: number): boolean {
     const { revoked, held } = this.#wordOf(index, block);
     return hasDevice(revoked | held, index);
@@ -115,7 +130,7 @@ export class RevocationBitmap {
     const now = this.#at(word, block);
     let open = union(now);
     const since = new Map<number, number>();
-    // Backwards: a bit has been set since the earliest version from which on it is set in all.
+    // Walk back through the versions to find where each bit's current, unbroken listing began.
     for (const version of this.#words.get(word)?.before(block) ?? []) {
       open &= union(version.value);
       if (open === 0n) break;
@@ -164,7 +179,7 @@ export class RevocationBitmap {
     return false;
   }
 
-  /** Drops what only a reader of blocks before `block` needs. Each listed device keeps the block since which it is. */
+  /** Discards the history before `block`, but keeps the block in which each listed device became listed. */
   prune(block: number): void {
     this.#touched = this.#touched.filter((touched) => touched.block > block);
     for (const [word, { versions }] of this.#words) {
@@ -173,12 +188,15 @@ export class RevocationBitmap {
     }
   }
 
-  /** Blocks in which words changed: all that `listedSince` and `releasedBetween` can return. */
+  /**
+   * Yields every block in which a word changed. This covers all blocks that `listedSince` and `releasedBetween` can
+   * return.
+   */
   *changedIn(): Generator<number> {
     for (const { versions } of this.#words.values()) for (const { block } of versions) yield block;
   }
 
-  /** As lists, since this is the largest part of a snapshot. */
+  /** Returns the state as compact tuples, because the bitmap is the largest part of a snapshot. */
   save() {
     const listOf = ({ block, value }: Version<ListedWord>) =>
       [block, value.revoked, value.held, value.unattested] as const;
@@ -230,8 +248,9 @@ function* entriesOf(entries: string): Generator<{ readonly word: number; readonl
 }
 
 /**
- * Reduces the versions of a word to those in which a bit of the last one was set for good. Each gets the last one's
- * bits that are set from then on, so the result does not depend on earlier reductions.
+ * Compacts a word's history to the versions in which a device that is still listed began its current listing. Each kept
+ * version contains only the bits that stay set until the last version. Released holds thus leave no trace, and the
+ * result is the same however often the history was compacted before.
  */
 function beginnings(versions: readonly Version<ListedWord>[]): Version<ListedWord>[] {
   const last = versions.at(-1)?.value ?? EMPTY;
@@ -245,7 +264,7 @@ function beginnings(versions: readonly Version<ListedWord>[]): Version<ListedWor
       version.value.revoked === value.revoked &&
       version.value.held === value.held &&
       version.value.unattested === value.unattested;
-    // Unchanged objects stay, so that a large list causes little work for the garbage collector.
+    // Reuse unchanged objects, to limit garbage collection for a large list.
     kept.push(isSame ? version : { block: version.block, value });
     open = earlier;
   }

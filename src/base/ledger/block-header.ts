@@ -59,7 +59,7 @@ const SEALED_BY_VALIDATORS = "0x63746963616c2062797a616e74696e65206661756c742074
  * Returns the header's hash. Later forks add fields whose names and order this program does not know, so arrangements
  * of unknown fields are tried until the result is `expected`. This is safe, since nobody can find other fields with the
  * same hash.
- * @returns `expected`, or the hash of the known fields
+ * @returns `expected` if an arrangement matches, and otherwise the hash of the known fields alone
  * @throws LedgerError `bad-header` if a field is missing or malformed
  */
 export function hashHeader(block: Readonly<Record<string, unknown>>, expected: string): string {
@@ -71,7 +71,7 @@ export function hashHeader(block: Readonly<Record<string, unknown>>, expected: s
   let first: string | undefined;
   for (const own of [fields, ...withoutSeals(fields, block)]) {
     for (const further of arrangements(unknown)) {
-      // Not the conversions and the hash of ethers, which are slower: every daemon hashes each block.
+      // Avoid the slower hex conversion and hash of ethers, because every daemon hashes every block.
       const encoded = encodeRlp([...own, ...known, ...further].map(fromHex0x));
       const hash = toHex0x(treeKeccak(fromHex0x(encoded)));
       if (hash === expected) return hash;
@@ -108,8 +108,9 @@ export function isHex(value: unknown): value is string {
 }
 
 /**
- * Only byte strings have an even number of digits and a leading zero (EIP-1474); all other values have the same
- * encoding as bytes and as quantities.
+ * Returns the values of the block's unknown fields, ready for RLP. Their types have to be guessed: a value that is
+ * empty or begins with a zero byte must be a byte string (EIP-1474). Any other value has the same RLP encoding as bytes
+ * and as a quantity, so its type does not matter.
  */
 function unknownFields(block: Readonly<Record<string, unknown>>, known: ReadonlySet<string>): string[] {
   return Object.entries(block).flatMap(([name, value]) => {
@@ -118,7 +119,7 @@ function unknownFields(block: Readonly<Record<string, unknown>>, known: Readonly
   });
 }
 
-/** Every selection in every order, the shortest first. */
+/** Returns every permutation of every subset of the fields, shortest first. */
 function arrangements(fields: readonly string[]): string[][] {
   const all: string[][] = [[]];
   const candidates = fields.slice(0, MAXIMUM_UNKNOWN).map((_, index) => index);
@@ -133,9 +134,9 @@ function arrangements(fields: readonly string[]): string[][] {
 }
 
 /**
- * The header fields as they are hashed if validators seal blocks: `extraData` is RLP of vanity, validators, vote, round
- * and seals. QBFT hashes it with round 0 and without seals, IBFT 2.0 without both; the genesis block is hashed
- * unchanged.
+ * Returns the forms in which a QBFT or IBFT 2.0 chain may have hashed the header. There, `extraData` is the RLP of
+ * vanity, validators, vote, consensus round and seals (the block's signatures). QBFT hashes it with round 0 and without
+ * seals, IBFT 2.0 without both. Returns nothing for other chains and for block 0, which are hashed unchanged.
  */
 function withoutSeals(fields: readonly string[], block: Readonly<Record<string, unknown>>): string[][] {
   if (String(block["mixHash"]).toLowerCase() !== SEALED_BY_VALIDATORS || BigInt(String(block["number"])) === 0n)

@@ -10,7 +10,7 @@ import { LedgerError, type LedgerErrorCode } from "./errors.js";
 export const USUAL_RANGE = 2_000;
 /** Longest range: 24 days at 2 s blocks, with about 9,000 events of an idle mesh. */
 const LONGEST_RANGE = 2 ** 20;
-/** After a timeout, which costs seconds, the next range is much shorter. */
+/** A timeout divides the range by this large number, because each further timeout would cost seconds. */
 const TIMEOUT_DIVISOR = 16;
 /**
  * Maximum number of successes before a longer range is tried, so that the endpoint's limit is not exceeded again and
@@ -24,7 +24,10 @@ const MAXIMUM_PATIENCE = 64;
 const MAXIMUM_WAITS = 8;
 const MAXIMUM_WAIT_SECONDS = 60;
 
-/** Some nodes and proxies close the connection when an answer is too long (`refused`), or send none (`bad-answer`). */
+/**
+ * Errors that may mean that the range was too large. For an oversized response, some nodes and proxies close the
+ * connection (`refused`) or return no result (`bad-answer`).
+ */
 const MAYBE_TOO_LARGE: ReadonlySet<LedgerErrorCode> = new Set([
   "bad-answer",
   "refused",
@@ -34,7 +37,7 @@ const MAYBE_TOO_LARGE: ReadonlySet<LedgerErrorCode> = new Set([
   "rpc",
   "too-large",
 ]);
-/** Errors that concern the node or the connection if only a single block was requested. */
+/** If even a single block fails with one of these errors, the node or the connection is at fault, and not the size. */
 const NOT_ABOUT_SIZE: ReadonlySet<LedgerErrorCode> = new Set(["bad-answer", "refused", "timeout", "rate-limited"]);
 
 export interface Part<T> {
@@ -74,7 +77,8 @@ export class BlockRanges {
     const to = Math.min(last, from + this.#size - 1);
     try {
       const result = await ask(from, to);
-      // A range that ended early says nothing about longer ones.
+      // Beyond the usual size, grow only after a full-length request. A range cut short by `last` does not test the
+      // limit.
       if (this.#size < USUAL_RANGE || to - from + 1 === this.#size) this.#grow();
       return { to, result };
     } catch (error) {

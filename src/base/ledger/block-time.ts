@@ -1,4 +1,7 @@
-/** Times of the blocks that the state of a mesh refers to. Snapshots carry them, since nodes drop old blocks. */
+/**
+ * Caches the timestamps of the blocks that the mesh state refers to. Snapshots include them, because nodes prune old
+ * blocks.
+ */
 import type { Projection } from "./projection.js";
 import type { LedgerSource } from "./source.js";
 

@@ -1,4 +1,4 @@
-/** The events of key ceremonies, from which their state machines are replayed. */
+/** Keeps the ledger events of each key ceremony, so that a member can rebuild a ceremony's state by replaying them. */
 import type { LedgerEvent } from "./events.js";
 import type { Takeover } from "./offices.js";
 
@@ -21,9 +21,9 @@ export function abandonCeremonies(ceremonies: Ceremonies): void {
 }
 
 /**
- * Keeps the ceremonies of the committee in office and of the previous one, to which office can return; the newest; and
- * the newest activated one, which is the newest after a move.
- * @returns the first block of the kept ones
+ * Discards old ceremonies. Keeps the current committee's, the previous committee's (which may return to office), the
+ * newest, and the newest activated ceremony (which becomes the newest after a move).
+ * @returns the block in which the oldest kept ceremony started
  */
 export function pruneCeremonies(ceremonies: Ceremonies, takeover: Takeover | undefined): number {
   const all = [...ceremonies];

@@ -34,9 +34,9 @@ import { ValidatorRegistry__factory } from "../../../typechain-types/factories/V
 import { LedgerError } from "./errors.js";
 
 /**
- * Contracts by their names in the genesis document. The others are created by constructors: the shard maps by the
- * fleets, the generations by the ceremony, the recovery by the generations, and measurement, reputation and rewards by
- * the rotation.
+ * A mesh's contracts by name. The genesis lists all but six, which other contracts create in their constructors:
+ * `fleets` creates `shards`, `ceremony` creates `generations`, `generations` creates `recovery`, and `rotation` creates
+ * `measurement`, `reputation` and `rewards`.
  */
 export interface MeshContracts {
   readonly anchor: TrustAnchor;
@@ -78,7 +78,7 @@ export const CONTRACT_NAMES = [
 /** Contracts that the genesis does not name, since another contract's constructor creates them. */
 export const CREATED_NAMES = ["shards", "generations", "recovery", "measurement", "reputation", "rewards"] as const;
 
-/** Also the contracts that are deployed beside those of a mesh and outlast its moves. */
+/** The mesh's contracts, plus the companion contracts that are deployed separately and survive a move. */
 export type AnyContractName = ContractName | "directory" | "attestations";
 
 /** Contracts that accept statements which operators approve. */
@@ -104,6 +104,7 @@ export const INTERFACES: Readonly<Record<AnyContractName, Interface>> = {
 };
 
 /**
+ * Returns typed ethers handles for the mesh's contracts.
  * @example
  * ```ts
  * const { anchor } = contractsAt(await addressesOf(address, provider), provider);
@@ -111,7 +112,7 @@ export const INTERFACES: Readonly<Record<AnyContractName, Interface>> = {
  * ```
  */
 export function contractsAt(addresses: MeshAddresses, runner: ContractRunner): MeshContracts {
-  // The factories' own `connect` parses the ABI again at each call.
+  // Avoid the factories' `connect`, which parses the ABI again on every call.
   const handles = CONTRACT_NAMES.map((name) => [name, new Contract(addresses[name], INTERFACES[name], runner)]);
   return Object.fromEntries(handles) as MeshContracts;
 }

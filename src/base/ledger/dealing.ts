@@ -1,6 +1,6 @@
 /**
- * Reads a dealing from the transaction that posted it, and checks it against the hashes of its event (docs/protocol.md,
- * 4.2).
+ * Reads a dealing from the transaction that posted it, and checks it against the hashes of its event
+ * (docs/protocol/committee.md, section 4.2).
  */
 import { AbiCoder, type FunctionFragment, concat, dataSlice, keccak256 } from "ethers";
 
@@ -32,8 +32,8 @@ export function shapeOf({ args: { kind, seats, threshold } }: LedgerEventNamed<"
 }
 
 /**
- * Returns the bytes of a dealing, and adds them to the known ones.
- * @param known `Projection.dealings`
+ * Returns a dealing's bytes from the cache, or fetches and caches them.
+ * @param known the cache, `Projection.dealings`
  * @throws errors of `readDealing`
  */
 export async function dealingBytes(

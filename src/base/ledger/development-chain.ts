@@ -6,7 +6,7 @@ import type { Endpoint } from "./endpoint.js";
 export const DEVELOPMENT_CHAINS: readonly bigint[] = [31_337n, 1_337n];
 
 /**
- * Private networks use the ids of development chains too, so the node also has to answer as a simulator does.
+ * Checks that the node is Hardhat or anvil. The chain id is not enough, because private networks use the same ids.
  * @throws SwarmkeepError `not-development-chain`
  */
 export async function expectDevelopmentChain(node: Pick<Endpoint, "chainId" | "send">): Promise<void> {

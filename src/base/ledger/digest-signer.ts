@@ -1,4 +1,4 @@
-/** A signer of ethers for an ordinary account, on a function that signs digests. */
+/** An ethers signer for an externally owned account, built on any function that signs digests. */
 import {
   AbstractSigner,
   type Authorization,

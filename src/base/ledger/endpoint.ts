@@ -5,7 +5,9 @@
  */
 import { JsonRpcApiProvider, Network, toQuantity, type JsonRpcPayload, type JsonRpcResult } from "ethers";
 
+import * as v from "../encoding/schema.js";
 import { AnswerTooLarge, RequestTimeout } from "../net/http-request.js";
+import { SwarmkeepError } from "../statements/errors.js";
 import { JsonPoster } from "../net/json-poster.js";
 import { BlockRanges } from "./block-ranges.js";
 import { LedgerError } from "./errors.js";
@@ -29,9 +31,9 @@ export interface HeadSubscription {
 }
 
 const DEFAULT_TIMEOUT_MS = 15_000;
-/** Milliseconds for an answer on the connection of a subscription; then the request is repeated over HTTP. */
+/** Timeout for a request sent over the subscription's WebSocket, after which the request is retried over HTTP. */
 const SHARED_TIMEOUT_MS = 5_000;
-/** Larger than all events of one block: 8 gas a byte, and two digits for it, allow blocks of 250 million gas. */
+/** The response size limit fits all events of a block of 250 million gas, at 8 gas and two hex digits per byte. */
 const MAXIMUM_ANSWER_BYTES = 64 * 1024 * 1024;
 /** Block and transaction numbers, and gas: up to 2^52. */
 const COUNT = /^0x[0-9a-f]{1,13}$/i;
@@ -55,8 +57,8 @@ const SHAPES: ReadonlyMap<string, RegExp> = new Map([
  * batch, as the message says.
  */
 const LIMIT_EXCEEDED = -32005;
-const OTHER_LIMIT = /results|range|blocks|logs|response|batch|\bsize\b/i;
-/** Messages of providers that use their own codes. */
+const OTHER_LIMIT = /results|range|blocks|logs|response|batch|\bgas\b|\bsize\b/i;
+/** Rate-limit messages from providers that use non-standard error codes. */
 const TOO_MANY_REQUESTS =
   /too many requests|rate.?limit|request rate|(requests?|calls|units) per (second|minute|day)|\d\/second/i;
 
@@ -92,11 +94,17 @@ export function isSameServer(url: string, webSocketUrl = ""): boolean {
   return URL.canParse(origin) && new URL(origin).origin === new URL(url).origin;
 }
 
-export class Endpoint {
+/** One node, or a group of nodes that answers like one (endpoints/group.ts). */
+export interface Endpoint extends Pick<NodeEndpoint, keyof NodeEndpoint> {
+  /** The nodes of a group. */
+  readonly members?: readonly Endpoint[];
+}
+
+class NodeEndpoint {
   /** Name of the endpoint in messages: scheme, host and port. */
   readonly label: string;
   readonly chainId: bigint;
-  /** For typed contract handles and signers. Destroyed by `close`. */
+  /** The ethers provider for typed contract handles and signers. `close` destroys it. */
   readonly provider: JsonRpcApiProvider;
   /** Undefined if requests use the WebSocket. */
   readonly #poster: JsonPoster | undefined;
@@ -104,11 +112,14 @@ export class Endpoint {
   readonly #timeoutMs: number;
   #socket: Promise<JsonRpcSocket> | undefined;
   /**
-   * The connection of a subscription at the address of the HTTP endpoint, which requests use as well: a request over
-   * HTTP takes five times as much processor time.
+   * The subscription's WebSocket, if it goes to the same server as HTTP. Requests reuse it, because HTTP takes five
+   * times as much processor time.
    */
   #shared: JsonRpcSocket | undefined;
-  /** False from the first request on that took too long there: each one would end the subscription. */
+  /**
+   * Whether requests may use the subscription's WebSocket. Cleared at the first timeout, because each timeout ends the
+   * subscription.
+   */
   #isShared: boolean;
   #chainChecked: Promise<void> | undefined;
   #closed = false;
@@ -133,7 +144,7 @@ export class Endpoint {
 
   /** Returns the chain id of an endpoint. @throws LedgerError as `send` does */
   static async chainIdAt(url: string): Promise<bigint> {
-    const endpoint = new Endpoint({ url, chainId: 0n });
+    const endpoint = new NodeEndpoint({ url, chainId: 0n });
     try {
       return await endpoint.#askChainId();
     } finally {
@@ -152,9 +163,9 @@ export class Endpoint {
   }
 
   /**
-   * Returns the results of one method for several lists of parameters, in one request: a batch (JSON-RPC 2.0, section
-   * 6), or consecutive messages on a WebSocket. Unanswered ones are undefined: some nodes support no batches, or only
-   * short ones.
+   * Returns the results of one method for several lists of parameters, in one request: a JSON-RPC 2.0 batch (section
+   * 6), or consecutive messages on a WebSocket. A result is undefined if the node did not answer that call: some nodes
+   * support no batches, or only short ones.
    * @throws LedgerError `refused`, `timeout`, `not-json-rpc`, `too-large`, `rate-limited`, `wrong-chain`
    */
   async sendBatch(method: string, lists: readonly (readonly unknown[])[]): Promise<unknown[]> {
@@ -165,15 +176,15 @@ export class Endpoint {
     const answers = await this.#reach(() => this.#post(poster, batch, method));
     const results: unknown[] = lists.map(() => undefined);
     for (const answer of Array.isArray(answers) ? (answers as unknown[]) : []) {
-      const { id, result } = (answer ?? {}) as { id?: unknown; result?: unknown };
+      const { id, result } = v.fieldsOf(answer);
       if (typeof id === "number" && id in results) results[id] = result;
     }
     return results;
   }
 
   /**
-   * Returns the number of the newest block, requested apart from a subscription's connection, which may have stopped
-   * delivering. @throws LedgerError as `send` does
+   * Returns the newest block number. Avoids the subscription's connection, which may have stalled.
+   * @throws LedgerError as `send` does
    */
   async newestBlock(): Promise<number> {
     await this.#checkChain();
@@ -194,7 +205,7 @@ export class Endpoint {
     if (typeof subscription !== "string") {
       throw new LedgerError("bad-answer", `the ledger endpoint ${this.label} answered eth_subscribe without an id`);
     }
-    socket.listen(subscription, (head) => onHead(Number((head as { number?: unknown } | null)?.number)));
+    socket.listen(subscription, (head) => onHead(Number(v.fieldsOf(head)["number"])));
     if (this.#isShared) await this.#share(socket);
     return { closed: socket.closed, end: () => socket.abandon() };
   }
@@ -211,7 +222,7 @@ export class Endpoint {
     );
   }
 
-  /** Repeated after an outage: the node may have been replaced by another one. */
+  /** Checks the chain id once, and again after an outage, because the node may have been replaced. */
   #checkChain(): Promise<void> {
     this.#chainChecked ??= this.#askChainId().then(
       (found) => {
@@ -246,7 +257,10 @@ export class Endpoint {
     }
   }
 
-  /** @throws LedgerError `history-missing` if that is the reason of the node's refusal */
+  /**
+   * Checks whether the node refused a request because it has pruned the requested block.
+   * @throws LedgerError `history-missing` in that case
+   */
   async #expectUnpruned(refusal: LedgerError, method: string, params: readonly unknown[]): Promise<void> {
     const said = String(refusal.details["message"]);
     const reported = reportsPruning(method, refusal.details["code"], said);
@@ -263,13 +277,13 @@ export class Endpoint {
     if (poster === undefined) {
       return this.#onSocket(await this.#openSocket(this.#webSocketUrl as string), method, params);
     }
-    // A transaction is sent once: a node refuses the second one as known.
+    // Send transactions only over HTTP. A retry after a WebSocket failure would be rejected as already known.
     if (shared !== undefined && !isApart && method !== "eth_sendRawTransaction") {
       try {
         return await this.#onSocket(shared, method, params, Math.min(SHARED_TIMEOUT_MS, this.#timeoutMs));
       } catch (error) {
         if (this.#closed) throw error;
-        // The connection is closed now, and HTTP shows whether the node answers.
+        // The WebSocket is now closed. Fall back to HTTP, which shows whether the node itself is down.
         if (error instanceof LedgerError && error.code === "timeout") this.#isShared = false;
       }
     }
@@ -279,8 +293,8 @@ export class Endpoint {
   /** Uses a subscription's connection for requests until it closes, if the same chain answers there. */
   async #share(socket: JsonRpcSocket): Promise<void> {
     const answer = await this.#onSocket(socket, "eth_chainId", []);
-    // Without a result, the connection is for subscriptions only.
-    const { result: found } = answer as { readonly result?: unknown };
+    // Do not share a connection that fails to return the chain id: it may support only subscriptions.
+    const { result: found } = v.fieldsOf(answer);
     if (typeof found !== "string" || !COUNT.test(found) || BigInt(found) !== this.chainId) return;
     this.#shared = socket;
     void socket.closed.then(() => {
@@ -290,7 +304,9 @@ export class Endpoint {
     });
   }
 
-  /** Requires another check of the chain id after an outage: the node may have been replaced by another one. */
+  /**
+   * Runs a request. After a connection failure the chain id is checked again, because the node may have been replaced.
+   */
   async #reach(ask: () => Promise<unknown>): Promise<unknown> {
     if (this.#closed) throw new LedgerError("refused", `the ledger endpoint ${this.label} was closed by this program`);
     try {
@@ -342,23 +358,20 @@ export class Endpoint {
         const message = `the ledger endpoint ${this.label} did not answer ${method} in ${this.#timeoutMs} ms`;
         throw new LedgerError("timeout", message, { method }, cause);
       }
-      throw new LedgerError("refused", `no ledger endpoint answers at ${this.label}`, { method }, cause);
+      const ofProxy = cause instanceof SwarmkeepError ? `: ${cause.message}` : "";
+      throw new LedgerError("refused", `no ledger endpoint answers at ${this.label}${ofProxy}`, { method }, cause);
     });
     const { status, headers } = answer;
     if (status === 429) throw this.#rateLimited(headers["retry-after"]);
-    try {
-      return JSON.parse(answer.body.toString("utf8"));
-    } catch (cause) {
-      throw this.#notJsonRpc(`HTTP ${status}`, cause);
-    }
+    return v.readJson(v.unknown(), answer.body, () => this.#notJsonRpc(`HTTP ${status}`));
   }
 
   /** @throws LedgerError unless `answer` is a JSON-RPC object with a result. */
   #result(answer: unknown, method: string): unknown {
     if (typeof answer !== "object" || answer === null) throw this.#notJsonRpc("not an object");
-    const { error, result } = answer as { error?: unknown; result?: unknown };
+    const { error, result } = v.fieldsOf(answer);
     if (error !== undefined && error !== null) {
-      const { code, message, data } = error as { code?: unknown; message?: unknown; data?: unknown };
+      const { code, message, data } = v.fieldsOf(error);
       const words = typeof message === "string" ? message : error;
       const said = typeof words === "string" ? words.slice(0, 300) : "no reason given";
       if (isRateLimit(code, said)) throw this.#rateLimited();
@@ -396,6 +409,9 @@ export class Endpoint {
   }
 }
 
+/** Opens the endpoint of one node. */
+export const Endpoint = NodeEndpoint;
+
 function isRateLimit(code: unknown, said: string): boolean {
   if (code === 429) return true;
   if (/revert/i.test(said)) return false;
@@ -406,14 +422,15 @@ function isRateLimit(code: unknown, said: string): boolean {
 function revertData(data: unknown, depth = 0): string | undefined {
   if (typeof data === "string") return /^0x([0-9a-f]{2})*$/i.test(data) ? data : undefined;
   if (typeof data !== "object" || data === null || depth === 2) return undefined;
-  return revertData((data as { data?: unknown }).data, depth + 1);
+  return revertData(v.fieldsOf(data)["data"], depth + 1);
 }
 
 /**
- * ethers provider for an `Endpoint`. Connection errors are passed on unchanged. Events (`queryFilter`) are requested at
- * once, which the caller's own node usually allows, and in ranges if the endpoint refuses.
+ * The ethers provider for an `Endpoint`. Connection errors are passed on unchanged. An event query (`queryFilter`)
+ * first asks for all its blocks in one request, which the caller's own node usually allows. It is split into shorter
+ * block ranges if the endpoint refuses.
  */
-class EndpointProvider extends JsonRpcApiProvider {
+export class EndpointProvider extends JsonRpcApiProvider {
   readonly endpoint: Endpoint;
   readonly #ranges = new BlockRanges(Number.MAX_SAFE_INTEGER);
 

@@ -8,7 +8,7 @@ const CODES = {
   /** the server at the endpoint does not speak JSON-RPC */
   "not-json-rpc": ["network", "Check the endpoint's address: another program answers there."],
   /** the endpoint limits the rate of requests (HTTP 429, or an equivalent JSON-RPC error) */
-  "rate-limited": ["network", "Use your own node, or a larger plan of the provider."],
+  "rate-limited": ["network", "Use your own node, or a provider plan that allows more requests."],
   /** an answer exceeds this program's limit, or the endpoint refuses even the smallest request */
   "too-large": [
     "network",
@@ -29,13 +29,18 @@ const CODES = {
   "too-few-endpoints": ["usage", "Give your own node, or two independent endpoints."],
   /** the node or its chain lacks a feature that a mesh needs; `details.missing` names it */
   "unfit-node": ["environment", "See docs/chains.md for the requirements of nodes."],
-  "endpoints-disagree": ["network", "Find out which endpoint is wrong; validators sign nothing until they agree."],
+  "endpoints-disagree": ["network", "Find out which endpoint is wrong; validators sign nothing until enough agree."],
   /** an endpoint lacks data that another one has: it is still synchronising */
   behind: ["network", "Wait until the node is synchronised."],
   /** the node has dropped old blocks, logs or transactions; `details` has `endpoint` and `block` */
   "history-missing": [
     "environment",
     "Make a validator of the mesh reachable, whose signed snapshot replaces old events, or name a node that has this block in `rpc` of the mesh file.",
+  ],
+  /** no endpoint returns the events to which the header of a final block commits */
+  "logs-incomplete": [
+    "network",
+    "Check the node, or add further endpoints to `rpc` of the mesh file. The validator signs again once it has read these events.",
   ],
   /** a finalised block that was already processed has been replaced */
   reorganised: [
@@ -56,7 +61,7 @@ const CODES = {
   /** no node shows the root CA's signature for a move to contracts of release 2 or 3 */
   "move-unproven": [
     "environment",
-    "Use a node that has these blocks, or ask the founder. In the mesh file, add the anchor of a true move to `confirmedAnchors`; for a false one, set `unmovedAnchor` to the former anchor.",
+    "Use a node that has these blocks, or ask the founder. In the mesh file, add the anchor of a genuine move to `confirmedAnchors`; for a false one, set `unmovedAnchor` to the former anchor.",
   ],
   /** a contract refused a call; `details.error` is the name of its error */
   reverted: ["refused", "See the documentation of the error in the contract's interface (contracts/interfaces)."],
@@ -82,7 +87,7 @@ export class LedgerError extends SwarmkeepError {
     message: string,
     details: Readonly<Record<string, unknown>> = {},
     cause?: unknown,
-    /** Specific advice, if more is known than the code says. */
+    /** Replaces the default advice for the error code. */
     advice?: string,
   ) {
     const [kind, usual] = CODES[code];
@@ -90,8 +95,8 @@ export class LedgerError extends SwarmkeepError {
   }
 }
 
-/** Errors of nodes and connections that can disappear without a change of this program or its settings. */
-const PASSING: ReadonlySet<LedgerErrorCode> = new Set([
+/** Transient node and connection errors, which can clear without a change to this program or its settings. */
+const TRANSIENT_ERRORS: ReadonlySet<LedgerErrorCode> = new Set([
   "refused",
   "timeout",
   "not-json-rpc",
@@ -100,10 +105,11 @@ const PASSING: ReadonlySet<LedgerErrorCode> = new Set([
   "rpc",
   "bad-answer",
   "behind",
+  "logs-incomplete",
   "endpoints-disagree",
 ]);
 
 /** Whether waiting and trying again can help. */
-export function isPassing(error: unknown): boolean {
-  return error instanceof LedgerError && PASSING.has(error.code);
+export function isTransientLedgerError(error: unknown): boolean {
+  return error instanceof LedgerError && TRANSIENT_ERRORS.has(error.code);
 }

@@ -25,7 +25,7 @@ interface FollowedContracts extends MeshContracts {
 }
 type FollowedName = keyof FollowedContracts;
 
-/** Their addresses; a mesh may have no log of attestation records. */
+/** The addresses of the followed contracts. The attestation log is optional. */
 export type FollowedAddresses = MeshAddresses & { readonly attestations?: string };
 
 type Filters<C extends FollowedName> = FollowedContracts[C]["filters"];
@@ -82,7 +82,9 @@ export function eventDecoder(addresses: FollowedAddresses): (log: LedgerLog) => 
 
 const EVENTS: { [C in FollowedName]?: ReadonlyMap<string | undefined, EventFragment> } = {};
 
-/** Returns a contract's events by their topics, which ethers would hash one after the other for each log. */
+/**
+ * Returns a contract's events by topic hash. Cached, because ethers would rehash each event signature for every log.
+ */
 function eventsOf(contract: FollowedName): ReadonlyMap<string | undefined, EventFragment> {
   if (EVENTS[contract] !== undefined) return EVENTS[contract];
   const events = new Map<string, EventFragment>();

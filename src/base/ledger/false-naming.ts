@@ -1,7 +1,9 @@
 /**
- * A key directory or attestation log of an earlier version obeys any successor that an anchor before release 4 names,
- * whenever that successor claims office. The claim can be switched off again, so readers decide by the naming
- * (docs/protocol/ledger.md, section 3.9).
+ * Protects against a "false naming": a trust anchor older than release 4 names a successor contract that cannot be
+ * authenticated. A key directory or attestation log of such a release obeys that successor whenever it claims to have
+ * taken over. The successor could make that claim, change something, and withdraw the claim before anyone looks. This
+ * module therefore checks whether it was named, not whether it claims to be active now (docs/protocol/ledger.md,
+ * section 3.9).
  */
 import type { Provider } from "ethers";
 
@@ -27,12 +29,12 @@ export async function falseNaming({ current, next }: Places, provider: Provider)
     kind: "refused",
     code: "false-successor",
     advice:
-      'Ask the founder. A true successor belongs in `confirmedAnchors` of the mesh file. New group keys do not end a false naming: withdraw it with `swarmkeep mesh migrate --abandon`, and set `unmovedAnchor` until then. First read "A false successor" in docs/guides/upgrade.md.',
+      'Ask the founder. If the successor is genuine, add it to `confirmedAnchors` in the mesh file. Otherwise, replacing the group keys is not enough: withdraw the successor with `swarmkeep mesh migrate --abandon`, and set `unmovedAnchor` until then. First read "A false successor" in docs/guides/upgrade.md.',
     details: { anchor: next.anchor, former },
   });
 }
 
-/** @throws SwarmkeepError `false-successor`; LedgerError `move-unproven` and those of the connection */
+/** @throws SwarmkeepError `false-successor`; LedgerError `move-unproven` and connection errors */
 export async function expectNoFalseNaming(
   mesh: MoveEvidence & { readonly anchor: string },
   provider: Provider,
@@ -42,15 +44,15 @@ export async function expectNoFalseNaming(
     const refusal = await falseNaming(await placesOf(mesh.anchor, provider, mesh), provider);
     if (refusal !== undefined) throw refusal;
   } catch (error) {
-    // The root CA has signed those contracts, and they check their own successors.
+    // Contracts of a newer release are safe here: the root CA has signed them, and they verify their own successors.
     if (!(error instanceof LedgerError && error.code === "unknown-release")) throw error;
   }
 }
 
 /**
- * Returns the changes of attestation requirements and the releases of holds under a false naming, even
- * if it was withdrawn later.
- * @param events those that the projection applies next
+ * Returns the events that changed an attestation requirement or released a hold while an unauthenticated successor was
+ * named, even if that successor was later withdrawn.
+ * @param events the events that the projection applies next
  * @throws LedgerError
  */
 export async function doubtfulChanges(
@@ -68,7 +70,9 @@ export async function doubtfulChanges(
     if (places.contractAt(named.anchor) === "anchor") continue;
     const former = places.at(event.blockNumber - 1).addresses;
     naming ??= await judgeNaming(provenReading(followed, source, await source.finalised()), former, named.anchor);
-    // During a true move, members have to sign the same revocation list whatever history their nodes have.
+    // Accept hold releases if the successor is merely unproven, which means that the root CA's signature on it was not
+    // found. During a genuine move, some members' nodes may have pruned that signature, and all members must still sign
+    // the same revocation list.
     if (naming === "false" || (naming === "unproven" && isRequirementChange(event))) doubtful.add(event);
   }
   return doubtful;

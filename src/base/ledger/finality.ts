@@ -1,16 +1,18 @@
 /**
  * Measures how long a chain takes to finalise a block. If the chain's `finalized` tag decides, the distance between the
- * newest and the finalised block grows until the tag moves, which takes minutes on chains with checkpoints. The longest
- * distance is the one just before a move.
+ * newest and the finalised block grows until the tag advances. That takes minutes on chains that finalise many blocks
+ * at once, such as Ethereum. The longest distance is the one just before the tag advances.
  */
+import * as v from "../encoding/schema.js";
 import type { ChainPace } from "../statements/mesh-times.js";
 import { type Clock, systemClock } from "../runtime/clock.js";
+import { readAnswer } from "./answers.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
 import type { TimedBlock } from "./ticks.js";
 
 export interface PaceOptions {
-  /** Genesis parameter: 0 for the `finalized` tag, else the number of blocks below the head. */
+  /** Genesis parameter: a block is final once this many blocks follow it. With 0, the `finalized` tag decides. */
   readonly finalityBlocks: number;
   readonly clock?: Clock;
   /** Called once if the measurement takes longer than some seconds. */
@@ -19,14 +21,14 @@ export interface PaceOptions {
 
 type JsonRpc = Pick<Endpoint, "send" | "label">;
 
-/** Number of moves of the tag to observe, if they happen within `SOON_SECONDS`; otherwise one is enough. */
+/** How many advances of the `finalized` tag to observe. After `SOON_SECONDS`, one advance is enough. */
 const MOVES = 3;
 const SOON_SECONDS = 10;
 /** If the tag does not move for this long, the chain does not finalise blocks. */
 const PATIENCE_SECONDS = 3_600;
 /** Seconds between two queries: half a block, within these bounds. */
 const LOOK = { least: 0.25, most: 6 } as const;
-/** Number of past distances to sample, and the blocks between them. */
+/** How many past block intervals to sample, and the number of blocks between samples. */
 const SAMPLES = 9;
 const STRIDE = 4;
 
@@ -37,7 +39,7 @@ export async function measurePace(endpoint: JsonRpc, options: PaceOptions): Prom
   const { finalityBlocks } = options;
   if (finalityBlocks === 0) return { blockSeconds, finalitySeconds: await longestLag(endpoint, blockSeconds, options) };
   const depth = median(await distances(endpoint, newest.number, finalityBlocks));
-  // The chain is younger than the samples.
+  // If the chain is too short to sample, estimate finality from the block time.
   return { blockSeconds, finalitySeconds: depth ?? finalityBlocks * blockSeconds };
 }
 
@@ -49,7 +51,7 @@ export async function finalityLag(endpoint: JsonRpc): Promise<number> {
 
 /** Times between pairs of recent blocks whose numbers differ by `blocks`, in seconds. */
 async function distances(endpoint: JsonRpc, newest: number, blocks: number): Promise<number[]> {
-  // The genesis block is excluded: it may have any timestamp.
+  // The chain's block 0 is excluded, because it may have any timestamp.
   const stride = Math.min(STRIDE, Math.max(1, Math.floor((newest - blocks) / SAMPLES)));
   const ends = Array.from({ length: SAMPLES }, (_, i) => newest - i * stride).filter((end) => end > blocks);
   const found: number[] = [];
@@ -103,7 +105,11 @@ async function longestLag(
  */
 export async function timedBlock(endpoint: JsonRpc, block: number | "latest" | "finalized"): Promise<TimedBlock> {
   const tag = typeof block === "number" ? `0x${block.toString(16)}` : block;
-  const answer = (await endpoint.send("eth_getBlockByNumber", [tag, false])) as Record<string, unknown> | null;
+  const answer = readAnswer(
+    v.nullable(v.anyObject),
+    await endpoint.send("eth_getBlockByNumber", [tag, false]),
+    endpoint.label,
+  );
   if (answer === null) throw new LedgerError("behind", `${endpoint.label} does not have block ${block} yet`, { block });
   const [number, timestamp] = [Number(answer["number"]), Number(answer["timestamp"])];
   if (Number.isSafeInteger(number) && Number.isSafeInteger(timestamp)) return { number, timestamp };

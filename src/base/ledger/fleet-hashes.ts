@@ -11,18 +11,18 @@ export interface Grant {
   /** Zero if the grant was cancelled. */
   readonly registrar: string;
   readonly scopes: readonly string[];
-  /** Number of indexes as granted. */
+  /** The number of device indexes originally granted. */
   readonly indexes: bigint;
-  /** Number of its devices that may become candidates, as granted. */
+  /** How many of the registrar's devices may become validator candidates, as originally granted. */
   readonly candidates: bigint;
   readonly expiry: bigint;
 }
 
 export interface Fleet {
   readonly fleetId: bigint;
-  /** Its current grant. */
+  /** The grant that the fleet currently belongs to. */
   readonly grantId: bigint;
-  /** That of the grant: zero if it was cancelled. */
+  /** The grant's registrar, or the zero address if the grant was cancelled. */
   readonly registrar: string;
   readonly policy: Policy;
   /** The first 24 bytes of keccak256(abi.encode(policy)). */

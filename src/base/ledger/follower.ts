@@ -6,19 +6,23 @@
 import { pause } from "../runtime/clock.js";
 import { backoff } from "../runtime/retry.js";
 import { BlockRanges, type Part } from "./block-ranges.js";
-import { LedgerError, isPassing } from "./errors.js";
+import { LedgerError, isTransientLedgerError } from "./errors.js";
 import { HeadSignal } from "./heads.js";
 import type { LedgerLog, LedgerSource } from "./source.js";
 import type { VerifiedHeader } from "./state-proof.js";
+import { SOON } from "./when-reachable.js";
 
 /** The last processed block. */
 export interface Cursor {
   readonly number: number;
-  /** Missing only before the first block: history is then not compared. */
+  /** The block hash, used to detect a reorganisation. Absent only before the first block is processed. */
   readonly hash?: string;
 }
 
-/** Logs of the blocks after the previous batch, up to and including `through`; may be empty. */
+/**
+ * The events that the follower yields in one step: those after the previous cursor, up to and including the block
+ * `through`. There may be none.
+ */
 export interface Batch<Event> {
   readonly events: readonly Event[];
   /** The next cursor: store it together with the results of the events. */
@@ -43,8 +47,12 @@ export interface FollowerOptions<Event> {
   /** @throws LedgerError `bad-log`, which ends the follower. */
   readonly decode: (log: LedgerLog) => Event;
   readonly onHealth?: (health: FollowerHealth) => void;
+  /** Whether to try again after an error; by default `isTransientLedgerError`. */
+  readonly waitsFor?: (error: LedgerError) => boolean;
   readonly signal?: AbortSignal;
-  /** Ends a batch at the newest final block that is a multiple of this. */
+  /**
+   * Ends each `Batch` of events at the newest final block whose number is a multiple of this, if it is still unread.
+   */
   readonly stride?: number;
   /** Maximum range of a request. Ranges begin with 2,000 blocks, and grow until the endpoint refuses one. */
   readonly rangeBlocks?: number;
@@ -56,7 +64,7 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
   readonly #options: FollowerOptions<Event>;
   readonly #ranges: BlockRanges;
   #health: FollowerHealth = { ok: false, finalised: undefined, error: undefined };
-  /** The finalised block of a catch-up that takes several ranges. */
+  /** The target block while catching up over several requests. */
   #goal: VerifiedHeader | undefined;
   #isUpToDate = false;
 
@@ -75,9 +83,9 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
    * @throws LedgerError `reorganised`, `wrong-chain`, `bad-log`, `bad-header`: these need an operator
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<Batch<Event>, void, undefined> {
-    const { source, signal, pollMs } = this.#options;
+    const { source, signal, pollMs, waitsFor = isTransientLedgerError } = this.#options;
     const heads = new HeadSignal(source.endpoints, pollMs);
-    // Needed if the consumer never asks for another batch, since no code below runs then.
+    // Close the subscription on abort. If the consumer never requests another batch, the cleanup below never runs.
     signal?.addEventListener("abort", () => heads.close(), { once: true });
     let failures = 0;
     let { cursor } = this.#options;
@@ -90,11 +98,12 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
         } catch (error) {
           const failure = asLedgerError(error);
           this.#report({ ok: false, finalised: this.#health.finalised, error: failure });
-          if (!isPassing(failure)) throw failure;
-          await pause(backoff(failures++), signal);
+          if (!waitsFor(failure)) throw failure;
+          await pause(backoff(failures++, failure.code === "rate-limited" ? undefined : SOON), signal);
           continue;
         }
         failures = 0;
+        this.#report({ ok: true, finalised: this.#health.finalised, error: undefined });
         if (batch !== undefined) {
           cursor = batch.through;
           this.#isUpToDate = batch.upToDate;
@@ -115,7 +124,7 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
     if (finalised.number === cursor.number) {
       return this.#isUpToDate ? undefined : { events: [], through: finalised, upToDate: true };
     }
-    // Contracts emit no logs without a transaction.
+    // If the only new block has no transactions, it has no logs either, so skip the request for them.
     if (goal === undefined && finalised.number === cursor.number + 1 && finalised.isEmpty === true) {
       return { events: [], through: finalised, upToDate: true };
     }
@@ -127,7 +136,7 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
     const through = part.to === finalised.number ? finalised : await source.block(part.to);
     const events = part.result.map(decode);
     if (part.to < last) this.#goal = finalised;
-    // The goal may be hours old: the next look at the chain decides.
+    // A catch-up target may be hours old, so only the next poll can report that the follower is up to date.
     return { events, through, upToDate: goal === undefined && part.to === finalised.number };
   }
 
@@ -145,7 +154,7 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
       const hash = await this.#hashAt(cursor.number, finalised);
       if (hash !== cursor.hash) throw reorganised(cursor, hash);
     }
-    this.#report({ ok: true, finalised, error: undefined });
+    this.#health = { ...this.#health, finalised };
     return finalised;
   }
 

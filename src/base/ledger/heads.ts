@@ -10,6 +10,7 @@ const SUBSCRIBED_FACTOR = 10;
 
 export class HeadSignal {
   readonly #pollMs: number;
+  readonly #nodes: number;
   readonly #stop = new AbortController();
   #waiting: (() => void)[] = [];
   #fresh = false;
@@ -19,7 +20,9 @@ export class HeadSignal {
 
   constructor(endpoints: readonly Endpoint[], pollMs = 1000) {
     this.#pollMs = pollMs;
-    for (const endpoint of endpoints) void this.#subscribe(endpoint);
+    const nodes = endpoints.flatMap((endpoint) => endpoint.members ?? [endpoint]);
+    this.#nodes = nodes.length;
+    for (const node of nodes) void this.#subscribe(node);
     void this.#poll();
   }
 
@@ -58,7 +61,11 @@ export class HeadSignal {
   async #poll(): Promise<void> {
     while (!this.#stop.signal.aborted) {
       const { signal } = this.#interval;
-      await pause(this.#subscriptions > 0 ? SUBSCRIBED_FACTOR * this.#pollMs : this.#pollMs, signal);
+      // Poll less often only if every node has a subscription, because the only subscribed node might be lagging.
+      await pause(
+        this.#subscriptions >= Math.max(1, this.#nodes) ? SUBSCRIBED_FACTOR * this.#pollMs : this.#pollMs,
+        signal,
+      );
       if (!signal.aborted) this.#notify();
     }
   }
@@ -84,7 +91,7 @@ export class HeadSignal {
         if (subscription === undefined) return;
         failures = 0;
         await this.#follow(endpoint, subscription.closed, heads).finally(() => {
-          // The connection is shared, so it is closed only if it stopped delivering.
+          // Other requests use the subscription's connection too, so close it only if it stopped announcing blocks.
           if (!signal.aborted) subscription.end();
         });
       } catch {

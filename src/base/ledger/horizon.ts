@@ -1,6 +1,6 @@
 /**
- * Limits of the past that a projection keeps (docs/protocol.md, section 10.2). They follow from the finalised chain
- * alone and only move forward, so members get the same state however often they prune.
+ * Computes how much history the ledger state keeps (docs/protocol/ledger.md, section 10.2). The limits depend only on
+ * the finalised chain and only move forward, so all members reach the same state however often they prune.
  */
 
 export interface Horizon {
@@ -12,14 +12,23 @@ export interface Horizon {
   readonly officesFrom: number;
 }
 
-/** Number of terms of office, rounds of measurements, credits of an account and payments that are kept at least. */
+/**
+ * The minimum number of past committees, measurement rounds, reputation updates per account and reward payments to
+ * keep.
+ */
 export const KEPT_EPOCHS = 16;
-/** A day more than former members keep their shares of an issuer's keys. */
+/** How long past committees are kept: one day longer than former members keep their shares of an issuer key. */
 const OFFICE_SECONDS = 8 * 86_400;
 const LIST_SECONDS = 6 * 3_600;
-/** The base of a delta CRL is up to seven scheduled heads older than its head. */
+/**
+ * The revocation list's history must cover this many scheduled heads, because a delta CRL builds on a full CRL that is
+ * up to seven scheduled heads older.
+ */
 const LIST_HEADS = 8;
-/** The limit of the list is a multiple of this, so that few times of blocks determine it. */
+/**
+ * The revocation list's horizon is rounded down to a multiple of this many blocks, so that finding it needs few
+ * timestamps.
+ */
 const GRID = 2_048;
 
 export interface HorizonInputs {
@@ -30,7 +39,10 @@ export interface HorizonInputs {
   readonly takeovers: readonly number[];
 }
 
-/** @param timeOf returns the time of a final block; it is asked for no block before the horizon */
+/**
+ * Returns how far back history must be kept when the state is pruned at the given block.
+ * @param timeOf returns the time of a final block; it is asked for no block before the horizon
+ */
 export async function horizonAt(
   { number, timestamp: time }: { readonly number: number; readonly timestamp: number },
   { genesisBlock, headSeconds, headLifetimeSeconds, takeovers }: HorizonInputs,

@@ -1,8 +1,9 @@
 /**
- * Finds the records that differ between the contracts that a mesh leaves and the next ones, and the calls that copy
- * them (docs/protocol.md, section 3.9). The former contracts never stop accepting changes, and do not count them, so
- * their events say where to compare. All values are read from one node without proofs: the contracts copy from each
- * other, so a wrong answer can only delay a copy or waste gas.
+ * During a move to new contracts, finds the records (candidates, revocations, holds and shard maps) that changed at the
+ * old contracts after they were copied, and builds the calls that copy them again (docs/protocol/ledger.md, section
+ * 3.9). The old contracts keep accepting changes and have no change counter, so their events identify the records to
+ * compare. Values are read from one node without proofs: the contracts copy directly from each other, so a wrong
+ * response can only delay a copy or waste gas.
  */
 import { type Provider, ZeroAddress, ZeroHash, dataLength, dataSlice, toNumber } from "ethers";
 
@@ -16,16 +17,17 @@ import { RECENT_BLOCKS } from "./node-history.js";
 import type { Projection } from "./projection.js";
 
 /**
- * Records in one transaction, well below its limit of 2^24 gas (EIP-7825): a candidate costs some 120,000, a word of the
- * list up to 85,000, a word of uncopied devices 25,000, two versions of a shard map up to 270,000.
+ * Records per transaction, chosen to stay well below the limit of 2^24 gas (EIP-7825). Approximate gas costs: 120,000
+ * for a candidate, up to 85,000 for a revocation word, 25,000 for a word of uncopied devices, and up to 270,000 for two
+ * versions of a shard map.
  */
 export const AT_ONCE = { candidates: 64, words: 128, uncopied: 256, maps: 40 } as const;
 /** Records compared at the same time. */
 const PARALLEL = 16;
-/** Bytes of an entry in events of the revocation list, and of the number of its word. */
+/** The size of an entry in a revocation event, and of the word number at its start. */
 const [ENTRY_BYTES, WORD_BYTES] = [36, 4];
 const WORD_BITS = 256;
-/** Words of the list in one call, at some 5,000 gas each. */
+/** Revocation words read in one call, at about 5,000 gas each. */
 const WORDS_IN_CALL = 1_024;
 
 export interface LateCall extends Call {
@@ -46,9 +48,15 @@ export interface Differences {
 /** State of one comparison. */
 interface Look {
   readonly isMoved: boolean;
-  /** `copiesLateRecords` of the next contracts' release. */
+  /**
+   * Whether the new contracts' release can copy holds, jail terms and shard map limits that were set after the first
+   * copy.
+   */
   readonly copiesLate: boolean;
-  /** Whether the next contracts still copy holds and restrictions of maps, which a decision of the swarm there ends. */
+  /**
+   * Whether the new contracts still copy registrars' holds and shard map restrictions. A committee decision on the new
+   * contracts ends that.
+   */
   readonly trustsRegistrars: boolean;
   /** Time of the newest block. */
   readonly now: bigint;
@@ -64,11 +72,11 @@ export class LateRecords {
   /** The first block whose events are read by the next comparison. */
   #from: number;
   #release: Release | undefined;
-  // Records that events have named, until they are found equal.
+  // Records that events have marked as changed. Each stays here until both contract sets agree on it.
   readonly #accounts = new Set<string>();
   readonly #words = new Set<number>();
   readonly #maps = new Map<bigint, Set<bigint>>();
-  /** Devices that registrars have released at the next contracts, by word. */
+  /** Devices whose holds registrars have released on the new contracts, as a bit mask per word. */
   readonly #released = new Map<number, bigint>();
 
   /**
@@ -91,18 +99,18 @@ export class LateRecords {
   }
 
   /**
-   * Compares at the newest block.
+   * Compares the old and the new contracts at the newest block.
    * @param finalised events after this block are read again next time, since the chain may replace them
    */
   async differences(finalised = Infinity): Promise<Differences> {
     const newest = await this.#provider.getBlock("latest");
     if (newest === null) throw new LedgerError("bad-answer", "the node returned no newest block");
     this.#release ??= await releaseOf(this.#addresses.anchor, this.#provider);
-    const { copiesLateRecords, hasRemedies } = RELEASES[this.#release];
+    const { copiesLateRecords } = RELEASES[this.#release];
     const look: Look = {
       isMoved: (await this.#next.groupKeys.epoch()) !== 0n,
       copiesLate: copiesLateRecords,
-      trustsRegistrars: !hasRemedies || (await this.#next.fleets.decisionCount()) === 0n,
+      trustsRegistrars: await this.#trustsRegistrars(this.#release),
       now: BigInt(newest.timestamp),
       lost: [],
     };
@@ -120,7 +128,14 @@ export class LateRecords {
     return { isMoved: look.isMoved, calls, lost: look.lost };
   }
 
-  /** Notes every record that can differ, in place of those that old events name. */
+  /** Returns whether the new contracts still copy the changes that registrars make at the old ones. */
+  async #trustsRegistrars(release: Release): Promise<boolean> {
+    const { guardsMoves, hasRemedies } = RELEASES[release];
+    if (guardsMoves) return this.#next.fleets.trustsFormerRegistrars();
+    return !hasRemedies || (await this.#next.fleets.decisionCount()) === 0n;
+  }
+
+  /** Marks every record that could differ for comparison, as a substitute for reading old events. */
   async #noteAll(): Promise<void> {
     const projection = await this.#state();
     const { fleets, revocations, groupKeys } = this.#former;
@@ -128,7 +143,8 @@ export class LateRecords {
       this.#maps.set(fleetId, new Set([...(this.#maps.get(fleetId) ?? []), ...subjects]));
     }
     for (const { account, jailedUntil } of projection.members()) if (jailedUntil !== 0n) this.#accounts.add(account);
-    // After the move the state describes the next contracts, while the former ones can still jail their last committee.
+    // Also compare the old contracts' last committee. They can still jail its members, which the state does not show
+    // after the move.
     for (const account of await groupKeys.committee()) if (account !== ZeroAddress) this.#accounts.add(account);
     const words = Math.ceil(Number(await fleets.nextIndex()) / WORD_BITS);
     for (let first = 0; first < words; first += WORDS_IN_CALL) {
@@ -142,7 +158,7 @@ export class LateRecords {
     for (const { args } of await registry.queryFilter(registry.filters.Jailed, from, to)) {
       this.#accounts.add(args.account);
     }
-    // By position: the name `entries` is that of a method of arrays.
+    // Read the argument by position, because its name `entries` collides with the array method.
     for (const { args } of [
       ...(await revocations.queryFilter(revocations.filters.Revoked, from, to)),
       ...(await revocations.queryFilter(revocations.filters.Held, from, to)),
@@ -178,11 +194,12 @@ export class LateRecords {
   async #wordCalls(look: Look): Promise<readonly LateCall[]> {
     const [former, next] = [this.#former.revocations, this.#next.revocations];
     const isClosed = look.isMoved && !(await this.#hasSameKeys());
-    // Holds that are lost are still reported: only their registrar can have made them.
+    // Once the group keys differ, the new contracts copy no more words, so stop comparing them. If their release cannot
+    // copy late holds at all, keep comparing: those holds are reported as lost, for their registrar to place again.
     if (isClosed && look.copiesLate) this.#words.clear();
     const { end } = await next.adoption();
     const stale = await keepStale(this.#words, async (word) => {
-      // Later words are of devices that are not copied.
+      // Words from `end` on belong to devices that were not copied.
       if (word >= end) return false;
       const [revoked, held, revokedHere, heldHere] = await Promise.all([
         former.revoked(word),
@@ -214,7 +231,10 @@ export class LateRecords {
     }));
   }
 
-  /** The next list accepts nothing from the former one once the keys that sign there were replaced. */
+  /**
+   * Whether both contract sets have the same group key. If not, the new contracts no longer copy revocations or shard
+   * maps.
+   */
   async #hasSameKeys(): Promise<boolean> {
     const [former, next] = await Promise.all([this.#former.groupKeys.office(), this.#next.groupKeys.office()]);
     return former.blsKey.every((word, i) => word === next.blsKey[i]);
@@ -222,9 +242,10 @@ export class LateRecords {
 
   async #mapCalls(look: Look): Promise<readonly LateCall[]> {
     const calls: LateCall[] = [];
-    if (!look.trustsRegistrars) this.#maps.clear();
+    const isClosed = this.#maps.size > 0 && look.isMoved && look.copiesLate && !(await this.#hasSameKeys());
+    if (!look.trustsRegistrars || isClosed) this.#maps.clear();
     for (const [fleetId, subjects] of this.#maps) {
-      // A fleet that was registered too late is not copied; after the move its number may be another's.
+      // A fleet registered too late is not copied, and after the move its id may belong to a different fleet.
       const isCopied = look.isMoved
         ? fleetId <= (await this.#next.fleets.adoptedFleets())
         : (await this.#next.fleets.fleetOf(fleetId)).grantId !== 0n;
@@ -269,7 +290,10 @@ export class LateRecords {
     return false;
   }
 
-  /** Follows the rules of `ValidatorRegistry.adoptAgain`, so that no call is without effect. */
+  /**
+   * Returns the calls that copy changed candidates again. It selects them by the same rules as
+   * `ValidatorRegistry.adoptAgain`, so that no gas is spent on a call that changes nothing.
+   */
   async #candidateCalls({ isMoved, now }: Look): Promise<readonly LateCall[]> {
     const [former, next] = [this.#former.registry, this.#next.registry];
     const seated = new Set(isMoved ? [] : await this.#former.groupKeys.committee());
@@ -314,7 +338,7 @@ export class LateRecords {
   }
 }
 
-/** Removes the items that are not stale from the set. @returns the others */
+/** Removes up-to-date items from the set, and returns the stale items. */
 async function keepStale<T>(items: Set<T>, isStale: (item: T) => Promise<boolean>): Promise<readonly T[]> {
   await inParallel([...items], PARALLEL, async (item) => (await isStale(item)) || items.delete(item));
   return [...items];

@@ -24,13 +24,15 @@ export interface LocalNodeOptions {
   readonly kind?: LocalNodeKind;
   /** Default 0: any free port. */
   readonly port?: number;
-  /** anvil only: file that keeps the chain across orderly restarts. It is rewritten in place, so a crash can damage it. */
+  /**
+   * anvil only: file that keeps the chain across orderly restarts. It is rewritten in place, so a crash can damage it.
+   */
   readonly stateFile?: string;
   /** anvil only: a file like `stateFile` that is only read. */
   readonly loadFile?: string;
   /** anvil only: timestamp of the genesis block, in seconds since 1970; default now. */
   readonly genesisTime?: number;
-  /** anvil only: blocks only on request, with transactions in the order of their arrival, so that they can be repeated. */
+  /** anvil only: mine only on request and order transactions by arrival, so that the blocks can be replayed. */
   readonly driven?: boolean;
   /** anvil only: seconds between two saves of the whole chain to `stateFile`, default 2. It is also saved at `stop`. */
   readonly saveSeconds?: number;
@@ -85,7 +87,7 @@ export async function startLocalNode(options: LocalNodeOptions = {}): Promise<Lo
     explain: (line) => explain(line, options),
   });
   const port = Number(ready[1]);
-  // It would print a line for each request, and the chain would halt whenever this process is too busy to read them.
+  // Turn off anvil's request log. The chain would halt whenever this process is too busy to read that output.
   if (kind === "anvil") await configure(port, "anvil_setLoggingEnabled", false);
   return {
     kind,
@@ -93,8 +95,8 @@ export async function startLocalNode(options: LocalNodeOptions = {}): Promise<Lo
     webSocketUrl: `ws://127.0.0.1:${port}`,
     pid,
     ended,
-    // A block mined while a long state is being written would be missing in it; clients of the finalised chain would
-    // find another block in its place after the restart, and stop.
+    // Stop mining first. A block mined during a long save would be lost, and after the restart clients would see a
+    // different finalised block and stop.
     stop: () => stop(options.stateFile !== undefined ? () => configure(port, "evm_setIntervalMining", 0) : undefined),
   };
 }
@@ -114,7 +116,7 @@ function explain(line: string, { stateFile, loadFile, port }: LocalNodeOptions):
 
 const CONFIGURE_MILLISECONDS = 2_000;
 
-/** Changes a setting of anvil. A node that does not answer is used, or stopped, nevertheless. */
+/** Changes an anvil setting. Errors are ignored, so that starting or stopping continues. */
 async function configure(port: number, method: string, value: unknown): Promise<void> {
   const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method, params: [value] });
   const headers = { "content-type": "application/json" };
@@ -132,16 +134,16 @@ function argumentsOf(kind: LocalNodeKind, options: LocalNodeOptions): string[] {
   if (eager) fixed.push("--mixed-mining");
   // anvil treats the block two epochs back as finalised.
   fixed.push("--slots-in-an-epoch", String(finalityLag / 2));
-  // In memory only: on disk, whole states of thousands of blocks would leave gigabytes in the user's home folder if the
-  // node is killed.
+  // Keep past states only in memory. On disk, they would leave gigabytes in the user's home folder if the node is
+  // killed.
   fixed.push("--prune-history", String(options.driven ? KEPT_STATES_IF_DRIVEN : KEPT_STATES));
   const list = [...fixed, "--port", port, "--chain-id", String(LOCAL_CHAIN_ID), "--mnemonic", LOCAL_MNEMONIC];
   list.push("--accounts", String(options.accounts ?? 20));
   if (options.genesisTime !== undefined) list.push("--timestamp", String(options.genesisTime));
   if (options.loadFile !== undefined) list.push("--load-state", options.loadFile);
   if (options.stateFile !== undefined) {
-    // Without the states of past blocks, which would multiply the size of each save by a hundred. Requests for the
-    // finalised block right after a restart have to wait for two new blocks.
+    // Past states are not saved, because each save would be a hundred times larger. After a restart, requests for the
+    // finalised block must therefore wait for two new blocks.
     list.push("--state", options.stateFile, "--state-interval", String(options.saveSeconds ?? 2));
   }
   return list;

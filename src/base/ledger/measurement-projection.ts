@@ -1,6 +1,6 @@
 /**
- * Results of measurements from events: rounds, the quality of each candidate, and the reputation of members
- * (docs/protocol.md, section 15).
+ * Tracks the committee's measurements from contract events: the rounds, each candidate's quality and each member's
+ * reputation (docs/protocol/committee.md, section 15). A "class" is a grade from 0 to 15.
  */
 import { keepLast, refill } from "../collections/maps.js";
 import { CLASSES, classAt } from "../statements/classes.js";
@@ -8,10 +8,13 @@ import { WEIGHT } from "../statements/sortition.js";
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
 import { KEPT_EPOCHS } from "./horizon.js";
 
-/** The round of an epoch. Immutable: each event creates a new object. */
+/**
+ * The measurement round of an epoch: members first commit to their reports on a sample of candidates, and then reveal
+ * them. Immutable: each event creates a new object.
+ */
 export interface Round {
   readonly epoch: bigint;
-  /** Number of the first candidate of the sample, and the size of the sample. */
+  /** The registry index of the first sampled candidate, and the sample size. */
   readonly first: number;
   readonly sampled: number;
   /** Seconds since 1970. */
@@ -21,23 +24,23 @@ export interface Round {
   readonly committed: readonly number[];
   /** Reports by seat, packed as on the ledger. */
   readonly reports: ReadonlyMap<number, { readonly qualities: bigint; readonly participation: bigint }>;
-  /** Undefined until the round is settled. */
+  /** Undefined until the contract has evaluated ("settled") the reports. */
   readonly result: RoundResult | undefined;
 }
 
 export interface RoundResult {
   /** Whether there were enough reports; otherwise the round changes nothing. */
   readonly isMeasured: boolean;
-  /** Resulting classes of the sample, and participation of each seat; packed. */
+  /** The sampled candidates' quality grades and each seat's participation grade, packed in 4 bits each. */
   readonly qualities: bigint;
   readonly participation: bigint;
   readonly settledIn: number;
 }
 
-/** Credit of an account for an epoch in office. */
+/** An account's reputation update for one epoch on the committee. */
 export interface Credit {
   readonly epoch: bigint;
-  /** Class of its participation in that epoch, and its score afterwards; 0 to 15. */
+  /** The account's participation grade in that epoch, and its resulting reputation score. Both range from 0 to 15. */
   readonly participated: number;
   readonly score: number;
   readonly blockNumber: number;
@@ -71,7 +74,7 @@ export class MeasurementProjection {
         return;
       }
       case "RoundSettled":
-        this.#settle(event);
+        this.#recordResult(event);
         return;
       case "Credited": {
         const { account, epoch, participated, score } = event.args;
@@ -86,12 +89,14 @@ export class MeasurementProjection {
     }
   }
 
-  /** Called when the mesh moves to other contracts: candidates get other numbers there, and keep their reputation. */
-  leavePlace(): void {
+  /**
+   * Resets the quality grades when the mesh moves, because the new contracts renumber candidates. Reputation is kept.
+   */
+  onMove(): void {
     this.#qualities.length = 0;
   }
 
-  /** Class of the candidate with this number in the registry, 0 to 15; 0 if it was never measured. */
+  /** Returns the quality grade (0 to 15) of the candidate at this registry index, or 0 if it was never measured. */
   qualityOf(rank: number): number {
     return this.#qualities[rank] ?? 0;
   }
@@ -101,7 +106,7 @@ export class MeasurementProjection {
     return this.creditsOf(account).at(-1)?.score ?? WEIGHT.neutral;
   }
 
-  /** Credits of an account, in order. */
+  /** Returns an account's reputation updates, oldest first. */
   creditsOf(account: string): readonly Credit[] {
     return this.#credits.get(account.toLowerCase()) ?? [];
   }
@@ -120,7 +125,7 @@ export class MeasurementProjection {
     [this.lastCredited, this.#qualities, this.#credits] = [lastCredited, qualities, credits];
   }
 
-  #settle({ args, blockNumber }: LedgerEventNamed<"RoundSettled">): void {
+  #recordResult({ args, blockNumber }: LedgerEventNamed<"RoundSettled">): void {
     const { epoch, isMeasured, qualities, participation } = args;
     const round = this.#change(epoch, () => ({
       result: { isMeasured, qualities, participation, settledIn: blockNumber },

@@ -1,4 +1,4 @@
-/** Candidates of the registry, and the effect of each of its events on one of them. */
+/** The state of a validator candidate, and how each registry event changes it. */
 import type { LedgerEvent, LedgerEventNamed, Plain } from "./events.js";
 
 export type MemberState = "admitted" | "active" | "exiting" | "exited";
@@ -8,7 +8,7 @@ export interface Member {
   readonly account: string;
   readonly operator: string;
   readonly state: MemberState;
-  /** Missing until it registers. */
+  /** Undefined until the candidate registers. */
   readonly contact: Contact | undefined;
   /** Wei. */
   readonly stake: bigint;
@@ -35,7 +35,8 @@ export function memberAfter(before: Member, event: Extract<LedgerEvent, { contra
     case "ValidatorAdmitted":
       return { ...before, operator: event.args.operator };
     case "ValidatorRemoved":
-      // An active one has just begun its exit. It keeps its operator here, which may name a device that gets revoked.
+      // Removal changes only a candidate that never registered: an active validator has just become `exiting` through
+      // `ExitStarted`. Keep the `operator` field, which may identify a device that is revoked later.
       return before.state === "admitted" ? { ...before, state: "exited" } : before;
     case "ValidatorRegistered": {
       const { blsKey, tlsPin, endpoint, scope, stake } = event.args;

@@ -1,7 +1,7 @@
 /**
- * Combines the events of all contracts that a mesh has had into one history: those of each place up to the move that
- * ended it. Events of the next contracts before the move, while records were copied to them, count in the block of the
- * move. Readers follow a move without a restart: `places` has the current contracts.
+ * Merges the events of all contract sets ("places") that a mesh has used into one history. Each set contributes its
+ * events up to the move that replaced it. Events that the new contracts emitted earlier, while records were copied to
+ * them, are assigned to the block of the move. `places` is updated, so callers follow a move without a restart.
  */
 import { toHex0x } from "../encoding/hex.js";
 import { BlockRanges } from "./block-ranges.js";
@@ -38,7 +38,8 @@ export async function logsOfPlaces(
       const before: LedgerLog[] = [];
       const ask = (first: number, last: number) => read(contracts, first, last);
       for await (const part of new BlockRanges().read(move.deployedIn, move.blockNumber, ask)) before.push(...part);
-      // Records may be copied before the genesis is submitted, but the genesis has to come first in the history.
+      // The new contracts may copy the old ones' data before their genesis is submitted. Put the genesis event first
+      // all the same, because the projection clears the old data when it sees that event.
       const [genesis, copied] = [before.filter(isGenesis), before.filter((log) => !isGenesis(log))];
       logs.push(...[...genesis, ...copied].map((log) => ({ ...log, blockNumber: move.blockNumber })));
     }
@@ -76,7 +77,7 @@ export function placesDecoder(places: Pick<Places, "all">, attestations?: string
 
 export interface MeshHistoryOptions {
   readonly source: LedgerSource;
-  /** The places known at the start; the history adds new ones. */
+  /** The contract sets known at startup. The history appends a set after each move. */
   readonly places: Places;
   readonly mesh: MoveEvidence & {
     readonly meshId: Uint8Array;
@@ -85,13 +86,15 @@ export interface MeshHistoryOptions {
   };
 }
 
-/** The history for a member of the swarm, which verifies each move by state proofs. */
+/** Reads the mesh's history for a committee member, and verifies each move with state proofs. */
 export class MeshHistory {
   readonly places: Places;
   readonly decode: (log: LedgerLog) => LedgerEvent;
   readonly #options: MeshHistoryOptions;
+  readonly #read: LogReader;
 
-  constructor(options: MeshHistoryOptions) {
+  constructor(options: MeshHistoryOptions, read: LogReader = (...range) => options.source.logs(...range)) {
+    this.#read = read;
     this.#options = options;
     this.places = options.places;
     this.decode = placesDecoder(options.places, options.mesh.attestationLog);
@@ -99,14 +102,14 @@ export class MeshHistory {
 
   /** Final logs, in the order in which they apply. */
   async logs(from: number, to: number): Promise<readonly LedgerLog[]> {
-    const { source, mesh } = this.#options;
+    const { mesh } = this.#options;
     const { places } = this;
     const companions = mesh.attestationLog === undefined ? [] : [mesh.attestationLog];
-    const read: LogReader = (addresses, first, last) => source.logs(addresses, first, last);
+    const read = this.#read;
     const logs = await logsOfPlaces(places.all, read, from, to, companions);
-    // The contracts of the old place emit no event for the move itself.
+    // The old contracts emit no event for the move itself, so check for a move whenever a successor is named.
     const mayMove = places.next !== undefined || logs.some(({ topics }) => topics[0] === SUCCESSOR_NAMED);
-    return mayMove && (await this.#follow(from)) ? logsOfPlaces(places.all, read, from, to, companions) : logs;
+    return mayMove && (await this.followMoves(from)) ? logsOfPlaces(places.all, read, from, to, companions) : logs;
   }
 
   /**
@@ -114,7 +117,7 @@ export class MeshHistory {
    * @param from the first block that has not been read
    * @returns whether the mesh has moved
    */
-  async #follow(from: number): Promise<boolean> {
+  async followMoves(from: number): Promise<boolean> {
     const { source, mesh } = this.#options;
     const known = this.places.all.length;
     const { chainId, confirmedAnchors, unmovedAnchor } = mesh;

@@ -1,6 +1,6 @@
 /**
- * Reads the contract state that members sign about. Every word is proven under the state root of a finalised block, so
- * a dishonest endpoint cannot make a member certify a revoked or unregistered device.
+ * Reads the contract state on which members base their signatures. Every storage word is proven against a finalised
+ * block's state root, so a dishonest endpoint cannot make a member certify a revoked or unregistered device.
  */
 import { concat, toBeHex } from "ethers";
 
@@ -52,7 +52,7 @@ export class MeshReader {
     this.#revocations = new RevocationProofs(source);
   }
 
-  /** Both bitmaps of some words of the revocation list. */
+  /** Returns the proven `revoked` and `held` bitmaps for the given words of the revocation list. */
   async revocationWords(words: readonly number[], block: VerifiedHeader): Promise<readonly RevocationWord[]> {
     return this.#revocations.words(this.#places.at(block.number).addresses.revocations, words, block);
   }
@@ -110,7 +110,7 @@ export class MeshReader {
     return { fleet, batch, revoked: bitsOf(word.revoked, bit, 1n) === 1n, held: bitsOf(word.held, bit, 1n) === 1n };
   }
 
-  /** Words of the contract that was current at the block. */
+  /** Returns proven storage words from the contract that was current at the block. */
   storage(contract: ContractName, slots: readonly bigint[], block: VerifiedHeader): Promise<readonly bigint[]> {
     return this.#source.storage(this.#places.at(block.number).addresses[contract], slots, block);
   }

@@ -1,16 +1,16 @@
 /**
- * Facts from events that only commands need. Validators keep them so that they are in snapshots: the contracts have
- * only hashes of them, or nothing. They grow with generations of keys, gateways and devices, and not with time.
+ * Event data that only CLI commands need. Validators keep it so that snapshots include it, because the contracts store
+ * at most its hashes. It grows with the number of key generations, gateways and devices, not with time.
  */
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
 import type { PartState } from "./projection.js";
 
 export type GatewayOffer = LedgerEventNamed<"HolderAdded">["args"];
 
-/** The newest version of a fleet's shard map, with the terms that it had at first. */
+/** The newest version of a fleet's shard map, with the parameters as originally posted. */
 export interface MapPosting {
   readonly terms: LedgerEventNamed<"MapRotated">["args"]["terms"];
-  /** The current ones: CBOR, in hexadecimal digits. */
+  /** The map's current holders, as hex-encoded CBOR. */
   readonly holders: string;
   readonly blockNumber: number;
 }
@@ -19,11 +19,13 @@ export class MeshRecords implements PartState {
   readonly name = "records";
   /** The block in which the keys of each generation first took office. */
   generationBlocks = new Map<bigint, number>();
-  /** By fleet and device. */
+  /** The gateways added as shard holders, by fleet id and device index. */
   offers = new Map<string, GatewayOffer>();
-  /** Subjects that have a shard map, by fleet. */
+  /** For each fleet, the subjects that have a shard map. Subject 0 is the whole fleet, and any other is one device. */
   subjects = new Map<bigint, Set<bigint>>();
-  /** By fleet: the two newest, since a move can leave the newest behind. */
+  /**
+   * The two newest versions of each fleet-wide shard map. If a move does not copy the newest, the one before is needed.
+   */
   postings = new Map<bigint, readonly MapPosting[]>();
 
   apply(event: LedgerEvent): void {

@@ -8,7 +8,10 @@ export interface NewestCeremony {
   readonly status: Awaited<ReturnType<KeyCeremony["statusOf"]>>;
 }
 
-/** Undefined before the first one. Another ceremony may begin between the two calls: then that one is read. */
+/**
+ * Returns the newest ceremony, or undefined if none has started. Retries if another starts between the two contract
+ * calls.
+ */
 export async function newestCeremony(ceremony: KeyCeremony): Promise<NewestCeremony | undefined> {
   for (let number = await ceremony.current(); number !== 0n;) {
     try {

@@ -9,13 +9,14 @@ import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
 import { missingPrecompiles } from "./precompiles.js";
 import { LedgerSource } from "./source.js";
+import { groupOf } from "./endpoints/group.js";
 
-/** Repeated, because a node that was just started serves proofs only after some blocks. */
+/** Proof requests are retried, because a newly started node serves proofs only after a few blocks. */
 const PROOF_ATTEMPTS = 5;
 const PROOF_PAUSE_MS = 1_000;
 
 /**
- * Settings that make nodes keep the state of the finalised block, some 100 blocks below the newest, according to their
+ * Settings that make nodes keep the state of the finalised block, about 100 blocks below the newest, according to their
  * manuals.
  */
 const PROOF_SETTINGS: readonly (readonly [client: string, setting: string])[] = [
@@ -40,8 +41,8 @@ interface Lack {
 }
 
 /**
- * Every endpoint must know the final block, with headers that can be verified. One endpoint with proofs is enough,
- * since proofs are verified.
+ * A quorum of endpoints must have the precompiles and know the final block, with headers that can be verified. One
+ * endpoint with proofs is enough, since proofs are verified.
  * @param finalityBlocks genesis parameter: 0 for the `finalized` tag, else the number of blocks below the head
  * @throws LedgerError `unfit-node` with the first missing feature and the setting that enables it; connection errors
  */
@@ -50,20 +51,11 @@ export async function expectFitNodes(
   finalityBlocks: number,
   clock: Clock = systemClock,
 ): Promise<void> {
-  const found = await Promise.all(endpoints.map((endpoint) => lackOf(endpoint, finalityBlocks, clock)));
-  const provers = found.filter((lack) => lack?.kind !== "proofs").length;
-  for (const [index, lack] of found.entries()) {
-    if (lack === undefined || (lack.kind === "proofs" && provers > 0)) continue;
-    const label = String(endpoints[index]?.label);
-    const details = { endpoint: label, missing: lack.kind };
-    throw new LedgerError(
-      "unfit-node",
-      `the ledger endpoint ${label} cannot serve a mesh: ${lack.what}`,
-      details,
-      lack.cause,
-      lack.advice,
-    );
-  }
+  const group = groupOf(endpoints, { ownNode: true });
+  const lack = await lackOf(group, finalityBlocks, clock);
+  if (lack === undefined) return;
+  const message = `the ledger endpoint ${group.label} cannot serve a mesh: ${lack.what}`;
+  throw new LedgerError("unfit-node", message, { endpoint: group.label, missing: lack.kind }, lack.cause, lack.advice);
 }
 
 async function lackOf(endpoint: Endpoint, finalityBlocks: number, clock: Clock): Promise<Lack | undefined> {
@@ -75,7 +67,7 @@ async function lackOf(endpoint: Endpoint, finalityBlocks: number, clock: Clock):
       advice: "Use a chain with EIP-2537 and EIP-7951 (Osaka or later): see docs/chains.md for public ones.",
     };
   }
-  // Not closed, since that would close the endpoint.
+  // This `LedgerSource` is never closed, because that would close the caller's endpoint.
   const source = new LedgerSource({ endpoints: [endpoint], ownNode: true, finalityBlocks });
   for (let attempt = 1; ; attempt++) {
     const lack = await lackOfState(endpoint, source);

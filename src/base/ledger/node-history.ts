@@ -1,7 +1,7 @@
 /**
- * Finds out which history a node has. Some nodes answer `eth_getLogs` for pruned blocks with an empty list (reth before
- * September 2026), so answers are compared with headers: a block whose logs bloom is not zero has at least one log.
- * Nodes drop the oldest blocks first, so the first such block of a range stands for the rest.
+ * Detects how much history a node has pruned. Some nodes answer `eth_getLogs` for pruned blocks with an empty list
+ * (reth before September 2026), so responses are compared with headers: a block with a non-zero logs bloom has at least
+ * one log. Nodes prune the oldest blocks first, so checking the first such block in a range is enough.
  */
 import { toQuantity } from "ethers";
 
@@ -10,17 +10,20 @@ import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
 import { LAG_BLOCKS, historyMissing, isHistoryMissing } from "./pruning.js";
 
-/** History that a node has to keep: the blocks since the newest snapshot, with a margin. reth with `--full` keeps 10,064. */
+/**
+ * History that a node has to keep: the blocks since the newest snapshot, with a margin. reth with `--full` keeps
+ * 10,064.
+ */
 export const NEEDED_BLOCKS = 10_000;
-/** Blocks whose events are read without a snapshot. */
+/** The number of recent blocks whose events are read directly, without a snapshot. */
 export const RECENT_BLOCKS = 8_192;
-/** Headers in which a block with logs is sought. On a public chain the first one has some. */
+/** How many headers are sampled to find a block with logs. On a public chain the first sample is enough. */
 const SAMPLES = 12;
 
 /**
  * Checks that a node serves the logs from block `from` on, by a sample of the blocks up to `to`. On a chain with few
  * transactions the sample may have no logs, and then proves nothing: readers also compare with the contracts' state.
- * @throws LedgerError `history-missing`; those of the connection
+ * @throws LedgerError `history-missing`; connection errors
  */
 export async function expectLogsServed(endpoint: Endpoint, from: number, to: number): Promise<void> {
   const block =
@@ -58,14 +61,17 @@ interface Header {
   readonly transactions?: readonly unknown[];
 }
 
-/** The chain of `swarmkeep up` returns blocks without their transactions if later ones have replaced their effect. */
+/**
+ * Whether a block must have logs. A non-zero bloom is not enough: the chain of `swarmkeep up` drops superseded
+ * transactions from old blocks but keeps their headers, so the block must also still list a transaction.
+ */
 function showsLogs(header: Header | null | undefined): boolean {
   return /^0x0*[1-9a-f]/i.test(String(header?.logsBloom)) && header?.transactions?.length !== 0;
 }
 
 /**
- * Tells data that a node has dropped from data that it has not received yet.
- * @throws LedgerError `history-missing` if the block is far below the node's head
+ * Distinguishes data that a node has pruned from data that it has not received yet.
+ * @throws LedgerError `history-missing` if the block is far below the node's newest block
  */
 export async function expectNotPruned(
   endpoint: Endpoint,
@@ -80,7 +86,7 @@ export async function expectNotPruned(
 
 export interface NodeHistory {
   readonly head: number;
-  /** First block from which on the node serves blocks and logs; not below the one that was asked for. */
+  /** The oldest block, at or after the requested block, from which the node serves blocks and logs. */
   readonly firstBlock: number;
   /** The error `history-missing` for the block that was asked for; undefined if the node has it. */
   readonly lack: LedgerError | undefined;
@@ -88,7 +94,7 @@ export interface NodeHistory {
 
 /**
  * Returns the part of the history since block `from` that a node has, by bisection.
- * @throws LedgerError those of the connection
+ * @throws LedgerError if the connection fails
  */
 export async function historyOfNode(endpoint: Endpoint, from: number): Promise<NodeHistory> {
   const head = Number(await endpoint.send("eth_blockNumber"));

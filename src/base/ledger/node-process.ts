@@ -1,4 +1,7 @@
-/** The process of a local chain node. It ends with this one, and an unexpected exit is explained from its output. */
+/**
+ * Runs a local chain node as a child process that exits with its parent. An unexpected exit is explained from the
+ * node's output.
+ */
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 
@@ -7,8 +10,10 @@ import { LedgerError } from "./errors.js";
 
 /** Number of output lines kept for error messages. */
 const KEPT_LINES = 30;
-/** Time for the last lines of a node that has exited. */
+/** How long to wait for remaining output after the node exits. */
 const LAST_LINES_MILLISECONDS = 1_000;
+/** Time for a node to exit after its signal is aborted. */
+const EXIT_MILLISECONDS = 10_000;
 
 export interface NodeProcessOptions extends Pick<SpawnOptions, "cwd" | "env"> {
   /** Name of the node in messages. */
@@ -19,6 +24,10 @@ export interface NodeProcessOptions extends Pick<SpawnOptions, "cwd" | "env"> {
   readonly ready: RegExp;
   /** Describes a failure that a line of output reports, such as "cannot listen". */
   readonly explain: (line: string) => string | undefined;
+  /** Matches a line after which the node is killed, because it no longer works but does not exit. */
+  readonly fatal?: RegExp;
+  /** Stops the node, also while it starts, and kills it if it hangs. */
+  readonly signal?: AbortSignal;
 }
 
 export interface NodeProcess {
@@ -34,7 +43,8 @@ export interface NodeProcess {
 /** @throws LedgerError `node-ended` if the node does not start, with the last lines of its output */
 export async function startNodeProcess(options: NodeProcessOptions): Promise<NodeProcess> {
   const { kind, program, words, cwd, env } = options;
-  // In its own process group, so that ^C at a terminal does not reach it: this program stops it in order.
+  options.signal?.throwIfAborted();
+  // Use a separate process group, so that Ctrl-C does not reach the node and this program can shut it down cleanly.
   const child = spawn(program, words, { cwd, env, stdio: ["ignore", "pipe", "pipe"], detached: true });
   const lines: string[] = [];
   let stopping = false;
@@ -56,6 +66,11 @@ export async function startNodeProcess(options: NodeProcessOptions): Promise<Nod
   killAtExit(child);
   const guard = stopAfterUs(child.pid);
   void ended.then(() => guard?.kill("SIGKILL"));
+  const terminate = (): void => void (child.killed || child.kill("SIGTERM"));
+  options.signal?.addEventListener("abort", () => {
+    terminate();
+    setTimeout(() => child.kill("SIGKILL"), EXIT_MILLISECONDS).unref();
+  });
 
   // The output is read continuously, so that the node never blocks on it.
   const readiness = new Promise<RegExpExecArray>((resolve) => {
@@ -63,6 +78,7 @@ export async function startNodeProcess(options: NodeProcessOptions): Promise<Nod
       createInterface({ input: stream }).on("line", (line) => {
         const match = options.ready.exec(line);
         if (match !== null) resolve(match);
+        if (options.fatal?.test(line) === true) child.kill("SIGKILL");
         if (line.trim() !== "") lines.push(line.trim().slice(0, 300));
         if (lines.length > KEPT_LINES) lines.shift();
       });
@@ -77,7 +93,7 @@ export async function startNodeProcess(options: NodeProcessOptions): Promise<Nod
     stop: async (prepare) => {
       stopping = true;
       await prepare?.();
-      child.kill("SIGTERM");
+      terminate();
       await ended;
     },
   };
@@ -89,7 +105,7 @@ export async function startNodeProcess(options: NodeProcessOptions): Promise<Nod
  */
 function stopAfterUs(pid: number | undefined): ChildProcess | undefined {
   if (pid === undefined) return undefined;
-  const script = 'read -r _; kill "$0"';
+  const script = 'read -r _; kill "$0"; kill -CONT "$0"';
   const guard = spawn("/bin/sh", ["-c", script, String(pid)], { stdio: ["pipe", "ignore", "ignore"], detached: true });
   // Without such a shell, the node is started without this protection.
   return guard.on("error", () => undefined);

@@ -13,7 +13,7 @@ export interface Takeover {
 
 export class Offices {
   #takeovers: Takeover[] = [];
-  /** Of several takeovers in one block, only the last one is a term. */
+  /** The committee in office at each block. If several take office in one block, only the last counts as a term. */
   #terms = new History<Office>();
   #droppedTerms = 0;
 
@@ -21,7 +21,7 @@ export class Offices {
     this.#add({ office, before: this.latest, blockNumber, probationHead: undefined });
   }
 
-  /** Follows the `OfficeTaken` of the same transaction. */
+  /** Puts the newest committee on probation. Called after the `OfficeTaken` event of the same transaction. */
   beginProbation(head: bigint): void {
     const takeover = this.#takeovers.pop();
     if (takeover !== undefined) this.#takeovers.push({ ...takeover, probationHead: head });
@@ -43,7 +43,7 @@ export class Offices {
     return this.#terms.values();
   }
 
-  /** Position among all terms of the mesh, from 1; 0 if it is unknown. */
+  /** Returns a committee's position among all committees that the mesh has had, from 1; 0 if it is unknown. */
   numberOf(office: Office): number {
     const index = this.all().lastIndexOf(office);
     return index < 0 ? 0 : this.#droppedTerms + index + 1;
@@ -68,7 +68,10 @@ export class Offices {
     return { takeovers, before: this.#takeovers[0]?.before, droppedTerms: this.#droppedTerms };
   }
 
-  /** Readers compare offices by identity, so each `before` is the object of the previous takeover again. */
+  /**
+   * Restores the saved state. Callers compare offices by object identity, so each `before` is relinked to the previous
+   * takeover's office.
+   */
   restore({ takeovers, before, droppedTerms }: ReturnType<Offices["save"]>): void {
     [this.#takeovers, this.#terms, this.#droppedTerms] = [[], new History(), droppedTerms];
     for (const takeover of takeovers) this.#add({ ...takeover, before: this.latest ?? before });

@@ -1,7 +1,7 @@
 /**
- * The places of a mesh: the sets of contracts that it has had, oldest first. Deployed contracts cannot be changed, so a
- * mesh gets corrected ones by moving: its swarm names the next trust anchor, and the new contracts take over
- * (docs/protocol.md, section 3.9). The mesh file always names the first anchor, from which all others are found.
+ * Tracks the contract sets ("places") that a mesh has used, oldest first. Deployed contracts are immutable, so a mesh
+ * upgrades by moving: the committee names the next trust anchor, and the new contracts take over
+ * (docs/protocol/ledger.md, section 3.9). The mesh file always names the first anchor, from which all others are found.
  */
 import { type ContractRunner, ZeroAddress } from "ethers";
 
@@ -15,7 +15,7 @@ import { newestState } from "./moves/stored-state.js";
 export type { Move, MoveEvidence, NamedSuccessor, Place, PlaceReader } from "./moves/place.js";
 
 /**
- * Shared by all parts of a process: when the mesh moves, the new place is added, and every holder of a reference uses
+ * The contract sets that a mesh has used. When the mesh moves, the new set is added, and every holder of a reference uses
  * it.
  * @example
  * ```ts
@@ -40,22 +40,22 @@ export class Places {
     return this.#all;
   }
 
-  /** The first place: devices know the mesh by these addresses. */
+  /** The original contract set. Devices identify the mesh by these addresses. */
   get first(): Place {
     return this.#all[0];
   }
 
-  /** The place for calls. */
+  /** The contract set in use, to which calls are sent. */
   get current(): Place {
     return this.#all.at(-1) ?? this.#all[0];
   }
 
-  /** The place at the end of `block`. */
+  /** Returns the contract set that was in use at the end of `block`. */
   at(block: number): Place {
     return this.#all.findLast(({ move }) => move === undefined || move.blockNumber <= block) ?? this.#all[0];
   }
 
-  /** The contract at an address, in any place. */
+  /** Returns the name of the contract at an address, searching all contract sets. */
   contractAt(address: string): ContractName | undefined {
     const wanted = address.toLowerCase();
     for (const { addresses } of this.#all) {
@@ -71,8 +71,8 @@ export class Places {
 }
 
 /**
- * Follows the successors of a mesh from the last known place.
- * @param mesh its id, `0x` and 64 digits, and its chain: a successor with other ones has its own mesh file
+ * Follows the successors of a mesh from its last known contract set.
+ * @param mesh the mesh id in hex and the chain id. A successor with different ids needs its own mesh file
  * @example
  * ```ts
  * const none = { chainId: 0n, anchor: `0x${"0".repeat(40)}`, meshId };
@@ -108,9 +108,9 @@ export async function followSuccessors(
 }
 
 /**
- * Reads the places of a mesh from one node, without proofs. Follows only successors that have the code of a known
+ * Reads a mesh's contract sets from one node, without proofs. Follows only successors that have the code of a known
  * release and the root CA's signature.
- * @param anchor the first one, from the mesh file
+ * @param anchor the original trust anchor, from the mesh file
  * @param evidence usually the mesh file
  * @throws LedgerError `unknown-release` or `move-unproven` after a move that cannot be checked
  * @throws LedgerError `no-mesh` if there is no anchor at the address, or it has not accepted its genesis
@@ -131,7 +131,7 @@ export async function placesOf(anchor: string, runner: ContractRunner, evidence?
   }
   const { chainId, salt: meshId } = await contract.eip712Domain();
   const mesh = { ...evidence, chainId, meshId };
-  const reader = placeReader({ mesh, state: newestState(provider), providers: [provider] });
+  const reader = placeReader({ mesh, state: newestState(provider), provider });
   return followSuccessors([{ addresses: first, move: undefined }], mesh, reader);
 }
 

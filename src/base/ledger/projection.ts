@@ -1,9 +1,8 @@
 /**
- * The state of a mesh, computed from its events alone: the same events in the same order give the same state, in
- * whatever batches they arrive. So it can be rebuilt from logs at any time, and all members see the same state at the
- * same block. The history of a mesh that moved to other contracts is continuous (mesh-history.ts): the genesis of new
- * contracts begins with the records that were copied to them. State that members sign about can be read as of any
- * block since the horizon of the last `prune`; informative state only as of the latest.
+ * The projection is the state of a mesh, computed from contract events alone. The same events give the same state
+ * however they are batched, so it can be rebuilt from logs and all members agree on it at each block. It continues
+ * across a move (mesh-history.ts), where the new contracts start with the copied records. State on which signatures
+ * depend can be read as of any block that `prune` has kept. Other state is available only for the latest block.
  */
 import { ZeroAddress, toBeHex } from "ethers";
 
@@ -40,7 +39,7 @@ export { batchHash, policyHash };
 export interface GenesisFacts {
   readonly meshId: string;
   readonly parameters: Parameters;
-  /** Its timestamp is `start`, the zero of all ticks. */
+  /** The block in which the mesh's genesis was accepted. Ticks are counted from its timestamp (ticks.ts). */
   readonly blockNumber: number;
 }
 
@@ -52,18 +51,20 @@ export interface Slash {
   readonly blockNumber: number;
 }
 
-/** Mask of an entry that names only a word. */
+/** An empty bit mask, for a revocation entry that specifies only a word number. */
 const ZERO_MASK = "0".repeat(64);
 
 export class Projection {
   genesis: GenesisFacts | undefined;
   successor: LedgerEventNamed<"SuccessorNamed">["args"] | undefined;
-  /** The block in which the swarm named it. */
+  /** The block in which the committee named the successor. */
   successorNamedIn: number | undefined;
   /** The newest cross-certificate of the group keys of each generation, DER in hex. */
   readonly certificates = new Map<bigint, string>();
-  /** All of them, in order. */
+  /** Every cross-certificate for each key generation, oldest first. */
   readonly certifications = new Map<bigint, readonly string[]>();
+  /** Renewals and replacements of the root, in order. The contract has not parsed their certificates. */
+  rootChanges: readonly LedgerEventNamed<"RootRenewed" | "RootReplaced">["args"][] = [];
   readonly grants = new Map<bigint, Grant>();
   readonly fleets = new Map<bigint, Fleet>();
   readonly bitmap = new RevocationBitmap();
@@ -76,12 +77,12 @@ export class Projection {
   latestHead: PostedHead | undefined;
   latestCheckpoint: PostedCheckpoint | undefined;
 
-  /** Ceremonies of recoveries by the root CA. */
+  /** The ids of the key ceremonies that the root CA started as recoveries. */
   recoveries = new Set<bigint>();
-  /** Succession of group keys, by generation. */
+  /** For each generation that a re-key created, the old group keys' signed statement on the new keys. */
   readonly successions = new Map<bigint, LedgerEventNamed<"KeysSucceeded">["args"]>();
 
-  /** Times of final blocks that the state refers to, and bytes of dealings by transaction: nodes drop both. */
+  /** Caches of block timestamps, and of dealings by transaction hash. Nodes prune both. */
   readonly times = new Map<number, number>();
   readonly dealings = new Map<string, Uint8Array>();
 
@@ -89,27 +90,32 @@ export class Projection {
   readonly #offices = new Offices();
   /** The group keys of each generation. */
   readonly #generations = new Map<bigint, Office>();
-  /** Batches of all fleets, by ascending base. */
+  /** Batches of all fleets, sorted by their first device index. */
   #batches: Batch[] = [];
   #nextIndex = new History<bigint>();
-  /** Fleets at the time when the mesh left its previous place. */
+  /** The fleets as they were just before the last move. */
   #formerFleets: ReadonlyMap<bigint, Fleet> = new Map();
-  /** By class. */
+  /** The registered feature states, keyed by their constructor. */
   readonly #parts = new Map<new () => PartState, PartState>();
   #isBegun = false;
 
-  /** Adds the state of a part. @throws RangeError after the first event, which the state would have missed */
+  /** Registers a feature's state. @throws RangeError after the first event, which that state would have missed */
   register(State: new () => PartState): this {
     if (this.#isBegun) throw new RangeError(`${State.name} has to be registered before the first event`);
     if (!this.#parts.has(State)) this.#parts.set(State, new State());
     return this;
   }
 
-  /** Returns the state of a part. @throws RangeError if it was not registered */
+  /** Returns a feature's state. @throws RangeError if it was not registered */
   stateOf<T extends PartState>(State: new () => T): T {
     const state = this.#parts.get(State);
     if (state instanceof State) return state;
     throw new RangeError(`${State.name} is not registered with this projection`);
+  }
+
+  /** Describes the first content in a feature's state that does not match its digest in the contracts. */
+  partDifference(): string | undefined {
+    return [...this.#parts.values()].map((state) => state.difference?.()).find(Boolean);
   }
 
   /** Applies the next event. */
@@ -119,9 +125,9 @@ export class Projection {
     for (const state of this.#parts.values()) state.apply(event);
   }
 
-  /** Drops the past that no member reads any more (docs/protocol.md, section 10.2). */
+  /** Discards history that no member needs any more (docs/protocol/ledger.md, section 10.2). */
   prune(horizon: Horizon): void {
-    // A ceremony is replayed with the committee and the rules of its start.
+    // Keep history back to the oldest kept ceremony, because replaying it needs the committee and rules from its start.
     const from = Math.min(horizon.block, horizon.officesFrom, pruneCeremonies(this.ceremonies, this.takeovers.at(-1)));
     for (const state of [this.#offices, this.#registries, this.attestation]) state.prune(from);
     this.slashes = this.slashes.filter(({ blockNumber }) => blockNumber > from);
@@ -140,6 +146,8 @@ export class Projection {
       successor: this.successor,
       successorNamedIn: this.successorNamedIn,
       certifications: this.certifications,
+      // Omitted while empty, so that members running older versions sign identical snapshots.
+      ...(this.rootChanges.length > 0 && { rootChanges: this.rootChanges }),
       grants: this.grants,
       fleets: this.fleets,
       ceremonies: this.ceremonies,
@@ -163,8 +171,8 @@ export class Projection {
   }
 
   /**
-   * Replaces the whole state, by default with that before the first event. States of other parts are ignored.
-   * @throws RangeError if it lacks a registered part
+   * Replaces the whole state, by default with the empty state. Saved states of unregistered features are ignored.
+   * @throws RangeError if `saved` has no state for a registered feature
    */
   restore(saved: SavedProjection = this.#empty()): void {
     for (const state of this.#parts.values()) {
@@ -181,6 +189,7 @@ export class Projection {
       this.certificates,
       new Map([...saved.certifications].map(([generation, all]) => [generation, all.at(-1) ?? ""])),
     );
+    this.rootChanges = saved.rootChanges ?? [];
     refill(this.grants, saved.grants);
     refill(this.fleets, saved.fleets);
     refill(this.ceremonies, saved.ceremonies);
@@ -209,8 +218,9 @@ export class Projection {
     switch (event.name) {
       case "GenesisAccepted": {
         const { meshId, parameters } = event.args;
-        if (this.genesis !== undefined) this.#leavePlace(block);
-        // After a move, ticks continue with the start of the previous place.
+        if (this.genesis !== undefined) this.#onMove(block);
+        // After a move, keep the block of the mesh's first genesis. Ticks are counted from it, so their numbering
+        // continues.
         this.genesis = { meshId, parameters, blockNumber: this.genesis?.blockNumber ?? block };
         return;
       }
@@ -220,20 +230,25 @@ export class Projection {
         this.certifications.set(generation, [...(this.certifications.get(generation) ?? []), certificate]);
         return;
       }
+      case "RootRenewed":
+      case "RootReplaced":
+        this.rootChanges = [...this.rootChanges, event.args];
+        return;
       case "KeysSucceeded":
         this.successions.set(event.args.generation, event.args);
         return;
       case "RecoveryStarted":
         this.recoveries.add(event.args.ceremony);
         return;
+      case "RootReplacementRequested":
+      case "RootReplacementCancelled":
       case "RecoveryRequested":
       case "RecoveryCancelled":
       case "CompromiseDeclared":
       case "RecoveryBegun":
-        // Users of this state read the contract; members follow the ceremony.
-        return;
       case "RekeyStarted":
-        // The ceremony's own events contain everything that follows.
+        // These events are not tracked. Callers read that state from the contract, and members follow the ceremony's
+        // own events.
         return;
       case "SuccessorNamed":
         this.successor = event.args;
@@ -250,7 +265,7 @@ export class Projection {
         this.grants.set(event.args.grantId, event.args);
         return;
       case "GrantAdopted":
-        // As granted; the remaining budget is kept by the contract.
+        // Keep the originally granted amounts. Only the contract tracks the remaining budget.
         return this.#setRegistrar(event.args.grantId, event.args.registrar);
       case "GrantCancelled":
         return this.#setRegistrar(event.args.grantId, ZeroAddress);
@@ -303,14 +318,14 @@ export class Projection {
   }
 
   /**
-   * How a committee took office: the previous committee, the block, and the number of the head that ends its probation.
-   * Undefined for committees without probation: the first one, and one to which office returned.
+   * Returns how a committee took office: its predecessor, the block, and the head that ends its probation. That head is
+   * undefined for the first committee and for a reinstated committee, which have no probation.
    */
   takeoverOf(office: Office): Takeover | undefined {
     return this.#offices.takeovers.findLast((takeover) => takeover.office === office);
   }
 
-  /** Position of a committee among all that took office, from 1, including dropped ones. */
+  /** Returns a committee's position among all committees, counting from 1 and including pruned committees. */
   termOf(office: Office): number {
     return this.#offices.numberOf(office);
   }
@@ -319,7 +334,7 @@ export class Projection {
     return this.#offices.takeovers;
   }
 
-  /** The committees that took office and were not dropped, in order. */
+  /** Returns the committees that have not been pruned, oldest first. */
   offices(): readonly Office[] {
     return this.#offices.all();
   }
@@ -358,8 +373,9 @@ export class Projection {
   }
 
   /**
-   * Reason why a candidate has no weight; undefined if it has one (`Rotation.currentWeightOf`).
-   * @param block at whose end; the latest state if not given
+   * Returns why a candidate has no weight in the committee draw, or undefined if it is eligible
+   * (`Rotation.currentWeightOf`).
+   * @param block evaluates the state at the end of this block; by default the latest state
    */
   barOf({ account, state, jailedUntil, stake, operator }: Member, block?: number): string | undefined {
     if (state === "admitted") return "it was admitted but had not registered";
@@ -407,17 +423,19 @@ export class Projection {
   }
 
   /**
-   * Whether an urgent head is due: the effective list or the number of allocated indexes differs between two blocks.
+   * Whether an urgent head is due: the set of revoked or held devices, or the number of allocated indexes, differs
+   * between two blocks.
    */
   listDiffers(fromBlock: number, toBlock: number): boolean {
     return this.nextIndexAt(fromBlock) !== this.nextIndexAt(toBlock) || this.bitmap.differs(fromBlock, toBlock);
   }
 
   /**
-   * Called when the mesh moves to other contracts, whose earlier events follow. Records that are copied start empty;
-   * records that are not copied, or that are read from the previous contracts, are kept.
+   * Prepares for a move, before the new contracts' events are applied. Clears the state that those events will supply
+   * again, such as the candidates and fleets. Keeps the state that a move does not copy, or that is still read from the
+   * old contracts.
    */
-  #leavePlace(block: number): void {
+  #onMove(block: number): void {
     this.successor = undefined;
     this.successorNamedIn = undefined;
     this.#registries.begin(block);
@@ -426,10 +444,10 @@ export class Projection {
     this.#batches = [];
     const words = this.bitmap.touchedWords().map((word) => toBeHex(word, 4).slice(2) + ZERO_MASK);
     this.bitmap.change(block, `0x${words.join("")}`, () => ({ revoked: 0n, held: 0n }));
-    for (const state of this.#parts.values()) state.leavePlace?.();
-    this.rotation.leavePlace(this.office?.epoch ?? 0n);
-    this.measurement.leavePlace();
-    this.rewards.leavePlace();
+    for (const state of this.#parts.values()) state.onMove?.();
+    this.rotation.onMove(this.office?.epoch ?? 0n);
+    this.measurement.onMove();
+    this.rewards.onMove();
     abandonCeremonies(this.ceremonies);
   }
 

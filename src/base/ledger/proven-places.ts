@@ -1,9 +1,7 @@
 /**
- * Follows the places of a mesh with a state proof for each step, so that an endpoint cannot redirect a member to other
+ * Follows a mesh's moves with a state proof for each step, so that an endpoint cannot redirect a member to other
  * contracts.
  */
-import type { Provider } from "ethers";
-
 import type { MeshAddresses } from "./contracts.js";
 import { type FollowedMesh, type Reading, placeReader } from "./moves/place-reader.js";
 import { type StoredState, storedAddresses } from "./moves/stored-state.js";
@@ -20,7 +18,7 @@ function provenState(source: LedgerSource, block: VerifiedHeader): StoredState {
 }
 
 /**
- * Returns the same as `addressesAt`, without trust in the endpoint.
+ * Reads the addresses of a mesh's contracts from its anchor, with storage proofs, so the endpoint need not be trusted.
  * @throws LedgerError `no-mesh` if there is no anchor at the address, or it has not accepted its genesis
  */
 export async function provenAddresses(
@@ -31,7 +29,10 @@ export async function provenAddresses(
   return storedAddresses(provenState(source, block), anchor);
 }
 
-/** @param known the places found earlier */
+/**
+ * Returns all contract sets that the mesh has used up to the given block.
+ * @param known the sets found earlier; the search continues from the last one
+ */
 export async function provenPlaces(
   known: readonly [Place, ...Place[]],
   mesh: FollowedMesh,
@@ -42,6 +43,5 @@ export async function provenPlaces(
 }
 
 export function provenReading(mesh: FollowedMesh, source: LedgerSource, block: VerifiedHeader): Reading {
-  const providers = source.endpoints.map(({ provider }): Provider => provider) as [Provider, ...Provider[]];
-  return { mesh, state: provenState(source, block), providers };
+  return { mesh, state: provenState(source, block), provider: source.endpoint.provider };
 }

@@ -1,15 +1,15 @@
 /**
- * Storage of one contract from the nodes of earlier proofs. A node is named by its hash, so it is valid at any block whose
- * root leads to it, and a word that is read from them is proven like one from an endpoint. After a change only the nodes on
- * the path to the changed word are unknown.
+ * Caches the trie nodes from a contract's storage proofs. Trie nodes are addressed by hash, so a cached node is valid
+ * under any root that leads to it, and values read from the cache are still proven. After a storage change, only the
+ * path to the changed word must be fetched.
  */
 import { BoundedMap } from "../collections/bounded-map.js";
 import { knownStorage } from "./state-proof.js";
 import type { TrieNode } from "./trie-proof.js";
 
-/** The revocation list of a million devices with 1 % revoked has some 5,000 nodes. */
+/** Cache capacity. The revocation list for a million devices, 1 % of them revoked, has about 5,000 trie nodes. */
 const NODES = 8_192;
-/** Requests use the newest final block, or one that was so a moment ago. */
+/** Few roots are needed, because requests use only the most recent finalised blocks. */
 const ROOTS = 8;
 
 export class ProvenStorage {
@@ -23,7 +23,7 @@ export class ProvenStorage {
     this.#roots.set(stateRoot + address, storageRoot);
   }
 
-  /** Returns whether nodes that are not needed yet are worth proving: the block's root is known, and they displace none. */
+  /** Whether prefetching trie nodes is worthwhile: the block's storage root is known, and the cache has room. */
   wantsNodes(stateRoot: string, address: string): boolean {
     return this.#roots.has(stateRoot + address) && this.nodes.size < NODES;
   }

@@ -1,18 +1,23 @@
 /**
- * Recognises the answers of nodes that have dropped old blocks, receipts or indexes (EIP-4444). geth, reth, Nethermind
- * and Besu answer with the code 4444 of the execution APIs; their older versions and providers have other words.
+ * Recognises errors from nodes that have pruned old blocks, receipts or indexes (EIP-4444). geth, reth, Nethermind and
+ * Besu return the standard code 4444. Their older versions and hosted providers are recognised by the error message.
  */
 import { LedgerError } from "./errors.js";
 
 const PRUNED_HISTORY = 4444;
-/** Nethermind before 1.39 says "Receipt not available for From block"; Erigon and providers say the rest. */
+/**
+ * Messages that report pruning. Nethermind before 1.39 says "Receipt not available for From block". The other patterns
+ * come from Erigon and hosted providers.
+ */
 const PRUNED =
   /pruned history|history (has been|is|was) pruned|receipts? (\w+ ){0,4}(not available|unavailable|pruned)|due to pruning|data before \S+ is not available/i;
-/** Words of Besu, Erigon and geth for a block that is pruned, and also for one that has not arrived. */
+/** Messages that Besu, Erigon and geth use both for a pruned block and for a block that has not arrived yet. */
 const NOT_FOUND = /(block|header) not found|unknown block|failed to get logs for block/i;
-/** Methods that read history, and not state: nodes drop state much earlier, and say "pruned" of it too. */
+/** Methods that read history rather than state. Nodes drop state much earlier, and also report that as "pruned". */
 const READS_HISTORY = /^eth_get(Logs|Block(By|Receipts)|Header|Transaction(By|Receipt))/;
-/** Blocks by which the servers behind one address may differ. A block further below the head has not just arrived. */
+/**
+ * How many blocks the nodes behind one load balancer may differ by. Lag cannot explain a missing block older than this.
+ */
 export const LAG_BLOCKS = 64;
 
 /** Returns whether a JSON-RPC error reports pruned history; "perhaps" if that depends on the age of the block. */
@@ -28,7 +33,7 @@ export function blockAskedFor([first]: readonly unknown[]): number | undefined {
   return typeof block === "string" && /^0x[0-9a-f]{1,13}$/i.test(block) ? Number(block) : undefined;
 }
 
-/** @param evidence the behaviour of the node that shows the lack */
+/** Creates the `history-missing` error. @param evidence the node's behaviour that shows that the history is missing */
 export function historyMissing(
   { label }: { readonly label: string },
   block: number | undefined,

@@ -1,9 +1,9 @@
-/** The candidates of each registry that a mesh has had, as of any block. */
+/** Tracks the validator candidates as of any block. Each move to new contracts starts a new registry. */
 import type { LedgerEvent } from "./events.js";
 import { History } from "./history.js";
 import { type Member, memberAfter, newMember } from "./members.js";
 
-/** By account in lower case, in the order of admission. */
+/** Each candidate's history, by lower-case account, in order of admission. */
 type Registry = Map<string, History<Member>>;
 
 export class Registries {
@@ -42,7 +42,10 @@ export class Registries {
     );
   }
 
-  /** Drops states that were replaced by the end of `block`, except the last one with each TLS key. */
+  /**
+   * Drops the candidates' states that were replaced by the end of `block`. The last state with each TLS key stays, so
+   * that a validator's former pins remain known.
+   */
   prune(block: number): void {
     const isLastOfKey = ({ contact }: Member, next: Member): boolean =>
       contact !== undefined && contact.tlsPin !== next.contact?.tlsPin;

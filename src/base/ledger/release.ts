@@ -17,16 +17,21 @@ export interface ReleaseRules {
   /** The statement that requests keys of the next generation. */
   readonly rekey: "Rekey" | "RekeyAfter";
   /**
-   * Whether a mesh that moves to these contracts keeps exiting members in office, late jail terms, and holds and
-   * restrictions of shard maps that are missing at the move, and whether devices that were not copied are revoked.
+   * Whether a move to this release accounts for changes made at the old contracts after their data was copied. Members
+   * that have begun to exit stay in office. New jail terms, holds and shard map restrictions are copied too. Devices
+   * that were registered too late to be copied are revoked.
    */
   readonly copiesLateRecords: boolean;
   /** Whether grants can be cancelled, fleets transferred and validators removed. */
   readonly hasRemedies: boolean;
-  /** Whether the committee can replace a naming. */
+  /** Whether the committee can replace a successor that it has already named. */
   readonly namesAgain: boolean;
-  /** Whether the anchor keeps the root CA's signature, demands it of a successor, and lets a naming end. */
+  /**
+   * Whether the anchor stores the root CA's signature, requires it from a successor, and lets a pending move expire.
+   */
   readonly guardsMoves: boolean;
+  /** Whether the root can be renewed and replaced. */
+  readonly changesRoot: boolean;
   /** Number of indexes that a batch of `count` devices takes from a grant with `remaining` left. */
   charge(count: bigint, remaining: bigint): bigint;
 }
@@ -48,6 +53,7 @@ const FIRST: ReleaseRules = {
   hasRemedies: false,
   namesAgain: false,
   guardsMoves: false,
+  changesRoot: false,
   charge: chargeDevices,
 };
 const SECOND: ReleaseRules = {
@@ -63,10 +69,10 @@ export const RELEASES: Readonly<Record<Release, ReleaseRules>> = {
   1: FIRST,
   2: SECOND,
   3: THIRD,
-  4: { ...THIRD, guardsMoves: true },
+  4: { ...THIRD, guardsMoves: true, changesRoot: true },
 };
 
-/** Limit of one grant from release 3 on (`MAXIMUM_BATCHES` of contracts/FleetRegistry.sol). */
+/** Maximum batches per grant since release 3 (`MAXIMUM_BATCHES` in contracts/FleetRegistry.sol). */
 export const MAXIMUM_BATCHES = 16_384;
 
 /** Describes how batches use up a grant at the contracts of a release. */
@@ -77,7 +83,7 @@ export const GRANT_COUNTING: Readonly<Record<Release, string>> = {
   4: `each device counts once, in up to ${MAXIMUM_BATCHES} batches`,
 };
 
-/** Selector of the getter of later anchors. Release 1 has none. */
+/** The selector of the anchor's `release()` getter, which release 1 does not have. */
 const SELECTOR = id("release()").slice(0, 10);
 
 /**
@@ -87,8 +93,8 @@ const SELECTOR = id("release()").slice(0, 10);
 export async function releaseOf(anchor: string, provider: Provider): Promise<Release> {
   const code = await provider.getCode(anchor);
   if (code === "0x") throw new LedgerError("no-mesh", `there is no trust anchor at ${anchor}`, { anchor });
-  // Read from the code, since nodes report a call that reverts without data in many ways, some of which look like an
-  // error of the node.
+  // Look for the selector in the bytecode instead of calling it. Nodes report an empty revert in many ways, some of
+  // which look like node failures.
   if (!code.includes(SELECTOR.slice(2))) return 1;
   const answer = await provider.call({ to: anchor, data: SELECTOR });
   const [found] = AbiCoder.defaultAbiCoder().decode(["uint256"], answer) as unknown as [bigint];

@@ -1,4 +1,4 @@
-/** Converts a contract's custom error to the sentence in its source, with the values of the arguments. */
+/** Converts a contract's custom error to a readable message: its NatSpec notice, with the argument values filled in. */
 import { AbiCoder, type ErrorDescription, Interface, ZeroAddress } from "ethers";
 
 import { when } from "../statements/time.js";
@@ -61,7 +61,7 @@ const EARLIEST_TIME = 1_000_000_000;
 /** Returns, for example, "grp:x lies in none of the grant's scopes (ScopeNotGranted)". */
 function describe({ name, signature }: ErrorDescription, args: Readonly<Record<string, unknown>>): string {
   const shown = (argument: string): string => {
-    // Errors about one of several fields name it in another argument.
+    // If the argument is called `value`, the argument `field` says what it represents.
     const isTime = TIMES.has(argument === "value" ? args["field"] : argument);
     const value = Number(args[argument]);
     return isTime && value >= EARLIEST_TIME ? when(value) : String(args[argument]);
@@ -77,7 +77,7 @@ function describe({ name, signature }: ErrorDescription, args: Readonly<Record<s
     return word === undefined ? shown(argument) : JSON.stringify(word);
   };
   const sentence = notice.replace(/`(\w+)`/g, (_, argument: string) => valueOf(argument)).replace(/\.$/, "");
-  // Arguments that the sentence does not contain.
+  // If the notice mentions no arguments, append them all.
   const said = argumentsOf(notice);
   const rest = said.length > 0 ? [] : Object.keys(args).map((argument) => `${argument} ${shown(argument)}`);
   return `${sentence.replace(/[{}]/g, "")} (${rest.length === 0 ? name : `${name}: ${rest.join(", ")}`})`;

@@ -1,6 +1,7 @@
 /**
- * Proves words of the revocation list, of which nearly each certificate needs another. Callers wait for the request that is
- * under way, since it often has their nodes too. So a crowd of devices leaves the node to heads and ceremonies.
+ * Fetches storage proofs for words of the revocation list. Almost every certificate request needs a different word.
+ * Callers first wait for the request in flight, which often returns the trie nodes that they need. This keeps a burst
+ * of devices from overloading the ledger node, which heads and ceremonies also need.
  */
 import { pause } from "../runtime/clock.js";
 import type { RevocationWord } from "./bitmap.js";
@@ -10,8 +11,8 @@ import type { VerifiedHeader } from "./state-proof.js";
 import { REVOCATION_SLOTS } from "./storage-layout.js";
 
 /**
- * Words that are proven together once one of them lacks nodes. A million devices then take 123 requests instead of 3,907,
- * for each of which a development chain builds the whole trie.
+ * How many adjacent words are proven together on a cache miss. A million devices then need 123 requests instead of
+ * 3,907. That matters most on a development chain, which rebuilds the whole trie for each request.
  */
 const GROUP = 32;
 /** A caller that has waited for this long sends its own request: the delays of a slow endpoint must not add up. */
@@ -24,7 +25,7 @@ export class RevocationProofs {
   readonly #source: Pick<LedgerSource, "storage">;
   readonly #wait: typeof pause;
   readonly #known = new ProvenStorage();
-  /** The newest request, until it ends. */
+  /** The most recent request, while it is in flight. */
   #request: { readonly stateRoot: string; readonly answer: Promise<unknown> } | undefined;
 
   constructor(source: Pick<LedgerSource, "storage">, wait = pause) {
@@ -32,7 +33,11 @@ export class RevocationProofs {
     this.#wait = wait;
   }
 
-  /** @param address of the list at the block. @throws LedgerError, also that of another caller at the same block */
+  /**
+   * Returns the proven words.
+   * @param address the RevocationList's address at that block
+   * @throws LedgerError, possibly from another caller's request for the same block
+   */
   async words(address: string, words: readonly number[], block: VerifiedHeader): Promise<readonly RevocationWord[]> {
     const slots = words.flatMap(slotsOf);
     const values = this.#known.read(block.stateRoot, address, slots) ?? (await this.#inTurn(address, words, block));
@@ -57,7 +62,7 @@ export class RevocationProofs {
     }
   }
 
-  /** Returns the values of the words, followed by those of their neighbours. */
+  /** Fetches the values of the requested bitmap words, followed by any neighbouring words fetched with them. */
   #ask(address: string, words: readonly number[], block: VerifiedHeader): Promise<readonly bigint[]> {
     const { stateRoot } = block;
     const isGrouped = this.#request === undefined && this.#known.wantsNodes(stateRoot, address);

@@ -1,6 +1,6 @@
 /**
- * The reward pool, computed from its events: payments, earnings and unclaimed amounts (docs/protocol.md, section 15).
- * All amounts are wei.
+ * The reward pool, computed from its events: payments, earnings and unclaimed amounts (docs/protocol/committee.md,
+ * section 15). All amounts are wei.
  */
 import { keepLast } from "../collections/maps.js";
 import type { LedgerEvent } from "./events.js";
@@ -76,8 +76,8 @@ export class RewardProjection {
     }
   }
 
-  /** Called when the mesh moves to other contracts: the rest of the pool stays there. */
-  leavePlace(): void {
+  /** Called when the mesh moves. Unallotted funds stay in the old contract. */
+  onMove(): void {
     this.unallotted = 0n;
   }
 

@@ -1,6 +1,6 @@
 /**
- * The rotation, computed from its events: weights of the candidates, the current rotation, and the chain of beacons.
- * The frozen weights of a rotation are kept, so that its draw can be replayed.
+ * Tracks committee rotation from contract events: candidate weights, the current rotation, and the chain of random
+ * beacons. Each rotation keeps the weights that were frozen for it, so that its draw can be replayed.
  */
 import { refill } from "../collections/maps.js";
 import type { WeightInputs } from "../statements/weight.js";
@@ -13,11 +13,11 @@ export interface Turn {
   readonly prevrandao: string;
   readonly seats: number;
   readonly candidates: number;
-  /** Weights by rank, as frozen. */
+  /** The candidates' weights when they were frozen for the draw, by registry index. */
   readonly weights: readonly number[];
-  /** Inputs of each weight, by rank. */
+  /** The stake, quality and reputation behind each weight, by registry index. */
   readonly weighedBy: readonly (WeightInputs | undefined)[];
-  /** Block of the freeze, and block of the beacon. */
+  /** The block in which the weights were frozen. */
   readonly frozenIn: number;
   readonly beacon: Beacon | undefined;
 }
@@ -26,19 +26,20 @@ export interface Beacon {
   readonly epoch: bigint;
   readonly value: string;
   readonly previous: string;
-  /** The swarm's signature in EIP-2537 encoding, as eight words. */
+  /** The committee's signature in EIP-2537 encoding, as eight words. */
   readonly signature: Readonly<Record<string, bigint>>;
   readonly postedIn: number;
 }
 
 export class RotationProjection {
-  /** By the epoch of the drawn committee. */
+  /** The rotations, keyed by the epoch of the drawn committee. */
   readonly turns = new Map<bigint, Turn>();
-  /** Seats of committees from the next freeze on; undefined for the number of the genesis. */
+  /** The committee size for the next draw onwards. Undefined means the size set in the genesis. */
   seats: number | undefined;
   latest: Turn | undefined;
   /**
-   * The previous beacon for the next one; undefined for the mesh id, before the first beacon of a Rotation contract.
+   * The value that the next beacon chains from. Undefined before a Rotation contract's first beacon, which uses the
+   * mesh id.
    */
   lastBeacon: string | undefined;
   /** Block from which draws exclude candidates that lack a required attestation. It outlasts moves. */
@@ -47,7 +48,10 @@ export class RotationProjection {
   #weighedBy: (WeightInputs | undefined)[] = [];
   readonly #inputsOf: (rank: number, account: string) => WeightInputs;
 
-  /** @param inputsOf returns the inputs of `refresh` for a candidate, as of the event that is being applied */
+  /**
+   * @param inputsOf returns the stake, quality and reputation of the candidate at registry index `rank`, as of the
+   *   event that is being applied
+   */
   constructor(inputsOf: (rank: number, account: string) => WeightInputs) {
     this.#inputsOf = inputsOf;
   }
@@ -96,11 +100,8 @@ export class RotationProjection {
     }
   }
 
-  /**
-   * Called when the mesh moves to other contracts. A rotation beyond `epoch`, that of the committee in office, is
-   * abandoned.
-   */
-  leavePlace(epoch: bigint): void {
+  /** Called when the mesh moves. Abandons any rotation after `epoch`, which is the current committee's epoch. */
+  onMove(epoch: bigint): void {
     for (const led of this.turns.keys()) if (led > epoch) this.turns.delete(led);
     this.seats = undefined;
     this.latest = undefined;
@@ -109,7 +110,7 @@ export class RotationProjection {
     this.#weighedBy.length = 0;
   }
 
-  /** Keeps the newest rotation, and those from `epoch` on, that of the committee in office. */
+  /** Keeps the newest rotation, and all rotations from the current committee's `epoch` on. */
   prune(epoch: bigint): void {
     for (const [led, turn] of this.turns) if (led < epoch && turn !== this.latest) this.turns.delete(led);
   }

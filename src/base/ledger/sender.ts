@@ -4,18 +4,21 @@
  */
 import { Transaction, getAddress, type TransactionRequest } from "ethers";
 
+import * as v from "../encoding/schema.js";
 import type { Account } from "./account.js";
 import { during } from "../runtime/activity.js";
 import { WorkQueue } from "../runtime/work-queue.js";
+import { QUANTITY, readAnswer } from "./answers.js";
 import type { Endpoint } from "./endpoint.js";
 import { SwarmkeepError } from "../statements/errors.js";
-import { LedgerError, isPassing } from "./errors.js";
+import { LedgerError, isTransientLedgerError } from "./errors.js";
 import { HeadSignal } from "./heads.js";
 import { revertError } from "./reverts.js";
 import { hexNumber } from "./source.js";
 import type { Allowance, Ration } from "./spending/allowance.js";
+import { ALREADY_KNOWN, NO_FUNDS, WRONG_NONCE } from "./refusal-words.js";
 
-/** EIP-7825: gas limit of a transaction, unless new state is counted separately. */
+/** The gas limit of one transaction (EIP-7825). Chains with the Amsterdam fork allow more: see `#mostGas`. */
 const MAXIMUM_GAS = 1n << 24n;
 const TRANSFER_GAS = 21_000n;
 /** Nodes require a fee that is 10% higher to replace a transaction; 12.5% satisfies that after rounding. */
@@ -24,7 +27,7 @@ const bumped = (fee: bigint): bigint => fee + fee / 8n + 1n;
 export interface SenderOptions {
   readonly endpoint: Endpoint;
   readonly wallet: Account;
-  /** The limits of a daemon. A command has none: its user has asked for each transaction. */
+  /** A daemon's spending limits. CLI commands have none, because the user requests each transaction. */
   readonly allowance?: Allowance | undefined;
   /** Maximum fee per gas in wei, default 500 gwei. */
   readonly maximumFeePerGas?: bigint | undefined;
@@ -66,6 +69,13 @@ interface Sent {
   readonly ration?: Ration | undefined;
 }
 
+const RECEIPT = v.object({
+  status: v.optional(v.unknown()),
+  blockNumber: v.nullish(QUANTITY),
+  gasUsed: v.nullish(QUANTITY, 0),
+  contractAddress: v.nullish(v.string()),
+});
+
 export class TransactionSender {
   readonly address: string;
   readonly #endpoint: Endpoint;
@@ -78,7 +88,7 @@ export class TransactionSender {
   /** Broadcasts are sequential, so that nonces are assigned in order. */
   readonly #broadcasts = new WorkQueue();
   /** Nonces below this are in mined blocks. */
-  #settled = 0;
+  #minedNonces = 0;
   /** Nonces of pending transactions, which are repeated until they are mined. */
   readonly #underWay = new Set<number>();
   /** Last fees offered for stuck nonces of an earlier process. */
@@ -109,7 +119,7 @@ export class TransactionSender {
         throw error;
       });
     try {
-      return await during(`waiting for the transaction to ${call.action}`, () => this.#settle(call, first));
+      return await during(`waiting for the transaction to ${call.action}`, () => this.#waitUntilMined(call, first));
     } finally {
       this.#underWay.delete(Number(first.request.nonce));
     }
@@ -131,16 +141,16 @@ export class TransactionSender {
     await this.#allowance?.expectAllowed(call, this.#endpoint);
     const gasLimit = await this.#estimate(call);
     const fees = await this.#fees();
-    // Attempts that the account cannot pay would use up the allowed number of stakes.
+    // Check the balance first, because a failed attempt would still count against the limit on stake payments.
     if (this.#allowance !== undefined && value > 0n) {
       const balance = BigInt(String(await this.#endpoint.send("eth_getBalance", [this.address, "latest"])));
       if (balance < value + gasLimit * fees.maxFeePerGas) throw this.#noFunds(call.action, undefined);
     }
     for (;;) {
       const pending = Number(await this.#endpoint.send("eth_getTransactionCount", [this.address, "pending"]));
-      // A nonce that no call waits for and that the node does not know is free, also below others: its transaction was
-      // lost, and all later ones would wait for it.
-      let nonce = Math.max(pending, this.#settled);
+      // Take the lowest nonce that is neither known to the node nor in flight. This fills the gap left by a lost
+      // transaction, which would block all later transactions.
+      let nonce = Math.max(pending, this.#minedNonces);
       while (this.#underWay.has(nonce)) nonce++;
       const request = { to, data, value, gasLimit, nonce, chainId: this.#endpoint.chainId, type: 2 };
       const sent: Sent = { request, fees, hashes: [], ration: call.ration };
@@ -150,7 +160,7 @@ export class TransactionSender {
         // Another program used the account, or a restarted node lost its pending transactions: use the nonce that the
         // node reports.
         if (!isNonceError(error)) throw error;
-        this.#settled = 0;
+        this.#minedNonces = 0;
         this.#underWay.clear();
         const now = Number(await this.#endpoint.send("eth_getTransactionCount", [this.address, "pending"]));
         if (now === nonce) throw error;
@@ -162,13 +172,13 @@ export class TransactionSender {
   }
 
   /** Waits until one of the transaction's versions is mined, and replaces it with a higher fee from time to time. */
-  async #settle(call: Call, first: Sent): Promise<Receipt> {
+  async #waitUntilMined(call: Call, first: Sent): Promise<Receipt> {
     let sent = first;
     let replaceAt = performance.now() + this.#replaceAfterMs;
     let isTaken = false;
     for (;;) {
       const receipt = await this.#receiptOf(sent, call.action).catch((error: unknown) => {
-        if (isPassing(error)) return undefined;
+        if (isTransientLedgerError(error)) return undefined;
         throw error;
       });
       if (receipt !== undefined) return receipt;
@@ -182,11 +192,12 @@ export class TransactionSender {
         );
       }
       if (performance.now() >= replaceAt) {
-        const place = await this.#broadcasts.run(() => this.#placeOf(Number(sent.request.nonce)));
-        if (place === "next") sent = await this.#broadcasts.run(() => this.#replace(sent, call.action));
-        // Behind a load balancer, one node may know the block while another does not have the receipt yet.
-        if (place === "taken" && isTaken) throw superseded(sent, call.action);
-        isTaken = place === "taken";
+        const position = await this.#broadcasts.run(() => this.#queuePosition(Number(sent.request.nonce)));
+        if (position === "next") sent = await this.#broadcasts.run(() => this.#replace(sent, call.action));
+        // Conclude that another transaction has used this nonce only after seeing it twice in a row without a receipt.
+        // Behind a load balancer, one node may have our transaction's block before another has its receipt.
+        if (position === "taken" && isTaken) throw superseded(sent, call.action);
+        isTaken = position === "taken";
         replaceAt = performance.now() + this.#replaceAfterMs;
       }
       await this.#nextLook(replaceAt - performance.now(), call.signal);
@@ -194,11 +205,11 @@ export class TransactionSender {
   }
 
   /**
-   * Position of a pending transaction in the queue: a higher fee helps only the `next` one. Stuck transactions of an
-   * earlier process block all later ones, so each is replaced with an empty one; if their effect is still needed, it is
-   * requested again.
+   * Returns a pending transaction's position in the account's queue. A higher fee helps only if it is `next`. Also
+   * cancels stuck transactions from an earlier process, which would block the queue. Callers send those again if they
+   * are still needed.
    */
-  async #placeOf(nonce: number): Promise<"next" | "later" | "taken"> {
+  async #queuePosition(nonce: number): Promise<"next" | "later" | "taken"> {
     const next = await this.#endpoint
       .send("eth_getTransactionCount", [this.address, "latest"])
       .then(Number, () => nonce);
@@ -208,7 +219,10 @@ export class TransactionSender {
     return next === nonce ? "next" : next < nonce ? "later" : "taken";
   }
 
-  /** The fee of the stuck transaction is unknown, so it is raised until the node accepts the replacement. */
+  /**
+   * Replaces a stuck transaction with an empty transfer. Its fee is unknown, so the offer is raised until the node
+   * accepts it.
+   */
   async #cancel(nonce: number): Promise<void> {
     const request = {
       to: this.address,
@@ -260,7 +274,7 @@ export class TransactionSender {
     return sent;
   }
 
-  /** Every transaction leaves the process here. */
+  /** Signs a transaction, charges it to the spending limits and sends it. All transactions go through this method. */
   async #broadcast(sent: Sent, action: string, isReplacement = false): Promise<void> {
     const raw = await this.#wallet.signTransaction({ ...sent.request, ...sent.fees });
     const transaction = Transaction.from(raw);
@@ -271,10 +285,9 @@ export class TransactionSender {
     } catch (error) {
       const { said, data } = rpcError(error);
       if (said === undefined) throw error;
+      if (NO_FUNDS.test(said)) throw this.#noFunds(action, error);
       // Development nodes execute at once and answer with the revert, although the transaction is mined.
-      if (/already known|already imported/i.test(said)) return;
-      if (/insufficient funds|enough funds/i.test(said)) throw this.#noFunds(action, error);
-      if (data === undefined) throw error;
+      if (data === undefined && !ALREADY_KNOWN.test(said)) throw error;
     }
     if (!sent.hashes.includes(hash)) sent.hashes.push(hash);
   }
@@ -283,14 +296,14 @@ export class TransactionSender {
     for (const hash of sent.hashes) {
       const answer = await this.#endpoint.send("eth_getTransactionReceipt", [hash]);
       if (typeof answer !== "object" || answer === null) continue;
-      const { status, blockNumber, gasUsed, contractAddress } = answer as Record<string, string>;
+      const { status, blockNumber, gasUsed, contractAddress } = readAnswer(RECEIPT, answer, this.#endpoint.label);
       const receipt = {
         transactionHash: hash,
         blockNumber: Number(blockNumber),
-        gasUsed: BigInt(gasUsed ?? 0),
+        gasUsed,
         ...(contractAddress ? { created: getAddress(contractAddress) } : {}),
       };
-      this.#settled = Math.max(this.#settled, Number(sent.request.nonce) + 1);
+      this.#minedNonces = Math.max(this.#minedNonces, Number(sent.request.nonce) + 1);
       if (status === "0x1") return receipt;
       throw await this.#whyReverted(sent, receipt, action);
     }
@@ -321,7 +334,7 @@ export class TransactionSender {
     } catch (error) {
       const { said, data } = rpcError(error);
       if (said === undefined) throw error;
-      if (data === undefined && /insufficient funds|enough funds/i.test(said)) throw this.#noFunds(call.action, error);
+      if (data === undefined && NO_FUNDS.test(said)) throw this.#noFunds(call.action, error);
       if (data === undefined && !/revert/i.test(said)) throw error;
       throw revertError(data, call.action, error);
     }
@@ -334,11 +347,11 @@ export class TransactionSender {
   }
 
   /**
-   * Since Amsterdam, whose headers contain the slot number, gas for new state counts only towards the block's limit
-   * (EIP-8037).
+   * Returns the most gas that a transaction may have. Since the Amsterdam fork, gas for new state is exempt from
+   * `MAXIMUM_GAS`, so the block's limit applies (EIP-8037). That fork is recognised by the header field `slotNumber`.
    */
   async #mostGas(): Promise<bigint> {
-    const block = (await this.#endpoint.send("eth_getBlockByNumber", ["latest", false])) as Record<string, unknown>;
+    const block = v.fieldsOf(await this.#endpoint.send("eth_getBlockByNumber", ["latest", false]));
     return typeof block["slotNumber"] === "string" ? BigInt(String(block["gasLimit"])) : MAXIMUM_GAS;
   }
 
@@ -348,8 +361,11 @@ export class TransactionSender {
       this.#endpoint.send("eth_getBlockByNumber", ["latest", false]),
       this.#endpoint.send("eth_maxPriorityFeePerGas").catch(() => "0x3b9aca00"),
     ]);
-    const { baseFeePerGas = "0x0" } = (block ?? {}) as { baseFeePerGas?: string };
-    const baseFee = BigInt(baseFeePerGas);
+    const { baseFeePerGas: baseFee } = readAnswer(
+      v.object({ baseFeePerGas: v.optional(QUANTITY, 0) }),
+      block ?? {},
+      this.#endpoint.label,
+    );
     if (baseFee > this.#maximumFee) {
       const message = `the ledger's base fee of ${baseFee} wei per gas is above the limit of ${this.#maximumFee}`;
       const advice = "Wait until the fee falls. `swarmkeep validator init --max-fee` raises the limit of a validator.";
@@ -400,7 +416,7 @@ function rpcError(error: unknown): { said: string | undefined; data: string | un
 }
 
 function isNonceError(error: unknown): boolean {
-  return /nonce.{0,20}too (low|high)|invalid nonce/i.test(rpcError(error).said ?? "");
+  return WRONG_NONCE.test(rpcError(error).said ?? "");
 }
 
 function hexBig(value: bigint): string {

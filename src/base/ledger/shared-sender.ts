@@ -1,6 +1,6 @@
 /**
- * Sends transactions of an account that several processes of one machine use. They take turns, each until its
- * transaction is mined: otherwise two would choose the same nonce, and one would replace or cancel the other's.
+ * Sends transactions from an account that several local processes share. Each process holds a lock until its
+ * transaction is mined; otherwise two processes could choose the same nonce and replace each other's transactions.
  */
 import { makeFolder } from "../runtime/atomic-file.js";
 import { SwarmkeepError } from "../runtime/errors.js";
@@ -10,7 +10,10 @@ import { type Call, type Receipt, type SenderOptions, TransactionSender } from "
 export interface SharedSenderOptions extends SenderOptions {
   /** Folder of the account's lock. */
   readonly turns: string;
-  /** Milliseconds after which it sends out of turn, default 60 000: a process that hangs must not stop a revocation. */
+  /**
+   * Milliseconds to wait for the lock before sending anyway, so that a hung process cannot block a revocation. Default
+   * 60,000.
+   */
   readonly patienceMs?: number;
 }
 

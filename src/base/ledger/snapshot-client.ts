@@ -1,5 +1,5 @@
 /**
- * Fetches the newest snapshot that the swarm has signed, from any member of the committee in office. The only trusted
+ * Fetches the newest snapshot that the committee has signed, from any member of the committee in office. The only trusted
  * input is the group key, which is proven from the storage at the finalised block: keys of earlier generations, which
  * may have been stolen, verify nothing. Dishonest members can only withhold a snapshot or offer an older one.
  */
@@ -43,7 +43,7 @@ export interface SnapshotFetch {
   readonly scope: SnapshotScope;
   readonly bls?: Bls | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** By default the members in office, at their endpoints in the registry. */
+  /** Returns the servers to ask. Defaults to the current members' registered endpoints. */
   readonly servers?: (() => Promise<readonly SnapshotServer[]>) | undefined;
 }
 
@@ -78,11 +78,11 @@ export async function fetchSnapshot(options: SnapshotFetch): Promise<OpenedSnaps
   for (const { server, header } of (await Promise.all(asked)).flat().sort((a, b) => b.header.block - a.header.block)) {
     try {
       const path = `${SNAPSHOT_PATH.content}/${header.block}`;
-      // The answer may be an error, which is longer than a tiny snapshot.
+      // Allow extra bytes, because an error response may be longer than a tiny snapshot.
       const limits = { maximumAnswerBytes: header.length + 4_096, timeoutMilliseconds: MILLISECONDS.content };
       const encoded = hashed(header.block, await server.get({ ...common, ...limits, path }));
       if (equalBytes(encoded.hash, header.hash)) return { snapshot: decodeSnapshot(encoded.content), encoded };
-      throw new RangeError("it sent other bytes than the signed ones");
+      throw new RangeError("its snapshot does not match the signed hash");
     } catch (error) {
       failed(server, error);
     }
@@ -99,11 +99,9 @@ function noSnapshot(failures: readonly string[]): SwarmkeepError {
   });
 }
 
-/** Read by calls, without proofs: a false address can only lead to no snapshot. */
+/** Returns the current members' servers. No proofs are needed: a false address can only make the download fail. */
 async function membersInOffice({ source, places }: SnapshotFetch): Promise<SnapshotServer[]> {
-  const [node] = source.endpoints;
-  if (node === undefined) return [];
-  const { groupKeys, registry } = contractsAt(places.current.addresses, node.provider);
+  const { groupKeys, registry } = contractsAt(places.current.addresses, source.endpoint.provider);
   const accounts = (await groupKeys.office()).committee.filter((account) => account !== ZeroAddress);
   const entries = await Promise.all(accounts.map((account) => registry.validator(account)));
   return entries.map(({ endpoint, tlsPin }, i) => ({

@@ -18,7 +18,10 @@ export interface SnapshotSources {
   readonly scope: SnapshotScope;
 }
 
-/** Fetches the times and dealings that are not known yet. It may be repeated. @throws LedgerError; the signal's reason */
+/**
+ * Completes a snapshot by fetching missing block timestamps and dealings. Safe to retry.
+ * @throws LedgerError; the signal's reason
+ */
 export type SnapshotCompletion = (signal?: AbortSignal) => Promise<EncodedSnapshot>;
 
 /**
@@ -76,14 +79,17 @@ export async function beginSnapshot(
   };
 }
 
-/** Replaces the state of a projection. @throws Refusal `malformed`; RangeError if it lacks a part of the projection */
+/**
+ * Replaces the state of a projection.
+ * @throws Refusal `malformed`; RangeError if the snapshot has no state for a feature that the projection has registered
+ */
 export function restoreSnapshot(projection: Projection, { state, times, dealings }: Snapshot): void {
   projection.restore(decodeLedgerState(state) as SavedProjection);
   refill(projection.times, times);
   refill(projection.dealings, dealings);
 }
 
-/** Returns the number of moves that a snapshot includes: it has one registry for each place. */
+/** Returns the number of moves in a snapshot, which contains one validator registry per contract set. */
 export function movesIn({ state }: Snapshot): number {
   return (decodeLedgerState(state) as SavedProjection).registries.values().length - 1;
 }

@@ -1,7 +1,7 @@
 /**
- * Snapshots: the state of a mesh at the end of a final block, with everything that a start would otherwise read from
- * old logs, transactions and headers (docs/protocol.md, section 10.2). The same bytes are a daemon's file, and are
- * signed by the swarm for those that have none.
+ * A snapshot is the state of a mesh at a finalised block. It contains everything that a starting process would
+ * otherwise read from old logs, transactions and headers (docs/protocol/ledger.md, section 10.2). Daemons store it on
+ * disk, and the committee signs the same bytes for processes that have no snapshot yet.
  */
 import { createHash } from "node:crypto";
 
@@ -15,16 +15,16 @@ import { statementDigest } from "../statements/eip712.js";
 import { MAXIMUM_SNAPSHOT_BYTES } from "./state-codec.js";
 
 /**
- * Changes with the fields of the state and the rules of pruning. A program with a new format has to read the previous
- * one, or members whose nodes lack history could not be updated.
+ * Increase this when the state's fields or the pruning rules change. A new version must still read the previous format,
+ * or members with pruned nodes could not upgrade.
  */
 export const SNAPSHOT_FORMAT = 1;
-/** Snapshots are made of the blocks that are multiples of this: every 51 minutes on Ethereum. */
+/** The number of blocks between snapshots: 51 minutes on Ethereum. */
 export const SNAPSHOT_BLOCKS = 256;
-/** Name in a data folder. */
+/** The snapshot's file name in a data folder. */
 export const SNAPSHOT_FILE = "snapshot.cbor";
 
-/** The last two are followed by the number of a block. */
+/** HTTP paths for snapshots. `content` and `vote` are followed by a block number. */
 export const SNAPSHOT_PATH = {
   /** The `SnapshotHeader` of the newest signed snapshot. */
   header: "/v1/snapshot",
@@ -33,13 +33,13 @@ export const SNAPSHOT_PATH = {
   vote: "/v1/snapshot/vote",
 } as const;
 
-/** The mesh whose state a snapshot has. Addresses and the id are hexadecimal, in lower case. */
+/** Identifies the mesh that a snapshot belongs to. The addresses and the id are lower-case hex. */
 export interface SnapshotScope {
   readonly chainId: bigint;
   readonly meshId: string;
-  /** The first one. */
+  /** The address of the mesh's original trust anchor. */
   readonly anchor: string;
-  /** The log of attestation records whose events were followed. */
+  /** The address of the AttestationLog contract whose events the snapshot covers, if any. */
   readonly attestationLog: string | undefined;
 }
 
@@ -48,9 +48,9 @@ export interface Snapshot {
   readonly block: { readonly number: number; readonly hash: string };
   /** `Projection.save`, encoded by `ledgerStatePieces`. */
   readonly state: Uint8Array;
-  /** Seconds since 1970, by block. */
+  /** Block timestamps in seconds since 1970, by block number. */
   readonly times: ReadonlyMap<number, number>;
-  /** By the hash of their transaction. */
+  /** Key ceremony dealings, by the hash of the transaction that posted them. */
   readonly dealings: ReadonlyMap<string, Uint8Array>;
 }
 
@@ -94,7 +94,7 @@ const readSnapshot = tuple({
   dealings: list(tuple({ hash: hex(32), dealing: bytes(1, MAXIMUM_SNAPSHOT_BYTES) }), 0, MAXIMUM_SNAPSHOT_BYTES),
 });
 
-/** @throws Refusal `malformed`, also for another format */
+/** Decodes a CBOR-encoded `Snapshot`. @throws Refusal `malformed`, also for another format */
 export function decodeSnapshot(content: Uint8Array): Snapshot {
   const item = decodeCbor(content, "snapshot", LIMITS);
   const format: unknown = Array.isArray(item) ? item[0] : undefined;
@@ -107,7 +107,7 @@ export function decodeSnapshot(content: Uint8Array): Snapshot {
     block,
     state,
     times: new Map(times.map(({ block: number, time }) => [number, time])),
-    // Copies, which do not keep the whole content in memory.
+    // Copy the bytes, because views would keep the whole snapshot in memory.
     dealings: new Map(dealings.map(({ hash, dealing }) => [hash, Uint8Array.from(dealing)])),
   };
 }
@@ -118,14 +118,14 @@ export interface OpenedSnapshot {
 }
 
 const HASH_BYTES = 32;
-/** The file is a CBOR sequence (RFC 8742): the hash as a byte string, which these bytes begin, and the content. */
+/** The file is a CBOR sequence (RFC 8742) of the hash and the content. This prefix is the CBOR header of the hash. */
 const HASH_PREFIX = Uint8Array.of(0x58, HASH_BYTES);
 
 export function writeSnapshotFile(path: string, { hash, content }: EncodedSnapshot): Promise<void> {
   return writeAtomically(path, Buffer.concat([HASH_PREFIX, hash, content]));
 }
 
-/** Returns undefined if there is no file. @throws Refusal `malformed`, and errors of files */
+/** Returns undefined if there is no file. @throws Refusal `malformed`, and file errors */
 export async function readSnapshotFile(path: string): Promise<OpenedSnapshot | undefined> {
   const start = HASH_PREFIX.length + HASH_BYTES;
   const file = await readIfPresent(path, start + MAXIMUM_SNAPSHOT_BYTES);
@@ -138,7 +138,10 @@ export async function readSnapshotFile(path: string): Promise<OpenedSnapshot | u
   return { snapshot, encoded: { ...encoded, block: snapshot.block.number } };
 }
 
-/** The statement of the swarm about a snapshot, by which a client chooses one and limits its download. */
+/**
+ * The committee's signed description of a snapshot. A client uses it to choose a snapshot and to limit the download
+ * size.
+ */
 export interface SnapshotHeader {
   readonly format: number;
   readonly block: number;
@@ -152,7 +155,9 @@ export function statementOf({ block, content, hash }: EncodedSnapshot): Omit<Sna
   return { format: SNAPSHOT_FORMAT, block, length: content.length, hash };
 }
 
-/** @param separator of the mesh's first trust anchor */
+/**
+ * Returns the digest that the committee signs. @param separator the original trust anchor's EIP-712 domain separator
+ */
 export function snapshotDigest(separator: Uint8Array, header: Omit<SnapshotHeader, "signature">): Uint8Array {
   const { format, block: blockNumber, length, hash: contentHash } = header;
   return statementDigest(separator, "StateSnapshot", { format, blockNumber, length, contentHash });
@@ -170,7 +175,7 @@ const readHeader = tuple<SnapshotHeader>({
   signature: bytes(96),
 });
 
-/** A member's vote on its own snapshot has the same form, with its partial signature. @throws Refusal `malformed` */
+/** Decodes a header, or a member's vote, which is a header with a partial signature. @throws Refusal `malformed` */
 export function decodeSnapshotHeader(encoded: Uint8Array): SnapshotHeader {
   return readHeader(decodeCbor(encoded, "snapshotHeader"), "snapshotHeader");
 }

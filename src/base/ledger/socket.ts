@@ -4,7 +4,10 @@
  */
 import { WebSocket } from "ws";
 
+import * as v from "../encoding/schema.js";
+import { isJsonObject } from "../statements/json.js";
 import { LedgerError } from "./errors.js";
+import { outgoingAgent } from "../net/outgoing-agent.js";
 
 interface Pending {
   readonly resolve: (answer: unknown) => void;
@@ -25,7 +28,7 @@ export class JsonRpcSocket {
   readonly #socket: WebSocket;
   readonly #pending = new Map<number, Pending>();
   readonly #listeners = new Map<string, (result: unknown) => void>();
-  #settle = (): void => undefined;
+  #resolveClosed = (): void => undefined;
   #nextId = 1;
 
   private constructor(label: string, socket: WebSocket) {
@@ -33,7 +36,7 @@ export class JsonRpcSocket {
     this.#socket = socket;
     socket.addEventListener("message", (event) => this.#receive(event.data));
     this.closed = new Promise((resolve) => {
-      this.#settle = resolve;
+      this.#resolveClosed = resolve;
     });
     socket.addEventListener("close", () => this.#end());
   }
@@ -41,7 +44,8 @@ export class JsonRpcSocket {
   /** @throws LedgerError `refused` or `timeout`. */
   static open(url: string, label: string, timeoutMs: number): Promise<JsonRpcSocket> {
     return new Promise((resolve, reject) => {
-      const socket = new WebSocket(url, { maxPayload: MAXIMUM_MESSAGE_BYTES, perMessageDeflate: false });
+      const agent = outgoingAgent(new URL(url).protocol, { stopDialling: AbortSignal.timeout(timeoutMs + 1) });
+      const socket = new WebSocket(url, { agent, maxPayload: MAXIMUM_MESSAGE_BYTES, perMessageDeflate: false });
       const timer = setTimeout(() => {
         reject(new LedgerError("timeout", `the ledger endpoint ${label} did not open in ${timeoutMs} ms`));
         socket.terminate();
@@ -50,7 +54,7 @@ export class JsonRpcSocket {
         clearTimeout(timer);
         resolve(new JsonRpcSocket(label, socket));
       });
-      // Also called for errors of an open connection, which then closes.
+      // This listener also fires for errors after the connection has opened; the socket then closes.
       socket.addEventListener("error", () => {
         clearTimeout(timer);
         reject(new LedgerError("refused", `no WebSocket answers at ${label}`));
@@ -67,7 +71,8 @@ export class JsonRpcSocket {
         const message = `the ledger endpoint ${this.label} did not answer ${method} in ${timeoutMs} ms`;
         reject(new LedgerError("timeout", message, { method }));
       };
-      // After a stall of this process, timers run before an answer that has arrived meanwhile is read.
+      // Defer the timeout by one turn. After this process stalls, timers fire before a response that has already
+      // arrived is read.
       const timer = setTimeout(() => setImmediate(expire), timeoutMs);
       this.#pending.set(id, {
         resolve: (answer) => {
@@ -108,25 +113,20 @@ export class JsonRpcSocket {
     const error = new LedgerError("refused", `the connection to the ledger endpoint ${this.label} was closed`);
     for (const { reject } of this.#pending.values()) reject(error);
     this.#pending.clear();
-    this.#settle();
+    this.#resolveClosed();
   }
 
   #receive(data: unknown): void {
     if (typeof data !== "string") return this.close();
-    let message: unknown;
-    try {
-      message = JSON.parse(data);
-    } catch {
-      return this.close();
-    }
-    if (typeof message !== "object" || message === null) return this.close();
-    const { id, method, params } = message as { id?: unknown; method?: unknown; params?: unknown };
+    const message = v.tryJson(v.anyObject, data);
+    if (message === undefined) return this.close();
+    const { id, method, params } = message;
     if (typeof id === "number") {
       const pending = this.#pending.get(id);
       this.#pending.delete(id);
       pending?.resolve(message);
-    } else if (method === "eth_subscription" && typeof params === "object" && params !== null) {
-      const { subscription, result } = params as { subscription?: unknown; result?: unknown };
+    } else if (method === "eth_subscription" && isJsonObject(params)) {
+      const { subscription, result } = params;
       if (typeof subscription === "string") this.#listeners.get(subscription)?.(result);
     }
   }

@@ -1,26 +1,35 @@
 /**
- * A validator's view of the chain: one node of its own, or two or more endpoints that must agree (docs/protocol.md,
- * section 2.1, finality). Nothing above the finalised block is read. Headers are hashed here and storage words verified
- * by proofs, whichever endpoint answers.
+ * A validator's view of the chain: one node of its own, or a quorum of endpoints that agree
+ * (docs/protocol/statements.md, section 2.1, finality). Nothing above the finalised block is read. Headers are hashed
+ * here and storage words verified by proofs, whichever endpoint answers.
  */
 import { toBeHex } from "ethers";
 
 import { BoundedMap } from "../collections/bounded-map.js";
+import * as v from "../encoding/schema.js";
 import { Pace } from "../runtime/pace.js";
 import type { Endpoint } from "./endpoint.js";
 import { LedgerError } from "./errors.js";
 import { timedBlock } from "./finality.js";
 import { expectLogsServed, expectNotPruned } from "./node-history.js";
-import { LAG_BLOCKS } from "./pruning.js";
+import { LAG_BLOCKS, isHistoryMissing } from "./pruning.js";
 import type { ProvenStorage } from "./proven-storage.js";
-import { verifyAccount, verifyHeader, verifyStorage, type VerifiedHeader } from "./state-proof.js";
+import {
+  storageProofsOf,
+  verifyAccount,
+  verifyHeader,
+  verifyStorage,
+  type ChainHeader,
+  type VerifiedHeader,
+} from "./state-proof.js";
+import { type EndpointGroup, groupOf } from "./endpoints/group.js";
 
 export interface SourceOptions {
-  /** The validator's own node, or several endpoints that must agree. */
+  /** The validator's own node, several endpoints, or one group of them, which has its own quorum. */
   readonly endpoints: readonly Endpoint[];
   /** Must be true for a single endpoint: another party's node alone is not trusted. */
   readonly ownNode: boolean;
-  /** Genesis parameter: 0 for the `finalized` tag, else the number of blocks below the head. */
+  /** Genesis parameter: a block is final once this many blocks follow it. With 0, the `finalized` tag decides. */
   readonly finalityBlocks: number;
 }
 
@@ -44,93 +53,102 @@ export interface LedgerTransaction {
   readonly input: string;
 }
 
-/** Final headers in memory: those of a minute on a chain with a block a second. */
+/** The size of the header cache: about a minute at one block per second. */
 const REMEMBERED_HEADERS = 64;
-/** A reader that continues within this time is ahead of the pruning of any node. */
+/**
+ * A read that continues the previous range within this time skips the pruning check, because no node prunes that fast.
+ */
 const CONTINUES_MS = 10 * 60_000;
 
 export class LedgerSource {
+  /** All endpoints as one, for calls and transactions. */
+  readonly endpoint: EndpointGroup;
   readonly endpoints: readonly Endpoint[];
-  /** Changes if the mesh moves to contracts with another value. */
+  /** The confirmation depth, or 0 for the `finalized` tag. A move to new contracts can change it. */
   finalityBlocks: number;
-  /** By number, the last read ones last. */
-  readonly #headers = new BoundedMap<number, VerifiedHeader>(REMEMBERED_HEADERS);
-  /** Blocks whose logs were read without a gap, and the time of the last reading. */
+  /** The number of the block that `finalised` has returned last. */
+  lastFinal = 0;
+  /** Recently read headers, by block number. */
+  readonly #headers = new BoundedMap<number, ChainHeader>(REMEMBERED_HEADERS);
+  /** The contiguous block range whose logs were read, and the time of the last read. */
   #read: { readonly from: number; readonly to: number; readonly at: number } | undefined;
 
   constructor(options: SourceOptions) {
-    const { endpoints, ownNode } = options;
-    if (endpoints.length === 0 || (endpoints.length === 1 && !ownNode)) {
-      const message = `a validator needs its own ledger node, or two or more endpoints that agree; ${endpoints.length} given`;
-      throw new LedgerError("too-few-endpoints", message);
-    }
-    this.endpoints = endpoints;
+    this.endpoint = groupOf(options.endpoints, options);
+    this.endpoints = this.endpoint.members;
     this.finalityBlocks = options.finalityBlocks;
   }
 
   /**
-   * The newest block that every endpoint considers final.
-   * @throws LedgerError `endpoints-disagree` if they have different blocks there; other errors if an endpoint is
-   * unreachable
+   * The newest block that a quorum of endpoints considers final.
+   * @throws LedgerError `endpoints-disagree` if no quorum has the same block; other errors if too few answer
    */
-  async finalised(): Promise<VerifiedHeader> {
-    const newest = await Promise.all(this.endpoints.map((endpoint) => newestFinal(endpoint, this.finalityBlocks)));
-    const number = Math.min(...newest.map((header) => header.number));
-    const agreed = await this.#agreed(
-      `the hash of block ${number}`,
-      async (endpoint, index) => {
-        const header = newest[index];
-        return header?.number === number ? header : blockOf(endpoint, number);
-      },
-      (header) => header.hash,
-    );
-    return this.#remember(agreed);
+  async finalised(): Promise<ChainHeader> {
+    const { pool } = this.endpoint;
+    const finalAt = (endpoint: Endpoint) => newestFinal(endpoint, this.finalityBlocks);
+    const { number: highest, answers } = await pool.height("final", finalAt);
+    // Try heights in descending order. A lying endpoint can raise the height to a block that too few honest endpoints
+    // have finalised.
+    const numbers = [...answers.values()].map(({ number }) => number).filter((number) => number <= highest);
+    let failure: unknown;
+    for (const number of new Set(numbers.sort((a, b) => b - a))) {
+      const ask = async (endpoint: Endpoint): Promise<ChainHeader> => {
+        const final = answers.get(endpoint) ?? (await finalAt(endpoint));
+        if (final.number >= number) return final.number === number ? final : blockOf(endpoint, number);
+        throw new LedgerError("behind", `${endpoint.label} has not finalised block ${number} yet`, { block: number });
+      };
+      try {
+        const header = await this.#agreedBlock(number, ask);
+        this.lastFinal = number;
+        return this.#remember(header);
+      } catch (error) {
+        failure ??= error;
+      }
+    }
+    throw failure;
   }
 
-  /** Time of the newest block, final or not, from the first endpoint that answers: seconds since 1970. */
+  /** Time of the newest block, final or not: seconds since 1970. */
   async newestTime(): Promise<number> {
-    return this.#any(async (endpoint) => (await timedBlock(endpoint, "latest")).timestamp);
+    return (await timedBlock(this.endpoint, "latest")).timestamp;
   }
 
   /**
    * Returns a final block by number.
-   * @throws LedgerError `endpoints-disagree`, `behind` if an endpoint does not have it, `bad-header`
+   * @throws LedgerError `endpoints-disagree`, `behind` if too few endpoints have it, `bad-header`
    */
-  async block(number: number): Promise<VerifiedHeader> {
-    return this.#agreed(
-      `the hash of block ${number}`,
-      (endpoint) => blockOf(endpoint, number),
-      (block) => block.hash,
-    );
+  async block(number: number): Promise<ChainHeader> {
+    return this.#agreedBlock(number, (endpoint) => blockOf(endpoint, number));
   }
 
   /**
-   * Returns a final block by number, from memory if it was read recently: a changed history is the follower's to
-   * detect.
+   * Returns a finalised block, from the cache if possible. Detecting reorganisations is left to the follower.
    * @throws errors of `block`
    */
-  async knownBlock(number: number): Promise<VerifiedHeader> {
+  async knownBlock(number: number): Promise<ChainHeader> {
     return this.#headers.get(number) ?? this.#remember(await this.block(number));
   }
 
   /**
    * Returns logs of `addresses` from block `from` to block `to`, both inclusive and final, in the order of the chain.
-   * @throws LedgerError `endpoints-disagree` if one omits, adds or changes a log; `history-missing`
+   * @throws LedgerError `endpoints-disagree` if no quorum returns the same logs; `history-missing`
    */
   async logs(addresses: readonly string[], from: number, to: number): Promise<readonly LedgerLog[]> {
     const known = this.#read;
     const continues =
       known !== undefined && known.from <= from && from <= known.to + 1 && Date.now() - known.at < CONTINUES_MS;
-    // An endpoint that lags omits the newest logs too; among several, it is waited for as one that disagrees.
+    // With several endpoints, skip the pruning check for short ranges. Missing logs may only mean lag, which is retried
+    // as a disagreement.
     const isExamined = !continues && (this.endpoints.length === 1 || to - from > LAG_BLOCKS);
     const ask = async (endpoint: Endpoint): Promise<readonly LedgerLog[]> => {
       const logs = await logsOf(endpoint, addresses, from, to);
-      // A node that prunes in silence omits the beginning.
+      // A node that prunes silently omits the oldest logs, so check the blocks before the first returned log.
       const lastWithout = (logs[0]?.blockNumber ?? to + 1) - 1;
       if (isExamined && lastWithout >= from) await expectLogsServed(endpoint, from, lastWithout);
       return logs;
     };
-    const agreed = await this.#agreed(`the logs of blocks ${from} to ${to}`, ask, (logs) => JSON.stringify(logs));
+    const what = `the logs of blocks ${from} to ${to}`;
+    const agreed = await this.endpoint.pool.agreed({ what, ask, key: (logs) => JSON.stringify(logs), block: to });
     this.#read = { from: continues ? known.from : from, to: Math.max(to, continues ? known.to : to), at: Date.now() };
     return agreed;
   }
@@ -147,19 +165,16 @@ export class LedgerSource {
     block: VerifiedHeader,
     known?: ProvenStorage,
   ): Promise<readonly bigint[]> {
-    return this.#any(async (endpoint) => {
-      const keys = slots.map((slot) => toBeHex(slot, 32));
+    return this.endpoint.pool.any(async (endpoint) => {
+      const keys = [...new Set(slots)].map((slot) => toBeHex(slot, 32));
       const result = await endpoint.send("eth_getProof", [address, keys, hexNumber(block.number)]);
       const account = verifyAccount(block.stateRoot, address, result);
-      const entries = (result as { storageProof?: unknown }).storageProof;
-      if (!Array.isArray(entries) || entries.length !== slots.length) {
-        throw new LedgerError("bad-proof", `${endpoint.label} did not prove the ${slots.length} requested slots`);
-      }
+      const entries = storageProofsOf(result);
       known?.proven(block.stateRoot, address, account.storageRoot);
       const [proven, pace] = [[] as bigint[], new Pace("urgent")];
       for (const [index, slot] of slots.entries()) {
         if (index > 0) await pace.step();
-        proven.push(verifyStorage(account.storageRoot, slot, entries[index], known?.nodes));
+        proven.push(verifyStorage(account.storageRoot, slot, entries.get(slot), known?.nodes));
       }
       return proven;
     });
@@ -172,57 +187,38 @@ export class LedgerSource {
    * @throws LedgerError `behind`, `history-missing`
    */
   async transaction(hash: string, block?: number): Promise<LedgerTransaction> {
-    return this.#any(async (endpoint) => {
+    const ask = async (endpoint: Endpoint): Promise<LedgerTransaction> => {
       const answer = await transactionOf(endpoint, hash, block);
-      const { from, to, input } = (answer ?? {}) as { from?: unknown; to?: unknown; input?: unknown };
+      const { from, to, input } = v.fieldsOf(answer);
       if (typeof from !== "string" || typeof input !== "string") {
         if (block !== undefined) await expectNotPruned(endpoint, block, `it does not return transaction ${hash}`);
         throw new LedgerError("behind", `${endpoint.label} does not have transaction ${hash}`, { hash });
       }
       return { hash, from: from.toLowerCase(), to: typeof to === "string" ? to.toLowerCase() : undefined, input };
-    });
+    };
+    const { pool } = this.endpoint;
+    // Prefer a quorum, so that one false response cannot hide the real transaction. If too many nodes have pruned it,
+    // accept any node's copy.
+    return pool
+      .agreed({ what: `transaction ${hash}`, ask, key: (found) => JSON.stringify(found) })
+      .catch((error: unknown) => (isHistoryMissing(error) && pool.quorum > 1 ? pool.any(ask) : Promise.reject(error)));
   }
 
   close(): void {
-    for (const endpoint of this.endpoints) endpoint.close();
+    this.endpoint.close();
   }
 
-  #remember(header: VerifiedHeader): VerifiedHeader {
+  #remember(header: ChainHeader): ChainHeader {
     this.#headers.set(header.number, header);
     return header;
   }
 
-  /** Asks all endpoints and compares their answers. */
-  async #agreed<T>(
-    what: string,
-    ask: (endpoint: Endpoint, index: number) => Promise<T>,
-    key: (answer: T) => string,
-  ): Promise<T> {
-    const answers = await Promise.all(this.endpoints.map(ask));
-    const [first, ...others] = answers;
-    if (first === undefined) throw new LedgerError("refused", "there is no ledger endpoint");
-    for (const [index, other] of others.entries()) {
-      if (key(first) === key(other)) continue;
-      const labels = [this.endpoints[0]?.label, this.endpoints[index + 1]?.label];
-      throw new LedgerError("endpoints-disagree", `the endpoints ${labels[0]} and ${labels[1]} disagree on ${what}`, {
-        endpoints: labels,
-        what,
-      });
-    }
-    return first;
-  }
-
-  /** Asks one endpoint after another for data that is verified by itself; throws the last error. */
-  async #any<T>(ask: (endpoint: Endpoint) => Promise<T>): Promise<T> {
-    let last: unknown;
-    for (const endpoint of this.endpoints) {
-      try {
-        return await ask(endpoint);
-      } catch (error) {
-        last = error;
-      }
-    }
-    throw last;
+  #agreedBlock(number: number, ask: (endpoint: Endpoint) => Promise<ChainHeader>): Promise<ChainHeader> {
+    return this.endpoint.pool.agreed({
+      what: `the hash of block ${number}`,
+      ask,
+      key: ({ hash, transactions }) => hash + transactions.join(),
+    });
   }
 }
 
@@ -232,34 +228,31 @@ export function hexNumber(number: number): string {
 
 async function transactionOf(endpoint: Endpoint, hash: string, block: number | undefined): Promise<unknown> {
   const indexed = await endpoint.send("eth_getTransactionByHash", [hash]).catch((error: unknown) => {
-    // geth refuses while it builds its index.
+    // geth rejects the request while it builds its transaction index, so fall back to reading the block.
     const isRefused = error instanceof LedgerError && (error.code === "rpc" || error.code === "history-missing");
     if (isRefused && block !== undefined) return null;
     throw error;
   });
   if (indexed !== null || block === undefined) return indexed;
-  const whole = (await endpoint.send("eth_getBlockByNumber", [hexNumber(block), true])) as {
-    transactions?: unknown;
-  } | null;
-  const all = Array.isArray(whole?.transactions) ? (whole.transactions as ({ hash?: unknown } | null)[]) : [];
-  return all.find((one) => one?.hash === hash);
+  const { transactions } = v.fieldsOf(await endpoint.send("eth_getBlockByNumber", [hexNumber(block), true]));
+  return Array.isArray(transactions) ? transactions.find((one) => v.fieldsOf(one)["hash"] === hash) : undefined;
 }
 
 /** The newest block that an endpoint considers final. */
-async function newestFinal(endpoint: Endpoint, finalityBlocks: number): Promise<VerifiedHeader> {
+async function newestFinal(endpoint: Endpoint, finalityBlocks: number): Promise<ChainHeader> {
   if (finalityBlocks === 0) return headerOf(endpoint, "finalized");
   const head = quantity(await endpoint.send("eth_blockNumber"), endpoint, "the head's number");
   return blockOf(endpoint, Math.max(0, head - finalityBlocks));
 }
 
-async function blockOf(endpoint: Endpoint, number: number): Promise<VerifiedHeader> {
+async function blockOf(endpoint: Endpoint, number: number): Promise<ChainHeader> {
   const header = await headerOf(endpoint, hexNumber(number));
   if (header.number === number) return header;
   throw new LedgerError("bad-answer", `${endpoint.label} returned block ${header.number} instead of block ${number}`);
 }
 
 /** @param tag a block number in hex, `finalized` or `latest` */
-async function headerOf(endpoint: Endpoint, tag: string): Promise<VerifiedHeader> {
+async function headerOf(endpoint: Endpoint, tag: string): Promise<ChainHeader> {
   const answer = await endpoint.send("eth_getBlockByNumber", [tag, false]);
   if (answer !== null) return verifyHeader(answer);
   if (tag.startsWith("0x")) await expectNotPruned(endpoint, Number(tag), "it returns no such block");
@@ -295,7 +288,7 @@ export async function logsOf(
 }
 
 function logOf(entry: unknown, endpoint: Endpoint): LedgerLog {
-  const log = (entry ?? {}) as Record<string, unknown>;
+  const log = v.fieldsOf(entry);
   const topics = log["topics"];
   if (!Array.isArray(topics) || topics.length > 4 || log["removed"] === true) {
     throw new LedgerError("bad-answer", `${endpoint.label} sent a log without topics, or one that was removed`);

@@ -1,7 +1,11 @@
 /**
- * Compares a projection with the storage of the contracts, by proofs under the state root of the final block that it
- * has reached. Nodes keep the state of few blocks, so a snapshot is checked together with the events that follow it.
+ * Compares a projection with the contracts' storage, using proofs under the state root of the final block that the
+ * projection has reached. Nodes can prove only recent blocks, so a snapshot cannot be checked at its own block: the
+ * later events are applied to it first.
  */
+import { AbiCoder, keccak256 } from "ethers";
+
+import { batchHash, policyHash } from "./fleet-hashes.js";
 import { g1Bytes } from "./points.js";
 import { toHex0x } from "../encoding/hex.js";
 import { MeshReader } from "./mesh-reader.js";
@@ -20,18 +24,21 @@ import {
 } from "./storage-layout.js";
 
 /** geth proves at most 1,024 slots in one request. */
-const SLOTS_AT_ONCE = 512;
+export const SLOTS_AT_ONCE = 512;
 
 export interface StateCheck {
   readonly projection: Projection;
   readonly source: LedgerSource;
   readonly places: Places;
   readonly attestationLog: string | undefined;
-  /** A longer revocation list is not compared. */
+  /** Skips comparing the revocation list or the batch list if it has more storage words than this. */
   readonly maximumWords?: number;
 }
 
-/** Returns the first thing that differs, as the subject of a sentence; undefined if nothing does. @throws LedgerError */
+/**
+ * Returns the first thing that differs, as the subject of a sentence; undefined if nothing does.
+ * @throws LedgerError
+ */
 export async function stateDifference(check: StateCheck, block: VerifiedHeader): Promise<string | undefined> {
   const { projection, source, places, attestationLog, maximumWords = Infinity } = check;
   if (projection.genesis === undefined) return "the genesis";
@@ -45,24 +52,17 @@ export async function stateDifference(check: StateCheck, block: VerifiedHeader):
   if (!isSame) return "the committee in office";
 
   const { addresses } = places.at(block.number);
-  const highest = [...projection.fleets.keys()].reduce((most, id) => (id > most ? id : most), 0n);
-  const ids = Array.from({ length: Number(highest) + 1 }, (_, i) => BigInt(i + 1));
-  const used = new Set([...projection.fleets.values()].map(({ grantId }) => grantId));
-  const grants = [...projection.grants.values()].filter(({ grantId }) => used.has(grantId));
-  const grantSlots = grants.map(({ grantId }) => FLEET_SLOTS.grant(grantId));
-  const slots = [FLEET_SLOTS.nextIndex, ...ids.map(FLEET_SLOTS.fleet), ...grantSlots];
-  const [next = 0n, ...records] = await provenWords(source, addresses.fleets, slots, block);
-  const fleetId = ids.find((id, i) => {
-    const { policyHash = 0, grantId = 0n, batches = [] } = projection.fleets.get(id) ?? {};
-    return records[i] !== (BigInt(policyHash) | (grantId << 192n) | (BigInt(batches.length) << 224n));
-  });
-  if (fleetId !== undefined) return `fleet ${fleetId}`;
-  // Members obey a registrar's signature, so a hidden cancellation would leave a stolen key its rights.
-  const grant = grants.find(
-    ({ registrar }, i) => bitsOf(records[ids.length + i] ?? 0n, 0n, 160n) !== BigInt(registrar),
-  );
-  if (grant !== undefined) return `the registrar of grant ${grant.grantId}`;
-  if (bitsOf(next, 0n, 64n) !== projection.nextIndexAt(block.number)) return "the number of devices";
+  const inRegistry: Prove = (slots) => provenWords(source, addresses.fleets, slots, block);
+  const inLog: Prove = (slots) => provenWords(source, attestationLog ?? "", slots, block);
+  const [counters = 0n] = await inRegistry([FLEET_SLOTS.nextIndex]);
+  const fleetIds = idsOf(bitsOf(counters, 96n, 64n), projection.fleets);
+  const record =
+    (await fleetDifference(projection, fleetIds, inRegistry)) ??
+    (await grantDifference(projection, idsOf(bitsOf(counters, 64n, 32n), projection.grants), inRegistry)) ??
+    (await batchDifference(projection, maximumWords, inRegistry)) ??
+    (attestationLog === undefined ? undefined : await requirementDifference(projection, fleetIds, inLog));
+  if (record !== undefined) return record;
+  if (bitsOf(counters, 0n, 64n) !== projection.nextIndexAt(block.number)) return "the number of devices";
 
   const count = projection.wordCountAt(block.number);
   if (count > maximumWords) return undefined;
@@ -76,7 +76,8 @@ export async function stateDifference(check: StateCheck, block: VerifiedHeader):
   for (const [address, slotOf, expected] of lists) {
     if (address === undefined) continue;
     const proven = await provenWords(source, address, words.map(slotOf), block);
-    // Members keep the holds that were released under a false naming.
+    // Members ignore hold releases made under an unauthenticated successor, so they may have more holds than the
+    // contract.
     const mayHaveMore = address === attestationLog && !projection.attestation.isTrusted("holds");
     const word = words.find((one) =>
       mayHaveMore ? ((proven[one] ?? 0n) & ~expected(one)) !== 0n : proven[one] !== expected(one),
@@ -86,6 +87,70 @@ export async function stateDifference(check: StateCheck, block: VerifiedHeader):
   return undefined;
 }
 
+/** Returns proven words of one contract. */
+type Prove = (slots: readonly bigint[]) => Promise<bigint[]>;
+
+/** Returns the ids that the contract has given out, and any others that the projection has. */
+function idsOf(count: bigint, known: ReadonlyMap<bigint, unknown>): readonly bigint[] {
+  return [...new Set([...Array.from({ length: Number(count) }, (_, i) => BigInt(i + 1)), ...known.keys()])];
+}
+
+/** Compares fleets by rehashing their values, because a forged snapshot could pair correct hashes with false values. */
+async function fleetDifference({ fleets, grants }: Projection, ids: readonly bigint[], prove: Prove) {
+  const records = await prove(ids.map(FLEET_SLOTS.fleet));
+  const wrong = ids.find((id, i) => {
+    const fleet = fleets.get(id);
+    if (fleet === undefined) return records[i] !== 0n;
+    const { grantId, batches } = fleet;
+    return (
+      fleet.fleetId !== id ||
+      fleet.policyHash !== policyHash(fleet.policy) ||
+      fleet.registrar !== grants.get(grantId)?.registrar ||
+      batches.some(({ fleetId, batch }, position) => fleetId !== id || batch !== BigInt(position)) ||
+      bitsOf(records[i] ?? 0n, 0n, 192n) !== BigInt(fleet.policyHash) ||
+      bitsOf(records[i] ?? 0n, 192n, 32n) !== grantId ||
+      bitsOf(records[i] ?? 0n, 224n, 32n) !== BigInt(batches.length)
+    );
+  });
+  return wrong === undefined ? undefined : `fleet ${wrong}`;
+}
+
+/** Compares every grant, including grants without a fleet, such as grants of DNS names. */
+async function grantDifference({ grants }: Projection, ids: readonly bigint[], prove: Prove) {
+  const words = await prove(ids.map(FLEET_SLOTS.grant).flatMap((slot) => [slot, slot + 1n]));
+  for (const [i, id] of ids.entries()) {
+    const [record = 0n, scopesHash] = words.slice(2 * i, 2 * i + 2);
+    const grant = grants.get(id);
+    if (grant?.grantId !== id) return `grant ${id}`;
+    // Members accept the signatures of a grant's registrar. If the projection missed a cancellation, which zeroes this
+    // field, a stolen registrar key would keep its rights.
+    if (bitsOf(record, 0n, 160n) !== BigInt(grant.registrar)) return `the registrar of grant ${id}`;
+    if (BigInt(grant.registrar) === 0n) continue;
+    const scopes = keccak256(AbiCoder.defaultAbiCoder().encode(["string[]"], [grant.scopes]));
+    if (BigInt(scopes) !== scopesHash || bitsOf(record, 216n, 40n) !== grant.expiry) return `grant ${id}`;
+  }
+  return undefined;
+}
+
+async function batchDifference({ fleets }: Projection, maximum: number, prove: Prove) {
+  const all = [...fleets.values()].flatMap(({ batches }) => batches);
+  if (all.length > maximum) return undefined;
+  const hashes = await prove(all.map(({ fleetId, batch }) => FLEET_SLOTS.batchHash(fleetId, batch)));
+  const wrong = all.find((batch, i) => BigInt(batchHash(batch)) !== hashes[i]);
+  return wrong && `batch ${wrong.batch} of fleet ${wrong.fleetId}`;
+}
+
+async function requirementDifference(projection: Projection, ids: readonly bigint[], prove: Prove) {
+  const { attestation } = projection;
+  const [decided = 0n, ...words] = await prove([ATTESTATION_SLOTS.decisions, ...ids.flatMap(ATTESTATION_SLOTS.policy)]);
+  if (bitsOf(decided, 0n, 64n) !== attestation.validatorFleet) return "the fleet of attested validators";
+  const wrong = ids.find((id, i) => {
+    const { term = 0n, digest = 0n } = attestation.policyOf(id) ?? {};
+    return bitsOf(words[2 * i] ?? 0n, 128n, 64n) !== term || words[2 * i + 1] !== BigInt(digest);
+  });
+  return wrong === undefined ? projection.partDifference() : `the appraisal policy of fleet ${wrong}`;
+}
+
 /** Whether the genesis is not final yet, as for validators that start right after it was sent. @throws LedgerError */
 export async function isBeforeGenesis(check: StateCheck, block: VerifiedHeader): Promise<boolean> {
   if (check.projection.genesis !== undefined) return false;
@@ -93,7 +158,10 @@ export async function isBeforeGenesis(check: StateCheck, block: VerifiedHeader):
   return words.every((word) => word === 0n);
 }
 
-/** Whether the root CA and over a third of the committee have declared the keys in office stolen. @throws LedgerError */
+/**
+ * Whether the root CA and over a third of the committee have declared the keys in office stolen.
+ * @throws LedgerError
+ */
 export async function areKeysStolen({ source, places }: Pick<StateCheck, "source" | "places">): Promise<boolean> {
   const block = await source.finalised();
   const { recovery } = places.at(block.number).addresses;

@@ -1,6 +1,6 @@
 /**
- * The state of a projection as deterministic CBOR (docs/protocol.md, section 10.2). Equal states have equal bytes:
- * fields are sorted, and lists, maps and sets have the order that the events gave them.
+ * The state of a projection as deterministic CBOR (docs/protocol/ledger.md, section 10.2). Equal states have equal
+ * bytes: fields are sorted, and lists, maps and sets have the order that the events gave them.
  */
 import { hexToBytes } from "@noble/hashes/utils.js";
 
@@ -14,7 +14,7 @@ import { History } from "./history.js";
 export const MAXIMUM_SNAPSHOT_BYTES = 64 * 2 ** 20;
 const MAXIMUM_DEPTH = 24;
 
-/** First item of an array. */
+/** Type tags for containers. Each container is encoded as an array that starts with its tag. */
 const KIND = { list: 0, map: 1, set: 2, history: 3 } as const;
 
 /** Items of a long array that are encoded together. */
@@ -47,12 +47,16 @@ export function* ledgerStatePieces(state: unknown): Generator<Uint8Array> {
   } else yield encodeCbor(itemOf(state));
 }
 
-/** The head of a container is that of its length as an integer, with another major type. */
+/** Encodes a CBOR container header, by encoding the length as an integer and changing the major type. */
 function headOf(major: number, length: number): Uint8Array {
   return encodeCbor(length).map((byte, at) => (at === 0 ? byte | (major << 5) : byte));
 }
 
-/** Checks the encoding, but not the fields: only a state whose hash was verified is used. @throws Refusal `malformed` */
+/**
+ * Decodes a projection's state. It checks the CBOR but not the fields, because callers pass only bytes whose hash they
+ * have verified.
+ * @throws Refusal `malformed`
+ */
 export function decodeLedgerState(bytes: Uint8Array): unknown {
   return valueOf(decodeCbor(bytes, "state", { maximumLength: MAXIMUM_SNAPSHOT_BYTES, maximumDepth: MAXIMUM_DEPTH }));
 }
@@ -104,7 +108,7 @@ function valueOf(item: CborValue): unknown {
   if (kind === KIND.list) return values;
   if (kind === KIND.set) return new Set(values);
   if ((kind !== KIND.map && kind !== KIND.history) || values.length % 2 !== 0) {
-    throw malformed("state", "has an array that is no list, map, set or history");
+    throw malformed("state", "has an array that is not a list, map, set or history");
   }
   const pairs = Array.from({ length: values.length / 2 }, (_, i) => [values[2 * i], values[2 * i + 1]] as const);
   return kind === KIND.map

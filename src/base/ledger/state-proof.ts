@@ -26,6 +26,17 @@ export interface VerifiedHeader {
   readonly isEmpty?: boolean;
 }
 
+/** A verified header with its commitments to the block's logs. */
+export interface ChainHeader extends VerifiedHeader {
+  readonly receiptsRoot: string;
+  readonly logsBloom: string;
+  /**
+   * The transaction hashes as reported by the endpoint. The header check does not cover them, so endpoints must agree
+   * on them.
+   */
+  readonly transactions: readonly string[];
+}
+
 export interface ProvenAccount {
   readonly nonce: bigint;
   readonly balance: bigint;
@@ -37,7 +48,7 @@ export interface ProvenAccount {
  * Computes a block's hash from the fields of JSON-RPC (`eth_getBlockBy...`).
  * @throws LedgerError `bad-header` if the result is not `block.hash`, or not `expectedHash` if given
  */
-export function verifyHeader(block: unknown, expectedHash?: string): VerifiedHeader {
+export function verifyHeader(block: unknown, expectedHash?: string): ChainHeader {
   if (!isJsonObject(block)) throw badHeader("the endpoint's block is not an object");
   const wanted = String(expectedHash ?? block["hash"]).toLowerCase();
   const hash = hashHeader(block, wanted);
@@ -59,6 +70,12 @@ export function verifyHeader(block: unknown, expectedHash?: string): VerifiedHea
     stateRoot: String(block["stateRoot"]).toLowerCase(),
     timestamp,
     isEmpty: String(block["transactionsRoot"]).toLowerCase() === EMPTY_TRIE_ROOT,
+    receiptsRoot: String(block["receiptsRoot"]).toLowerCase(),
+    logsBloom: String(block["logsBloom"]),
+    transactions: [block["transactions"]]
+      .flat()
+      .filter(isHex)
+      .map((one) => one.toLowerCase()),
   };
 }
 
@@ -130,6 +147,13 @@ function decodeAccount(rlp: string): ProvenAccount {
   return { nonce: toInteger(nonce), balance: toInteger(balance), storageRoot, codeHash };
 }
 
+/** Returns the entries of `storageProof` by slot. Their order means nothing: Besu sorts them by key. */
+export function storageProofsOf(result: unknown): ReadonlyMap<bigint | undefined, unknown> {
+  const entries: unknown = isJsonObject(result) ? result["storageProof"] : undefined;
+  if (!Array.isArray(entries)) throw badProof("the endpoint's proof has no list of storage proofs");
+  return new Map(entries.filter(isJsonObject).map((entry) => [claimedInteger(entry["key"]), entry]));
+}
+
 /**
  * Verifies one entry of `storageProof` of an `eth_getProof` result.
  * @param slot the storage slot, an integer
@@ -138,8 +162,10 @@ function decodeAccount(rlp: string): ProvenAccount {
  * @throws LedgerError `bad-proof`, also if `key` or `value` beside the proof contradict it
  */
 export function verifyStorage(storageRoot: string, slot: bigint, entry: unknown, known?: TrieNodes): bigint {
-  if (!isJsonObject(entry)) throw badProof("the endpoint's storage proof is not an object");
-  if (claimedInteger(entry["key"]) !== slot) throw badProof(`the endpoint did not prove slot ${toBeHex(slot)}`);
+  // Besu sends no entries for an account that does not exist, whose storage is proven to be empty.
+  if (entry === undefined && storageRoot === EMPTY_TRIE_ROOT) return 0n;
+  if (!isJsonObject(entry) || claimedInteger(entry["key"]) !== slot)
+    throw badProof(`the endpoint did not prove slot ${toBeHex(slot)}`);
   const word = wordIn(slot, verifyTrieProof(storageRoot.toLowerCase(), wordHex(slot), nodesOf(entry["proof"]), known));
   if (claimedInteger(entry["value"]) !== word) {
     throw badProof(`the endpoint's value of slot ${toBeHex(slot)} does not match its proof`, { slot, proven: word });

@@ -16,25 +16,27 @@ export function bitsOf(word: bigint, from: bigint, bits: bigint): bigint {
   return (word >> from) & ((1n << bits) - 1n);
 }
 
-// Slot 0 of these contracts is the mapping of used statements.
+// Slots in the TrustAnchor contract. Slot 0 holds the mapping in which it marks signed statements as used.
 
 export const ANCHOR_SLOTS = {
   /** Six addresses in the order of `Contracts`, each in its own slot from bit 0. */
   contracts: [3n, 4n, 5n, 6n, 7n, 8n],
   /** uint256 chainId, address, bytes32 meshId of the successor. */
   successor: [11n, 12n, 13n],
-  /** Expiry of the naming, and from release 4 on the generation of the keys that signed it. */
+  /** When the naming of the successor expires and, since release 4, the key generation that signed it. */
   naming: [14n, 20n],
-  /** From release 4 on, in a successor: contractsHash, parametersHash, r and s. Every later release keeps these slots. */
+  /**
+   * From release 4 on, in a successor: contractsHash, parametersHash, r and s. Every later release keeps these slots.
+   */
   signedGenesis: [15n, 16n, 17n, 18n],
   /** From release 4 on, in a successor: uint64 generation from bit 0, uint64 until, bool isRenewed. */
   window: 19n,
 } as const;
 
 export const FLEET_SLOTS = {
-  /** uint64 nextIndex, from bit 0. */
+  /** uint64 nextIndex from bit 0, uint32 grantCount from bit 64, uint64 fleetCount from bit 96. */
   nextIndex: 1n,
-  /** address registrar from bit 0; zero if the grant was cancelled. */
+  /** address registrar from bit 0, zero if cancelled; uint40 expiry from bit 216. The next slot has scopesHash. */
   grant: (grantId: bigint): bigint => mappingSlot(grantId, 3n),
   /** bytes24 policyHash from bit 0, uint32 grantId from bit 192, uint32 batches from bit 224. */
   fleet: (fleetId: bigint): bigint => mappingSlot(fleetId, 4n),
@@ -47,7 +49,10 @@ export const REVOCATION_SLOTS = {
 } as const;
 
 export const RECOVERY_SLOTS = {
-  /** The newest request: uint64 generation from bit 64, bool isCompromised from bit 192, uint8 stage from bit 200. */
+  /**
+   * The newest recovery request: uint64 generation from bit 64, bool isCompromised from bit 192, uint8 stage from bit
+   * 200.
+   */
   standing: 2n,
 } as const;
 
@@ -58,7 +63,7 @@ export function stolenGeneration(standing: bigint): bigint | undefined {
   return isStolen ? bitsOf(standing, 64n, 64n) : undefined;
 }
 
-/** The keys of the generation, and two terms: the committee in office and the previous one. */
+/** Slots in the GroupKeys contract: the group keys, and the terms of the current and the previous committee. */
 export const OFFICE_SLOTS = {
   /** For each term: uint64 epoch and ceremony from bit 0; and verificationRoot. */
   terms: [
@@ -70,9 +75,6 @@ export const OFFICE_SLOTS = {
   /** Four words of the EIP-2537 encoding. */
   blsKey: [7n, 8n, 9n, 10n],
   edKey: 11n,
-  /**
-   * The move that brought the mesh here: uint64 its block, uint64 the block of this contract's deployment. From release
-   * 2 on.
-   */
+  /** The move to this contract, since release 2: uint64 block of the move, uint64 block of the deployment. */
   move: 13n,
 } as const;

@@ -1,12 +1,12 @@
 /**
- * Ticks: the clock by which all members make the same heads and checkpoints (docs/protocol.md, section 3.7). Tick k is
- * at T_k = start + k * tickSeconds. Its reference block B(k) is the last block with timestamp <= T_k, which is known
- * once a finalised block is later than T_k. The machine's clock is not used.
+ * Ticks: the clock by which all members make the same heads and checkpoints (docs/protocol/ledger.md, section 3.7).
+ * Tick k is at T_k = start + k * tickSeconds. Its reference block B(k) is the last block with timestamp <= T_k, which
+ * is known once a finalised block is later than T_k. The machine's clock is not used.
  */
 import { BoundedMap } from "../collections/bounded-map.js";
 
 export interface TickParameters {
-  /** Timestamp of the genesis block of the mesh, seconds. */
+  /** Timestamp of the block in which the mesh's genesis was accepted, in seconds since 1970. */
   readonly start: number;
   readonly tickSeconds: number;
   /** A multiple of `tickSeconds`. */
@@ -49,7 +49,7 @@ export function headTimes(parameters: TickParameters, k: number): { issued: numb
 
 export interface DueHead {
   readonly number: number;
-  /** B(number). */
+  /** The head's reference block, B(number). */
   readonly blockNumber: number;
   readonly scheduled: boolean;
 }
@@ -95,7 +95,7 @@ export class TickClock {
     if (below !== undefined) low = Math.max(low, below);
     // The block after B(k + 1) exists and is later than T_(k + 1).
     if (above !== undefined) high = Math.min(high, above + 1);
-    // Backwards in growing steps: nodes drop old blocks, and the reader has the last ones in memory.
+    // Search backwards in doubling steps, because nodes prune old blocks and recent blocks are cached.
     for (let step = FIRST_STEP; high - low > 1; step *= 2) {
       const middle =
         finalised.number - step > low ? Math.min(high - 1, finalised.number - step) : Math.floor((low + high) / 2);
@@ -110,7 +110,8 @@ export class TickClock {
   /**
    * Returns the newest head that is due, or undefined if there is none after `after`.
    * @param after number of the last head known to exist; earlier ticks are skipped
-   * @param changed whether the effective list or the allocated index count differs between two blocks (first < second)
+   * @param changed whether the set of revoked or held devices, or the number of allocated indexes, differs between two
+   *   blocks (first < second)
    */
   async newestDueHead(
     after: number,

@@ -2,7 +2,7 @@
  * Verifies Merkle-Patricia proofs of the value under a key of a trie with a known root, or of its absence (Ethereum
  * Yellow Paper, appendices C and D; EIP-1186 for the format of the proof).
  */
-import { decodeRlp, type RlpStructuredData } from "ethers";
+import { decodeRlp, encodeRlp, type RlpStructuredData } from "ethers";
 
 import { treeKeccak } from "../crypto/keccak.js";
 import { fromHex0x, toHex0x } from "../encoding/hex.js";
@@ -20,7 +20,7 @@ export type TrieNodes = Map<string, TrieNode>;
 
 const keccak256 = (hex: string): string => toHex0x(treeKeccak(fromHex0x(hex)));
 
-/** Result of a walk that has reached a node which it does not have. */
+/** The result of a lookup that needs a trie node which is not cached. */
 export const UNKNOWN = Symbol("unknown");
 
 /** The nodes of a proof, and how many of them were used. */
@@ -79,12 +79,16 @@ export function verifyTrieProof(
   nodes: readonly string[],
   known?: TrieNodes,
 ): string | undefined {
-  // Only some nodes send the single node of an empty trie.
+  // For an empty trie, some Ethereum clients send one empty trie node and others send nothing.
   const walk: ProofWalk = { nodes, used: root === EMPTY_TRIE_ROOT && nodes.join() === "0x80" ? 1 : 0 };
-  const value = walkTrie<never>(root, key, (hash) => {
+  const nodeOf = (hash: string): TrieNode => {
     const node = nextNode(hash, walk);
     known?.set(hash, node);
     return node;
+  };
+  // Some Ethereum clients, such as anvil, repeat an embedded trie node after its parent.
+  const value = walkTrie<never>(root, key, nodeOf, (embedded) => {
+    if (nodes[walk.used] === encodeRlp([...embedded])) walk.used++;
   });
   if (walk.used !== nodes.length) {
     throw badProof(`the proof has ${nodes.length} nodes, but only ${walk.used} lead to the key`);
@@ -92,7 +96,10 @@ export function verifyTrieProof(
   return value;
 }
 
-/** Like `verifyTrieProof`, with the nodes of earlier proofs. */
+/**
+ * Looks up `key` using only the trie nodes of earlier proofs. Returns the value's RLP, undefined if they show that
+ * there is none, or `UNKNOWN` if a needed node is missing.
+ */
 export function readKnownTrie(root: string, key: string, known: TrieNodes): string | undefined | typeof UNKNOWN {
   return walkTrie(root, key, (hash) => known.get(hash) ?? UNKNOWN);
 }
@@ -101,11 +108,15 @@ function walkTrie<Missing extends symbol>(
   root: string,
   key: string,
   nodeOf: (hash: string) => TrieNode | Missing,
+  onEmbedded?: (node: TrieNode) => void,
 ): string | undefined | Missing {
   if (root === EMPTY_TRIE_ROOT) return undefined;
   // Nodes below 32 bytes are embedded in their parent.
-  const resolve = (reference: RlpStructuredData): TrieNode | Missing =>
-    typeof reference === "string" ? nodeOf(reference) : reference;
+  const resolve = (reference: RlpStructuredData): TrieNode | Missing => {
+    if (typeof reference === "string") return nodeOf(reference);
+    onEmbedded?.(reference);
+    return reference;
+  };
   let path = pathOf(key);
   let node = resolve(root);
   for (;;) {

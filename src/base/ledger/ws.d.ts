@@ -1,11 +1,12 @@
 /** Types of the package `ws` that are used here; the package contains none. */
 declare module "ws" {
-  import type { IncomingMessage } from "node:http";
+  import type { Agent, IncomingMessage } from "node:http";
   import type { Duplex } from "node:stream";
 
   interface Options {
     /** Size limit of messages; the connection closes if one is larger. */
     readonly maxPayload?: number;
+    readonly agent?: Agent;
     readonly perMessageDeflate?: boolean;
   }
 
@@ -20,7 +21,7 @@ declare module "ws" {
     send(text: string): void;
     /** Closes the connection with a closing handshake. */
     close(): void;
-    /** Closes it immediately. */
+    /** Closes the connection immediately. */
     terminate(): void;
   }
 

@@ -26,13 +26,13 @@ const SYSTEM_ERRORS: ReadonlyMap<string, Explanation> = new Map([
   ],
   ["EHOSTUNREACH", { code: "host-unreachable", problem: "cannot be reached", advice: "Check the network." }],
   ["ENETUNREACH", { code: "host-unreachable", problem: "cannot be reached", advice: "Check the network." }],
-  ["ETIMEDOUT", { code: "timeout", problem: "does not answer", advice: "Try again, or another validator." }],
+  ["ETIMEDOUT", { code: "timeout", problem: "does not answer", advice: "Try again, or use another validator." }],
 ]);
 
 const LOST: Explanation = {
   code: "connection-lost",
   problem: "closed the connection without an answer",
-  advice: "Try again, or another validator.",
+  advice: "Try again, or use another validator.",
 };
 
 function networkError(endpoint: Endpoint, { code, problem, advice }: Explanation, cause?: unknown): SwarmkeepError {
@@ -57,7 +57,8 @@ export function connectionError(endpoint: Endpoint, cause: unknown, withKey: boo
     return networkError(endpoint, { code: "not-http", problem, advice: "Check the endpoint." }, cause);
   }
   if (!/SSL|TLS|EPROTO/.test(code)) return networkError(endpoint, LOST, cause);
-  // A server that has another key for the identity receives a binder that does not verify (RFC 8446, 4.2.11.2).
+  // These alerts mean that the server has a different key for the identity, so the PSK binder failed (RFC 8446,
+  // 4.2.11.2).
   if (withKey && /ILLEGAL_PARAMETER|DECRYPT/.test(code)) return keyRefused(endpoint, cause);
   return networkError(
     endpoint,
@@ -94,7 +95,7 @@ export function timedOut(endpoint: Endpoint, milliseconds: number): SwarmkeepErr
   return networkError(endpoint, {
     code: "timeout",
     problem: `did not answer within ${milliseconds} ms`,
-    advice: "Try again, or another validator.",
+    advice: "Try again, or use another validator.",
   });
 }
 

@@ -1,7 +1,7 @@
 /**
  * HTTP client for a validator's server, small enough for a device: no certificate authorities, redirects or cookies.
  * The body of a request may depend on its connection, so that the device can sign the connection's channel binding
- * (docs/protocol.md, section 7).
+ * (docs/protocol/certificates.md, section 7).
  */
 import { setMaxListeners } from "node:events";
 
@@ -14,9 +14,10 @@ import {
   Unanswered,
   openConnection,
 } from "./connection.js";
-import type { Endpoint } from "./endpoint.js";
+import { type Endpoint, formatEndpoint } from "./endpoint.js";
 import { decodeError } from "./error-body.js";
 import { IdleConnections } from "./idle-connections.js";
+import { uplink } from "./link-speed.js";
 
 export type { ClientCredentials, Trust } from "./connection.js";
 
@@ -28,16 +29,23 @@ export interface ClientOptions {
    * a connection that was opened with another object is not reused, so a renewed certificate takes effect immediately.
    */
   readonly credentials?: () => ClientCredentials | undefined;
-  /** Limit for connecting, sending and the whole answer together; 10,000 if not given. */
+  /** Limit for connecting, sending and the whole answer together; 10,000 if not given. A slow link gets more time. */
   readonly timeoutMilliseconds?: number;
   /** Default 65,536. */
   readonly maximumAnswerBytes?: number;
   /**
-   * Connections shared with other clients, which their owner closes; by default the client has its own. One that another
-   * client opened is used only if its server satisfies `trust` now, and it was opened with the same credentials.
+   * A connection pool shared with other clients, which its owner must close. By default each client has its own pool.
+   * Another client's connection is reused only if it has the same credentials and its server satisfies `trust`.
    */
   readonly shared?: IdleConnections | undefined;
-  /** Opens connections; by default directly. */
+  /** A shorter timeout for connecting only, for requests that the server may take long to process. */
+  readonly connectMilliseconds?: number;
+  /**
+   * Set for a server in the same committee or local network. No proxy is used, and timeouts are not extended for slow
+   * links.
+   */
+  readonly isDirect?: boolean;
+  /** Opens connections; by default `openConnection`. */
   readonly open?: typeof openConnection;
 }
 
@@ -52,13 +60,18 @@ export interface ClientRequest {
    */
   readonly body?: Uint8Array | ((channelBinding: Uint8Array) => Uint8Array | Promise<Uint8Array>);
   readonly signal?: AbortSignal;
+  /**
+   * Set if waiting for this request delays no request to another server. Its timeout is then extended for a slow link
+   * even if no second server has shown that the link, rather than this server, is slow.
+   */
+  readonly isPatient?: boolean;
   readonly timeoutMilliseconds?: number;
   readonly maximumAnswerBytes?: number;
 }
 
 export interface ClientAnswer {
   readonly status: number;
-  /** By their names in lower case. A transport may leave them out. */
+  /** The response headers, by lower-case name. Some transports omit them. */
   readonly headers?: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly body: Uint8Array;
   /**
@@ -67,7 +80,8 @@ export interface ClientAnswer {
    */
   readonly channelBinding: Uint8Array;
   /**
-   * SubjectPublicKeyInfo of the server's TLS key, DER, which verifies its evidence; undefined with a pre-shared key.
+   * SubjectPublicKeyInfo of the server's TLS key, DER, to verify messages that the server signs with it. Undefined with
+   * a pre-shared key.
    */
   readonly serverKey: Uint8Array | undefined;
 }
@@ -85,14 +99,45 @@ export interface Client {
    * trust bundle need not reconnect to the members in it.
    */
   expect?(trust: Trust): void;
-  /** Closes its own idle connections; requests in progress continue. */
+  /** Closes the client's own idle connections. Requests in progress continue. */
   close(): void;
 }
+
+/** Milliseconds that each connection took to open. */
+const openingTimes = new WeakMap<Connection, number>();
 
 export function createClient(options: ClientOptions): Client {
   const { endpoint, timeoutMilliseconds = 10_000, maximumAnswerBytes = 65_536, open = openConnection } = options;
   let { trust } = options;
   const idle = options.shared ?? new IdleConnections();
+  const { isDirect = false, connectMilliseconds } = options;
+  const server = formatEndpoint(endpoint);
+
+  /** @returns a function that cancels the limit */
+  function abortAfter(limit: number, { isPatient }: ClientRequest, controller: AbortController): () => void {
+    const expire = (waited: number): void => controller.abort(timedOut(endpoint, waited));
+    if (!isDirect) return uplink.after(limit, { server, isPatient }, expire);
+    const timer = setTimeout(expire, limit, limit);
+    return () => clearTimeout(timer);
+  }
+
+  function recordSpeed(connection: Connection): void {
+    if (!isDirect) uplink.record(server, openingTimes.get(connection) ?? 0);
+  }
+
+  async function connect(
+    request: ClientRequest,
+    controller: AbortController,
+    credentials: ClientCredentials | undefined,
+  ): Promise<Connection> {
+    const begun = performance.now();
+    const cancel = connectMilliseconds === undefined ? undefined : abortAfter(connectMilliseconds, request, controller);
+    const way = isDirect ? "direct" : undefined;
+    const connection = await open(endpoint, trust, controller.signal, credentials, way).finally(cancel);
+    openingTimes.set(connection, performance.now() - begun);
+    recordSpeed(connection);
+    return connection;
+  }
 
   async function attempt(connection: Connection, request: ClientRequest, signal: AbortSignal): Promise<RawAnswer> {
     const { method, path, body } = request;
@@ -100,11 +145,12 @@ export function createClient(options: ClientOptions): Client {
     return connection.send(method, path, bytes, request.maximumAnswerBytes ?? maximumAnswerBytes, signal);
   }
 
-  async function exchange(request: ClientRequest, signal: AbortSignal): Promise<ClientAnswer> {
+  async function exchange(request: ClientRequest, controller: AbortController): Promise<ClientAnswer> {
+    const { signal } = controller;
     for (;;) {
       const credentials = options.credentials?.();
       const kept = idle.take(endpoint, (one) => one.credentials === credentials && one.satisfies(trust));
-      const connection = kept ?? (await open(endpoint, trust, signal, credentials));
+      const connection = kept ?? (await connect(request, controller, credentials));
       let answer: RawAnswer;
       try {
         answer = await attempt(connection, request, signal);
@@ -115,6 +161,7 @@ export function createClient(options: ClientOptions): Client {
         if (kept !== undefined && !error.answerBegun && !signal.aborted) continue;
         throw error.cause;
       }
+      recordSpeed(connection);
       if (connection.satisfies(trust)) idle.keep(endpoint, connection);
       else connection.close();
       if (answer.status < 200 || answer.status > 299) {
@@ -130,7 +177,7 @@ export function createClient(options: ClientOptions): Client {
       request.signal?.throwIfAborted();
       const limit = request.timeoutMilliseconds ?? timeoutMilliseconds;
       const controller = new AbortController();
-      const timer = setTimeout(() => controller.abort(timedOut(endpoint, limit)), limit);
+      const cancel = abortAfter(limit, request, controller);
       const abort = (): void => controller.abort(request.signal?.reason);
       if (request.signal !== undefined) {
         // Node warns of a leak above 10 listeners, but one operation can send more requests than that.
@@ -138,9 +185,9 @@ export function createClient(options: ClientOptions): Client {
         request.signal.addEventListener("abort", abort, { once: true });
       }
       try {
-        return await exchange(request, controller.signal);
+        return await exchange(request, controller);
       } finally {
-        clearTimeout(timer);
+        cancel();
         request.signal?.removeEventListener("abort", abort);
       }
     },

@@ -10,7 +10,9 @@ import { failpoint } from "../runtime/failpoint.js";
 import { readStream } from "../runtime/limited-stream.js";
 import { channelBinding } from "./channel-binding.js";
 import { answerTooLarge, connectionError, keyRefused, wrongKey } from "./client-errors.js";
+import { dial } from "./dialling.js";
 import type { Endpoint } from "./endpoint.js";
+import { proxyFor } from "./proxy-settings.js";
 import { TLS_PROFILE } from "./tls-profile.js";
 
 /** How the client authenticates the server. With a pre-shared key, the server authenticates the client as well. */
@@ -43,7 +45,7 @@ export interface RawAnswer {
   readonly body: Uint8Array;
 }
 
-/** Error of a request without a complete answer; tells whether the server may have received it. */
+/** A request failed without a complete response. `answerBegun` shows whether the server had started to respond. */
 export class Unanswered extends Error {
   readonly answerBegun: boolean;
 
@@ -54,10 +56,27 @@ export class Unanswered extends Error {
 }
 
 /**
- * @param tunnel a stream to the endpoint, which is used in place of a TCP connection and closed with this one
+ * @param way a stream to the endpoint, which is closed with this connection; or `direct` for a server of the same network or
+ * committee. By default the environment chooses a proxy
  * @throws SwarmkeepError; the reason of `signal` once it is aborted.
  */
-export function openConnection(
+export async function openConnection(
+  endpoint: Endpoint,
+  trust: Trust,
+  signal: AbortSignal,
+  credentials?: ClientCredentials,
+  way?: Duplex | "direct",
+): Promise<Connection> {
+  if (typeof way === "object") return shakeHands(endpoint, trust, signal, credentials, way);
+  const proxy = way === "direct" ? undefined : proxyFor(endpoint);
+  if (proxy === undefined && isIP(endpoint.host) !== 0) return shakeHands(endpoint, trust, signal, credentials);
+  const stream = await dial(endpoint, proxy, signal).catch((error: unknown) => {
+    throw signal.aborted ? signal.reason : connectionError(endpoint, error, false);
+  });
+  return shakeHands(endpoint, trust, signal, credentials, stream);
+}
+
+function shakeHands(
   endpoint: Endpoint,
   trust: Trust,
   signal: AbortSignal,
@@ -99,7 +118,10 @@ export function openConnection(
   });
 }
 
-/** Age up to which a handshake answers another `Trust`: the server may have another certificate or address by then. */
+/**
+ * How long a handshake's certificate may be checked against a new `Trust`. Later, the server may have changed its
+ * certificate or address.
+ */
 const RECENT_MILLISECONDS = 300_000;
 
 export class Connection {
@@ -141,7 +163,7 @@ export class Connection {
     return !this.#socket.destroyed && this.#socket.writable && this.#socket.readable;
   }
 
-  /** Whether the server satisfies `trust`. Each is checked once, by the certificate of the handshake. */
+  /** Whether the server's handshake certificate satisfies `trust`. A success is cached for each `Trust` object. */
   satisfies(trust: Trust): boolean {
     if (this.#met.has(trust)) return true;
     if (this.#withKey || trust.kind === "psk" || Date.now() - this.#opened > RECENT_MILLISECONDS) return false;
@@ -249,7 +271,10 @@ function tlsOptions({ host }: Endpoint, trust: Trust, credentials: ClientCredent
   return { ...options, pskCallback: () => ({ psk: trust.key, identity: trust.identity }) };
 }
 
-/** A context takes as long to make as a handshake. It stores no sessions of a client, so each handshake is a full one. */
+/**
+ * Cached TLS contexts: creating a context costs as much as a handshake. They store no sessions, so every handshake is a
+ * full handshake.
+ */
 const contexts = new WeakMap<ClientCredentials | typeof TLS_PROFILE, SecureContext>();
 
 function contextOf(credentials: ClientCredentials | undefined): SecureContext {
@@ -267,7 +292,10 @@ function shownAs({ key, chain }: ClientCredentials): Pick<ConnectionOptions, "ke
   };
 }
 
-/** The export takes a tenth of a handshake, and a key is needed for the pin and for the server's evidence. */
+/**
+ * Cached public keys. Exporting a key costs a tenth of a handshake, and both the pin check and `Connection.serverKey`
+ * need it.
+ */
 const publicKeys = new WeakMap<X509Certificate, Uint8Array>();
 
 /** SubjectPublicKeyInfo of a certificate, DER; empty without one. */
@@ -279,7 +307,10 @@ function publicKeyOf(certificate: X509Certificate | undefined): Uint8Array {
   return key;
 }
 
-/** @param isResumed whether the handshake was made with a pre-shared key. @throws SwarmkeepError; what `Trust.judge` throws */
+/**
+ * @param isResumed whether the handshake was made with a pre-shared key.
+ * @throws SwarmkeepError; what `Trust.judge` throws
+ */
 function expectTrusted(
   certificate: X509Certificate | undefined,
   isResumed: boolean,

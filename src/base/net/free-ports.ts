@@ -1,12 +1,12 @@
 /**
  * Selects free loopback ports for servers that start later.
  *
- * Ports that the system assigns for port 0 come from the ephemeral range, which outgoing connections use too, so such a
- * port may be taken when its server starts. The ports here lie below that range on every common system (from 32768 on
- * Linux, see ip(7); from 49152 according to RFC 6335, section 6).
+ * Port 0 yields a port in the ephemeral range, which an outgoing connection may take before the server starts. The
+ * ports chosen here lie below that range on every common system (it starts at 32768 on Linux, see ip(7), and at 49152
+ * in RFC 6335, section 6).
  *
- * A server may start a minute later, or restart. On Linux, other processes of this program therefore choose no port
- * that a running one has chosen. Elsewhere they rarely collide, since the ports are consecutive.
+ * A server may start a minute later, or restart. On Linux, chosen ports are therefore reserved against other Swarmkeep
+ * processes. Elsewhere collisions are rare, because the ports are consecutive.
  */
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
@@ -15,8 +15,8 @@ import { type Server, createServer } from "node:net";
 import { systemCode } from "../runtime/errors.js";
 
 /**
- * First port, and the end of the range (exclusive). `fetch` refuses ports up to 10080 (WHATWG Fetch, port blocking).
- * Ports below 12000 are left to the stored mesh of the tests, which can run on no others.
+ * The port range, with an exclusive end. `fetch` blocks some ports up to 10080 (WHATWG Fetch, port blocking). Ports
+ * below 12000 are reserved for the stored test mesh, whose ports are fixed.
  */
 const RANGE = [12_000, 32_768] as const;
 const ATTEMPTS = 100;
@@ -41,7 +41,7 @@ export async function freePorts(
   throw new Error(`no ${count} ports in a row are free between ${low} and ${high - 1}`);
 }
 
-/** Returns the ports if all of them are free, otherwise as many others. */
+/** Returns `ports` if they are all free, and otherwise the same number of other free ports. */
 export async function portsOrFree(ports: readonly number[]): Promise<readonly number[]> {
   return (await choose(ports)) ? ports : freePorts(ports.length);
 }
@@ -51,8 +51,8 @@ async function choose(ports: readonly number[]): Promise<boolean> {
 }
 
 /**
- * Reserves a port until this process ends, by a socket with an abstract name (unix(7)): the kernel removes it also
- * after a crash, and it has the scope of ports, a network namespace.
+ * Reserves a port until this process exits, by binding an abstract Unix socket (unix(7)). The kernel removes that
+ * socket even after a crash, and scopes it to the network namespace, like the port.
  * @returns false if another process has reserved the port
  */
 async function reserve(port: number): Promise<boolean> {

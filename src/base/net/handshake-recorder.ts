@@ -1,6 +1,7 @@
 /**
- * Records the handshakes of a TLS server, so that it can show a client's signature to others. Node has no interface for
- * the messages: they are taken from the bytes of the connection, and decrypted with the secrets of the event `keylog`.
+ * Records a TLS server's handshakes, so that the server can prove a client's signature to other members. Node does not
+ * expose handshake messages, so they are captured from the raw connection and decrypted with the secrets from the
+ * `keylog` event.
  */
 import { createDecipheriv } from "node:crypto";
 import type { Socket } from "node:net";
@@ -20,6 +21,7 @@ import {
   readHandshakeMessages,
   suitesOf,
 } from "../encoding/tls-handshake.js";
+import { setCarrier } from "./connection-table.js";
 
 const RECORD = { changeCipherSpec: 20, handshake: 22, encrypted: 23 } as const;
 const TAG_LENGTH = 16;
@@ -27,7 +29,7 @@ const NONCE_LENGTH = 12;
 /** Bytes that are kept of each direction. */
 const RECORDED_BYTES = MAXIMUM_HANDSHAKE_LENGTH + 2_048;
 
-/** The first bytes of one direction. */
+/** The first bytes sent in one direction of a connection. */
 class Recording {
   bytes: Buffer = Buffer.alloc(0);
   /** The handshake's traffic secret in TLS 1.3, which protects no application data. */
@@ -80,7 +82,10 @@ class Tap extends Duplex {
   }
 }
 
-/** Node does not expose the stream below a TLS socket. A test fails if it moves. */
+/**
+ * Finds the recorder under a TLS socket. Node has no public API for this, so a test guards the private fields used
+ * here.
+ */
 function tapOf(socket: TLSSocket): Tap | undefined {
   const below = (socket as { _handle?: { _parentWrap?: { stream?: unknown } } })._handle?._parentWrap?.stream;
   return below instanceof Tap ? below : undefined;
@@ -88,7 +93,8 @@ function tapOf(socket: TLSSocket): Tap | undefined {
 
 /** Makes a server record its handshakes. Call it before it listens. */
 export function recordHandshakes(server: Server): void {
-  // The last listener is Node's, which starts TLS on any stream. Earlier ones limit the connections.
+  // Wrap only the last listener, Node's own, which starts TLS on any stream. The earlier listeners enforce connection
+  // limits.
   const secure = server.listeners("connection").at(-1) as (stream: Duplex) => void;
   server.off("connection", secure).on("connection", (raw: Socket) => {
     if (!raw.destroyed) secure.call(server, new Tap(raw));
@@ -104,6 +110,7 @@ export function recordHandshakes(server: Server): void {
     const tap = tapOf(socket);
     if (tap === undefined) return;
     tap.isRecording = false;
+    setCarrier(socket, tap.raw);
     Object.defineProperty(socket, "remoteAddress", { value: tap.address });
   });
 }
@@ -127,7 +134,7 @@ export function signedHandshake(socket: TLSSocket): Uint8Array | undefined {
     const isSigned = all.at(-1)?.type === HANDSHAKE.certificateVerify;
     return isSigned && encoded.length <= MAXIMUM_HANDSHAKE_LENGTH ? encoded : undefined;
   } catch {
-    // The recording ends within a message.
+    // The recording is cut off in the middle of a handshake message.
     return undefined;
   }
 }
@@ -136,7 +143,9 @@ function upTo(messages: readonly HandshakeMessage[], last: number): HandshakeMes
   return messages.slice(0, 1 + messages.findIndex(({ type }) => type === last));
 }
 
-/** Returns the messages of one direction; without a suite of TLS 1.3, those in plain text. */
+/**
+ * Returns the handshake messages sent in one direction. Without a TLS 1.3 suite, returns only the unencrypted messages.
+ */
 function messagesOf({ bytes, secret }: Recording, suite: Tls13Suite | undefined): HandshakeMessage[] {
   const decrypt = suite && secret && decryptor(suite, secret);
   const parts: Uint8Array[] = [];
@@ -170,7 +179,7 @@ function decryptor({ hash, cipher, keyLength }: Tls13Suite, secret: Uint8Array) 
       const decipher = createDecipheriv(cipher as "aes-128-gcm", key, nonce, { authTagLength: TAG_LENGTH });
       decipher.setAAD(header).setAuthTag(content.subarray(-TAG_LENGTH));
       const plain = Buffer.concat([decipher.update(content.subarray(0, -TAG_LENGTH)), decipher.final()]);
-      // The record's type follows its content, and then zeros.
+      // The plaintext consists of the content, one byte for the record type, and zero padding.
       const end = plain.findLastIndex((byte) => byte !== 0);
       return plain[end] === RECORD.handshake ? plain.subarray(0, end) : undefined;
     } catch {

@@ -4,13 +4,10 @@ import { type RequestListener, type Server, createServer as createHttpServer } f
 import { type Server as TlsServer, type ServerOptions, createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 
-import { type Connections, limitConnections } from "./addresses.js";
+import { type ConnectionLimits, ConnectionTable } from "./connection-table.js";
 import { listenError } from "./server-errors.js";
 
-export interface HttpLimits {
-  /** Open connections in total, and of one address (IPv6: of one /64). */
-  readonly connections: number;
-  readonly connectionsPerAddress: number;
+export interface HttpLimits extends ConnectionLimits {
   readonly headerBytes: number;
   readonly headerMilliseconds: number;
   /** From the first byte of a request to the last byte of its body. */
@@ -21,7 +18,7 @@ export interface HttpLimits {
 
 export interface BoundedServer<Kind extends Server = Server> {
   readonly server: Kind;
-  readonly connections: Connections;
+  readonly connections: ConnectionTable;
   /** @param port 0 for any free one. @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
   listen(host: string, port: number): Promise<HttpListener>;
 }
@@ -37,7 +34,7 @@ export function plainServer(limits: HttpLimits, handle: RequestListener): Bounde
   return bounded(createHttpServer(optionsOf(limits), handle), limits);
 }
 
-/** @param refused called for each connection that exceeds the limit of its address */
+/** @param refused called for each connection that exceeds a limit */
 export function tlsServer(limits: HttpLimits, tls: ServerOptions, refused?: () => void): BoundedServer<TlsServer> {
   const options = { handshakeTimeout: limits.headerMilliseconds, ...optionsOf(limits), ...tls };
   const server = createHttpsServer(options).prependListener("secureConnection", emptyErrorQueue);
@@ -45,9 +42,9 @@ export function tlsServer(limits: HttpLimits, tls: ServerOptions, refused?: () =
 }
 
 /**
- * The invalid signature of a client's certificate leaves an entry in OpenSSL's queue of errors, which Node then takes for a
- * failed read: it closes the connection before the client can get its refusal. Node has no function that empties the
- * queue, but this one does so as it returns.
+ * Clears OpenSSL's error queue. A client certificate with an invalid signature leaves an error there, which Node
+ * mistakes for a failed read, closing the connection before the client gets its error response. Node has no API to
+ * clear the queue, but `randomBytes` does so as a side effect.
  */
 function emptyErrorQueue(): void {
   randomBytes(1);
@@ -56,9 +53,9 @@ function emptyErrorQueue(): void {
 function optionsOf({ headerBytes, headerMilliseconds, requestMilliseconds }: HttpLimits): ServerOptions {
   return {
     maxHeaderSize: headerBytes,
-    headersTimeout: headerMilliseconds,
+    headersTimeout: Math.min(headerMilliseconds, requestMilliseconds),
     requestTimeout: requestMilliseconds,
-    // By default Node applies both times only every 30 s.
+    // By default Node checks these two timeouts only every 30 s.
     connectionsCheckingInterval: Math.max(50, Math.min(1_000, headerMilliseconds / 2)),
   };
 }
@@ -68,13 +65,12 @@ function bounded<Kind extends Server>(
   limits: HttpLimits,
   refused = (): void => undefined,
 ): BoundedServer<Kind> {
-  server.maxConnections = limits.connections;
   server.setTimeout(limits.silenceMilliseconds ?? 0);
-  const connections = limitConnections(server, limits.connectionsPerAddress, refused);
+  const connections = new ConnectionTable(server, limits, refused);
   return { server, connections, listen: (host, port) => listen(server, host, port, connections) };
 }
 
-async function listen(server: Server, host: string, port: number, connections: Connections): Promise<HttpListener> {
+async function listen(server: Server, host: string, port: number, connections: ConnectionTable): Promise<HttpListener> {
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error) => reject(listenError(host, port, error)));
     server.listen(port, host, resolve);
@@ -86,7 +82,7 @@ async function listen(server: Server, host: string, port: number, connections: C
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve());
-        // Includes handshakes and tunnels, which the HTTP server does not know.
+        // Also closes pending handshakes and tunnels, which the HTTP server does not track.
         connections.destroyAll();
       }),
   };

@@ -8,14 +8,24 @@ import { urlToHttpOptions } from "node:url";
 
 import { untilAborted } from "../runtime/clock.js";
 import { readStream } from "../runtime/limited-stream.js";
+import { proxyRefused } from "./dialling.js";
+import { allowanceFor } from "./link-speed.js";
+import { connectTimeOf, outgoingAgent } from "./outgoing-agent.js";
+import { endpointOfUrl, proxyFor } from "./proxy-settings.js";
 
 export interface BoundedRequest extends Omit<RequestOptions, "signal" | "timeout"> {
+  /**
+   * An `outgoingAgent` that keeps connections; or false for a direct connection, whatever proxy the environment names.
+   */
+  readonly agent?: RequestOptions["agent"];
   readonly body?: Uint8Array | string | undefined;
-  /** Of the answer's body. */
+  /** The size limit for the response body. */
   readonly maximumBytes: number;
-  /** Whether the body of an answer with this status is needed; otherwise the connection is closed. By default always. */
+  /**
+   * Whether the body of an answer with this status is needed; otherwise the connection is closed. By default always.
+   */
   readonly readsBody?: (status: number) => boolean;
-  /** Until the last byte of the answer. */
+  /** The timeout for the complete response. It is extended if the connection was slow to open. */
   readonly milliseconds: number;
   readonly signal?: AbortSignal | undefined;
 }
@@ -36,15 +46,33 @@ export class AnswerTooLarge extends Error {}
 export async function httpRequest(url: URL | string, request: BoundedRequest): Promise<HttpAnswer> {
   const { body, maximumBytes, readsBody, milliseconds, signal, ...options } = request;
   signal?.throwIfAborted();
-  const target = urlToHttpOptions(new URL(url));
-  const outgoing = (target.protocol === "https:" ? requestHttps : requestHttp)({ ...target, ...options });
+  const target = new URL(url);
+  const isSecure = target.protocol === "https:";
+  const proxy = isSecure || options.agent === false ? undefined : proxyFor(endpointOfUrl(target), "http");
+  const givenUp = new AbortController();
+  const asked = {
+    ...urlToHttpOptions(target),
+    ...options,
+    agent: options.agent ?? outgoingAgent(target.protocol),
+    stopDialling: givenUp.signal,
+  };
+  // Many proxies allow CONNECT only for TLS, so send plain HTTP to the proxy with an absolute URL.
+  const forwarded = proxy && {
+    path: target.origin + asked.path,
+    headers: { ...(asked.headers as object), ...proxy.headers },
+  };
+  const outgoing = (isSecure ? requestHttps : requestHttp)({ ...asked, ...forwarded });
   let timer: NodeJS.Timeout | undefined;
   const answer = new Promise<HttpAnswer>((resolve, reject) => {
-    // Not by destroying the request, which emits no error if the server has switched protocols.
-    timer = setTimeout(() => reject(new RequestTimeout(`no complete answer within ${milliseconds} ms`)), milliseconds);
+    // Reject directly, because destroying the request emits no error once the server has switched protocols.
+    const expire = (): void => reject(new RequestTimeout(`no complete answer within ${milliseconds} ms`));
+    timer = setTimeout(() => {
+      timer = setTimeout(expire, allowanceFor(connectTimeOf(outgoing.socket), milliseconds));
+    }, milliseconds);
     outgoing.on("error", reject);
     outgoing.once("response", (incoming) => {
       const { statusCode: status = 0, headers } = incoming;
+      if (proxy !== undefined && status === 407) return reject(proxyRefused(proxy, endpointOfUrl(target), status));
       if (readsBody?.(status) === false) {
         resolve({ status, headers, body: Buffer.alloc(0) });
         return void outgoing.destroy();
@@ -58,6 +86,7 @@ export async function httpRequest(url: URL | string, request: BoundedRequest): P
     return await untilAborted(answer, signal);
   } catch (error) {
     outgoing.destroy();
+    givenUp.abort();
     throw error;
   } finally {
     clearTimeout(timer);

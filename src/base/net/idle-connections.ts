@@ -1,15 +1,18 @@
-/** Connections that wait for the next request: those of one client, or of several clients that share them. */
+/** A pool of keep-alive connections, owned by one client or shared between several. */
 import type { Connection } from "./connection.js";
 import { type Endpoint, formatEndpoint } from "./endpoint.js";
 
 export interface IdleLimits {
-  /** Milliseconds for which an unused connection is kept; 20,000 if not given, which is less than a server keeps it. */
+  /**
+   * The idle timeout. The default of 45,000 is longer than a device agent's polling interval and shorter than the
+   * server's timeout.
+   */
   readonly milliseconds?: number;
   /** Number of connections that are kept for one server; 3 if not given. */
   readonly perServer?: number;
   /**
-   * Number of the last used connections to a server that take requests in turn, so that regular requests keep them open
-   * while further ones expire; 1 if not given.
+   * How many of the most recently used connections to a server are used round-robin. Regular requests keep that many
+   * open, while the rest expire. Default 1.
    */
   readonly inTurn?: number;
 }
@@ -22,15 +25,15 @@ interface Kept {
 
 export class IdleConnections {
   readonly #limits: Required<IdleLimits>;
-  /** The last used one last. */
+  /** The idle connections, least recently used first. */
   #kept: Kept[] = [];
   #isClosed = false;
 
-  constructor({ milliseconds = 20_000, perServer = 3, inTurn = 1 }: IdleLimits = {}) {
+  constructor({ milliseconds = 45_000, perServer = 3, inTurn = 1 }: IdleLimits = {}) {
     this.#limits = { milliseconds, perServer, inTurn };
   }
 
-  /** Removes and returns an open connection to `endpoint` that is usable, and closes those found not to be. */
+  /** Takes a usable connection to `endpoint` from the pool, and closes any unusable connections that it encounters. */
   take(endpoint: Endpoint, isUsable: (connection: Connection) => boolean): Connection | undefined {
     const server = formatEndpoint(endpoint);
     for (;;) {
@@ -60,7 +63,7 @@ export class IdleConnections {
     for (const entry of this.#to(formatEndpoint(endpoint))) if (!isUsable(entry.connection)) this.#drop(entry);
   }
 
-  /** Closes all connections, and those that are given later. */
+  /** Closes all pooled connections. Connections passed to `keep` afterwards are closed immediately. */
   close(): void {
     this.#isClosed = true;
     for (const entry of this.#kept) this.#drop(entry);

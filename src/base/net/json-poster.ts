@@ -1,8 +1,8 @@
-/** JSON by HTTP POST to one address, on connections that are kept. */
-import { type AgentOptions, Agent as HttpAgent, globalAgent as httpGlobal } from "node:http";
-import { Agent as HttpsAgent, globalAgent as httpsGlobal } from "node:https";
+/** Posts JSON to one URL over keep-alive connections. */
+import type { Agent as HttpAgent } from "node:http";
 
 import { type HttpAnswer, httpRequest } from "./http-request.js";
+import { outgoingAgent } from "./outgoing-agent.js";
 
 /** Milliseconds for which an idle connection is kept. Servers keep it for at least five seconds. */
 const IDLE_MILLISECONDS = 4_000;
@@ -18,12 +18,7 @@ export class JsonPoster {
     this.#url = new URL(url);
     this.#headers = { ...headers, "content-type": "application/json" };
     this.#maximumBytes = maximumBytes;
-    // Those of the global agents include the proxies that Node is configured to use (NODE_USE_ENV_PROXY).
-    const own = { keepAlive: true, timeout: IDLE_MILLISECONDS };
-    this.#agent =
-      this.#url.protocol === "https:"
-        ? new HttpsAgent({ ...httpsGlobal.options, ...own })
-        : new HttpAgent({ ...(httpGlobal as { readonly options?: AgentOptions }).options, ...own });
+    this.#agent = outgoingAgent(this.#url.protocol, { keepAlive: true, timeout: IDLE_MILLISECONDS });
   }
 
   /** @throws as `httpRequest` */

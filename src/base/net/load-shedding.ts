@@ -1,6 +1,7 @@
 /**
- * Refuses requests at a server that has too many, before their bodies are read. Members of the mesh come first: they
- * have reserved slots and a rate limit of their own, and are served while the event loop is delayed.
+ * Rejects requests on an overloaded server, before their bodies are read. Mesh members have priority: they get reserved
+ * slots and a separate rate limit, and are served even while the event loop lags. Authenticated devices are limited by
+ * identity, and all other clients by IP address.
  */
 import type { Server } from "node:https";
 import type { TLSSocket } from "node:tls";
@@ -8,37 +9,33 @@ import type { TLSSocket } from "node:tls";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 
 import { addressKey } from "./addresses.js";
+import type { ConnectionTable } from "./connection-table.js";
 import type { HttpError } from "./error-body.js";
 import { LoopDelay } from "./loop-delay.js";
-import { requestRate } from "./request-rate.js";
+import { requestRate, costOfStored } from "./request-rate.js";
 import { RequestSlots, type Slot } from "./request-slots.js";
 import { RetrySpread } from "./retry-spread.js";
-import { overloaded } from "./server-errors.js";
+import { overloaded, tooManyRequests } from "./server-errors.js";
+import type { ServerLimits } from "./server-limits.js";
 import type { Measures } from "./server-measures.js";
 
-export interface LoadLimits {
-  /** Requests of one address at once, and in each time window after that. */
-  readonly requestsPerAddress: number;
-  /** The same for a member of the mesh (`ServerOptions.memberOf`), whose requests do not count for its address. */
-  readonly requestsPerMember: number;
-  readonly windowMilliseconds: number;
-  /**
-   * Concurrent requests. On a full server the new request, or a client that the server is waiting for, is answered with
-   * 503 (`request-slots.ts`).
-   */
-  readonly inFlight: number;
-  /** Additional capacity reserved for each member. */
-  readonly inFlightPerMember: number;
-  /** Mean delay of the event loop above which requests are answered with 503. */
-  readonly eventLoopDelayMilliseconds: number;
-  /** Retry-After of the first clients that get a 503; that of further ones is later. */
-  readonly retryAfterSeconds: number;
+/** A client that has proven its identity before its request is read. */
+export type Known =
+  { readonly member: string; readonly device?: undefined } | { readonly device: string; readonly member?: undefined };
+
+/** Adjusts a request that was charged to its IP address's rate limit. Only the first adjustment applies. */
+export interface Charges {
+  /** Charges the request to a device's rate limits instead, if they have capacity. */
+  moveTo(request: FastifyRequest, device: string): void;
+  /** Reduces the charge to the lower cost of serving a stored response of this size. */
+  discount(request: FastifyRequest, bytes: number): void;
 }
 
 export interface SheddingOptions {
-  readonly limits: LoadLimits;
+  readonly limits: ServerLimits;
   readonly measures: Measures;
-  readonly memberOf: (socket: TLSSocket) => string | undefined;
+  readonly connections: ConnectionTable;
+  readonly identify: (socket: TLSSocket, authorization: string | undefined) => Known | undefined;
   /** Paths of the routes that are served while the event loop is delayed. */
   readonly urgent: ReadonlySet<string>;
 }
@@ -46,26 +43,27 @@ export interface SheddingOptions {
 type App = FastifyInstance<Server>;
 type Refuse = (reason: "in-flight" | "event-loop") => HttpError;
 
-/** Milliseconds for which a client may block a slot on a full server. */
+/** Milliseconds for which a stalling client may occupy one of a full server's slots for concurrent requests. */
 const PATIENCE_MILLISECONDS = 1_000;
 const STRANGER_MILLISECONDS = 1_000;
-/** These clients are anonymous, so anybody can push the time to its limit. */
+/** Spreads the Retry-After times. The maximum is short, because any anonymous client can push the delay up to it. */
 const RETURNS = { spacingMilliseconds: 20, longestSeconds: 30 } as const;
 
-export function shedLoad(app: App, options: SheddingOptions): void {
+export function shedLoad(app: App, options: SheddingOptions): Charges {
   const { limits, measures, urgent } = options;
-  // A member is identified again with each request, since its connection may outlast its standing.
-  // Another client is identified again after a second, since it may be a member by then.
+  // Members and devices are authenticated on every request, because they may lose that status while connected. An
+  // unknown client is rechecked after a second, because it may have become a member.
   const strangers = new WeakMap<object, number>();
-  const members = new WeakMap<FastifyRequest, string>();
-  const memberOf = (request: FastifyRequest): string | undefined => {
-    const { socket } = request.raw;
+  const identified = new WeakMap<FastifyRequest, Known>();
+  const identify = (request: FastifyRequest): Known | undefined => {
+    const { socket, headers } = request.raw;
     if (performance.now() < (strangers.get(socket) ?? 0)) return undefined;
-    const member = members.get(request) ?? options.memberOf(socket as TLSSocket);
-    if (member === undefined) strangers.set(socket, performance.now() + STRANGER_MILLISECONDS);
-    else members.set(request, member);
-    return member;
+    const known = identified.get(request) ?? options.identify(socket as TLSSocket, headers.authorization);
+    if (known === undefined) strangers.set(socket, performance.now() + STRANGER_MILLISECONDS);
+    else identified.set(request, known);
+    return known;
   };
+  const memberOf = (request: FastifyRequest): string | undefined => identify(request)?.member;
   const spread = new RetrySpread(RETURNS);
   const refuse: Refuse = (reason) => {
     measures.shed(reason);
@@ -79,19 +77,61 @@ export function shedLoad(app: App, options: SheddingOptions): void {
     const comesFirst = urgent.has(request.routeOptions.url ?? "") || memberOf(request) !== undefined;
     done(comesFirst ? undefined : refuse("event-loop"));
   });
-  const ofAddresses = requestRate(limits.requestsPerAddress, limits.windowMilliseconds);
-  const ofMembers = requestRate(limits.requestsPerMember, limits.windowMilliseconds);
+  return limitRates(app, options, identify);
+}
+
+function limitRates(
+  app: App,
+  { limits, measures, connections }: SheddingOptions,
+  identify: (request: FastifyRequest) => Known | undefined,
+): Charges {
+  const rate = (most: number) => requestRate(most, limits.windowMilliseconds);
+  const [ofAddresses, ofMembers] = [rate(limits.requestsPerAddress), rate(limits.requestsPerMember)];
+  // The per-address limit stops a tenant from flooding the server with many device identities.
+  const [ofDevices, ofSites] = [rate(limits.requestsPerDevice), rate(limits.deviceRequestsPerAddress)];
+  const charged = new WeakSet<FastifyRequest>();
+
   app.addHook("onRequest", (request, reply, done) => {
-    const member = memberOf(request);
-    const refusal = member === undefined ? ofAddresses(addressKey(request.ip), reply) : ofMembers(member, reply);
-    if (refusal !== undefined) measures.shed("address");
-    done(refusal);
+    const [known, address, { socket }] = [identify(request), addressKey(request.ip), request.raw];
+    const finish = (reason: Parameters<Measures["shed"]>[0], refusal: HttpError | undefined): void => {
+      if (refusal !== undefined) measures.shed(reason);
+      done(refusal);
+    };
+    if (known?.member !== undefined) {
+      connections.reserve(socket, known.member);
+      finish("address", ofMembers(known.member, reply, { whose: "of this validator", limit: "requestsPerMember" }));
+    } else if (known !== undefined) {
+      const own = ofDevices(known.device, reply, { whose: "of this device", limit: "requestsPerDevice" });
+      const wait = own === undefined ? ofSites.buckets.take(address) : 0;
+      const shared = () => tooManyRequests(wait, "of all devices at this address", "deviceRequestsPerAddress");
+      finish("device", wait > 0 ? shared() : own);
+    } else if (connections.isSurplus(socket)) {
+      reply.header("connection", "close");
+      const whose = "and handshakes at once from this address";
+      finish("connections", tooManyRequests(limits.retryAfterSeconds, whose, "connectionsPerAddress"));
+    } else {
+      charged.add(request);
+      const cause = { whose: "from this address that prove no device", limit: "requestsPerAddress" };
+      finish("address", ofAddresses(address, reply, cause));
+    }
   });
+
+  return {
+    moveTo(request, device) {
+      const address = addressKey(request.ip);
+      if (!charged.delete(request) || ofDevices.buckets.take(device) > 0 || ofSites.buckets.take(address) > 0) return;
+      ofAddresses.buckets.giveBack(address);
+    },
+    discount(request, bytes) {
+      if (!charged.delete(request)) return;
+      ofAddresses.buckets.giveBack(addressKey(request.ip), Math.max(0, 1 - costOfStored(bytes)));
+    },
+  };
 }
 
 function giveSlots(
   app: App,
-  { inFlight, inFlightPerMember }: LoadLimits,
+  { inFlight, inFlightPerMember }: ServerLimits,
   refuse: Refuse,
   memberOf: (request: FastifyRequest) => string | undefined,
 ): void {
@@ -108,8 +148,8 @@ function giveSlots(
       member: () => memberOf(request),
       drop() {
         const error = refuse("in-flight");
-        // The framework treats the event as a failed read of the body, and answers with the error. An answer that has
-        // begun is aborted.
+        // Fastify treats an `error` event as a failed body read, and responds with that error. If the response has
+        // already started, close the socket instead.
         if (reply.sent || raw.listenerCount("error") === 0) raw.socket.destroy();
         else {
           reply.header("connection", "close");

@@ -2,7 +2,7 @@
  * Mean delay of the event loop, measured by the requests themselves: a timer would wake an idle process all the time.
  */
 
-/** Milliseconds that a mean covers. */
+/** The averaging window, in milliseconds. */
 const WINDOW = 1_000;
 
 export class LoopDelay {

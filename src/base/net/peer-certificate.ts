@@ -19,7 +19,10 @@ export function peerCertificate(socket: TLSSocket): Uint8Array | undefined {
   return raw === undefined ? undefined : rememberPeer(socket, raw);
 }
 
-/** Spares `peerCertificate` its call to Node, for a certificate that `checkServerIdentity` got from it. */
+/**
+ * Caches a certificate that `checkServerIdentity` received, so that `peerCertificate` need not fetch it from Node
+ * again.
+ */
 export function rememberPeer(socket: TLSSocket, raw: Uint8Array): Uint8Array {
   const certificate = Uint8Array.from(raw);
   shown.set(socket, certificate);

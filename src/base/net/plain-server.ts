@@ -12,10 +12,12 @@ import { addressKey } from "./addresses.js";
 import { formatEndpoint } from "./endpoint.js";
 import { retryAfterOf, statusOf } from "./error-body.js";
 import type { Answer, Exchange } from "./server.js";
-import { TokenBuckets } from "./token-buckets.js";
+import { costOfStored, requestRate } from "./request-rate.js";
+import { tooManyRequests } from "./server-errors.js";
+import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "./server-limits.js";
 
 /** The part of a request that handlers of files need. */
-export type FileRequest = Pick<Exchange, "conditions" | "parameters">;
+export type FileRequest = Pick<Exchange, "conditions" | "parameters" | "query">;
 
 export interface FileRoute {
   /** May end with one parameter, such as `/crl/list-:name`. A path without one takes precedence. */
@@ -29,29 +31,31 @@ export interface PlainServerOptions {
   readonly port: number;
   readonly routes: readonly FileRoute[];
   readonly log: Logger;
+  readonly limits?: Partial<ServerLimits> | undefined;
 }
 
-const LIMITS = {
-  connections: 1_024,
-  connectionsPerAddress: 16,
-  headerBytes: 8_192,
-  headerMilliseconds: 5_000,
-  requestMilliseconds: 5_000,
-} as const;
-/** Rate limit of one address. */
-const RATE = { perSecond: 5, burst: 60 } as const;
+/** The highest rate-limit cost of one file, in requests. By default an address may fetch five such files per second. */
+const HIGHEST_COST = 12;
 
 /** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
-export async function startPlainServer({ host, port, routes, log }: PlainServerOptions): Promise<HttpListener> {
-  const buckets = new TokenBuckets(RATE);
+export async function startPlainServer(options: PlainServerOptions): Promise<HttpListener> {
+  const { host, port, routes, log } = options;
+  const limits = { ...DEFAULT_SERVER_LIMITS, ...options.limits, headerBytes: 8_192 };
+  const { buckets } = requestRate(limits.requestsPerAddress, limits.windowMilliseconds);
 
   async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = "" } = request;
     if (method !== "GET" && method !== "HEAD")
       return plain(response, 405, "Only GET and HEAD.\n", { allow: "GET, HEAD" });
-    const wait = buckets.take(addressKey(request.socket.remoteAddress));
-    if (wait > 0) return plain(response, 429, "Too many requests.\n", { "retry-after": String(wait) });
-    const { route, parameters = {} } = findRoute(routes, (request.url ?? "").split("?", 1)[0] ?? "");
+    const address = addressKey(request.socket.remoteAddress);
+    const wait = buckets.take(address);
+    if (wait > 0) {
+      const { message } = tooManyRequests(wait, undefined, "requestsPerAddress");
+      return plain(response, 429, `${message}\n`, { "retry-after": String(wait) });
+    }
+    const [asked = "", search] = (request.url ?? "").split("?", 2);
+    const query = new Map(new URLSearchParams(search));
+    const { route, parameters = {} } = findRoute(routes, asked);
     if (route === undefined)
       return plain(response, 404, `There are ${routes.map(({ path }) => path).join(", ")}.\n`, {});
     try {
@@ -61,7 +65,8 @@ export async function startPlainServer({ host, port, routes, log }: PlainServerO
         body,
         type,
         headers,
-      } = await route.handle({ conditions: { ifNoneMatch, ifModifiedSince }, parameters });
+      } = await route.handle({ conditions: { ifNoneMatch, ifModifiedSince }, parameters, query });
+      buckets.giveBack(address, 1 - Math.min(HIGHEST_COST, costOfStored(status === 304 ? 0 : body.length)));
       const length = status === 304 ? {} : { "content-type": type, "content-length": body.length };
       response.writeHead(status, { ...length, ...headers });
       response.end(method === "HEAD" || status === 304 ? undefined : body);
@@ -79,7 +84,7 @@ export async function startPlainServer({ host, port, routes, log }: PlainServerO
     }
   }
 
-  const listener = await plainServer(LIMITS, (request, response) => void answer(request, response)).listen(host, port);
+  const listener = await plainServer(limits, (request, response) => void answer(request, response)).listen(host, port);
   log.info({ endpoint: formatEndpoint(listener) }, "plain HTTP started");
   return listener;
 }

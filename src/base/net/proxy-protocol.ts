@@ -8,11 +8,11 @@ import { addressBytes, addressText } from "../encoding/ip-address.js";
 
 const BINARY = Buffer.from("\r\n\r\n\0\r\nQUIT\n", "latin1");
 const BINARY_FIXED_BYTES = 16;
-/** Bytes of an address, by the upper half of the family's byte. */
+/** The address length in bytes, indexed by the high four bits of the address family byte. */
 const ADDRESS_BYTES: Readonly<Record<number, number>> = { 1: 4, 2: 16 };
 const MAPPED_IPV4 = Buffer.alloc(12).fill(0xff, 10);
 const MAXIMUM_LINE = 107;
-/** Load balancers add fields of their own to version 2. */
+/** The header size limit, with room for the custom fields that load balancers add in version 2. */
 const MAXIMUM_HEADER = 2_048;
 
 export interface ProxyHeader {
@@ -34,7 +34,7 @@ export function readProxyHeader(received: Buffer): ProxyHeader | "incomplete" | 
   if (received.length < length) return "incomplete";
   const bytes = command === 0x21 ? ADDRESS_BYTES[family] : undefined;
   if (bytes === undefined) return { length, address: undefined };
-  // Two addresses and two ports.
+  // The header must have room for two addresses and two ports.
   if (length < BINARY_FIXED_BYTES + 2 * bytes + 4) return "invalid";
   return { length, address: plainText(received.subarray(BINARY_FIXED_BYTES, BINARY_FIXED_BYTES + bytes)) };
 }
@@ -50,9 +50,9 @@ function readLine(received: Buffer): ProxyHeader | "incomplete" | "invalid" {
 }
 
 /**
- * Has connections from these addresses begin with a header, and gives them the address in it. Call it after all listeners
- * for `connection` were added.
- * @param milliseconds for the header
+ * Requires a PROXY header on connections from `proxies`, and uses the client address in that header. Call this after
+ * all `connection` listeners have been added.
+ * @param milliseconds the timeout for the header
  */
 export function readProxyHeaders(server: Server, proxies: readonly string[], milliseconds: number): void {
   const known = new Set(proxies.map(canonical));
@@ -82,7 +82,10 @@ function canonical(address: string): string {
   return bytes === undefined ? address : plainText(bytes);
 }
 
-/** A proxy that listens on both families names IPv4 clients within IPv6, where all would share the limits of one /64. */
+/**
+ * Formats an address, and unwraps IPv4-mapped addresses from a dual-stack proxy. Otherwise all IPv4 clients would share
+ * the limits of one /64.
+ */
 function plainText(address: Uint8Array): string {
   return addressText(MAPPED_IPV4.equals(address.subarray(0, 12)) ? address.subarray(12) : address);
 }

@@ -1,13 +1,17 @@
 /**
- * Limits the requests in progress. Without more than a plain limit, a few addresses could use it up with bodies that never end or answers that they
- * never read. So a client that keeps a full server waiting loses its slot to the next request, and members of the mesh have slots reserved.
+ * Limits concurrent requests. With a simple limit, a few addresses could occupy every slot by never finishing a body or
+ * never reading a response. On a full server, a stalling client therefore loses its slot to the next request, and mesh
+ * members have reserved slots.
  */
 export interface RequestSlotsOptions {
-  /** Shared by all clients. */
+  /** The number of slots shared by all clients. */
   readonly shared: number;
-  /** Reserved for each member, in addition. */
+  /** The number of additional slots reserved for each member. */
   readonly ownOfEach: number;
-  /** Milliseconds for which a client may keep a full server waiting if its address has no more slots than that of the next request. */
+  /**
+   * How long a client may stall a full server before it is evicted. A client is evicted at once if its address has at
+   * least two more stalled requests than the new request's address.
+   */
   readonly patienceMilliseconds: number;
   /** Milliseconds; any clock that does not go backwards. */
   readonly now?: () => number;
@@ -16,9 +20,9 @@ export interface RequestSlotsOptions {
 export interface Visitor {
   /** `addressKey` of the client. */
   readonly address: string;
-  /** The member that the client is. Called only if the server is full. */
+  /** Returns the client's member name, if it is a member. Called only when the server is full. */
   member(): string | undefined;
-  /** Ends the request: its slot is given to another one. */
+  /** Aborts the request, because its slot goes to another request. */
   drop(): void;
 }
 
@@ -34,7 +38,7 @@ interface Taken {
   readonly visitor: Visitor;
   /** When the server began to wait for the client; undefined while the client waits. */
   waitedFor: number | undefined;
-  /** The member whose reserved slot it is. */
+  /** The member for whom this slot is reserved. Undefined for a shared slot. */
   owner: string | undefined;
 }
 
@@ -49,7 +53,7 @@ export class RequestSlots {
     this.#now = options.now ?? (() => performance.now());
   }
 
-  /** Returns undefined if the server is full. The server waits for the client at first. */
+  /** Takes a slot, which starts in the state of waiting for the client. Returns undefined if the server is full. */
   take(visitor: Visitor): Slot | undefined {
     const taken: Taken = { visitor, waitedFor: this.#now(), owner: undefined };
     const isFull = this.#shared.size >= this.#options.shared;
@@ -81,7 +85,7 @@ export class RequestSlots {
     return true;
   }
 
-  /** Ends the request that has kept the server waiting longest, of the address that has most of these. */
+  /** Tries to free a slot by evicting the longest-stalled request from the address with the most stalled requests. */
   #makeRoom(newcomer: string): boolean {
     const counts = new Map<string, number>();
     for (const { visitor, waitedFor } of this.#shared) {

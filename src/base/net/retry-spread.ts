@@ -1,11 +1,13 @@
 /**
- * Chooses Retry-After for refused clients. With one fixed value a crowd returns at once, and is refused again. Here each
- * client gets the next free moment, so that they return at the rate at which they can be served.
+ * Chooses Retry-After values for rejected clients. With a fixed value they would all retry together and be rejected
+ * again. Each client instead gets the next free time slot, so that retries arrive at a rate that the server can handle.
  */
 import { BoundedMap } from "../collections/bounded-map.js";
 
 export interface RetrySpreadOptions {
-  /** Clients beyond it are spread at random over its second half. */
+  /**
+   * The maximum delay. A client that would wait longer gets a random delay between half of this value and all of it.
+   */
   readonly longestSeconds: number;
   /** Milliseconds, from any monotonic clock. */
   readonly now?: (() => number) | undefined;
@@ -19,7 +21,7 @@ export class RetrySpread {
   readonly #longest: number;
   readonly #now: () => number;
   readonly #random: () => number;
-  /** The first moment that was not given to a client yet, by crowd. */
+  /** The next unassigned retry time for each group of clients. */
   readonly #free = new BoundedMap<string, number>(MAXIMUM_CROWDS);
 
   constructor({ longestSeconds, now = () => performance.now(), random = Math.random }: RetrySpreadOptions) {
@@ -29,9 +31,9 @@ export class RetrySpread {
   }
 
   /**
-   * Returns the whole seconds after which one more client should return.
-   * @param crowd name of the clients that wait for each other
-   * @param spacing milliseconds between two of them
+   * Returns the Retry-After value for the next client, in whole seconds.
+   * @param crowd identifies the group of clients that compete for the same capacity
+   * @param spacing milliseconds between two clients' retries
    */
   next(crowd: string, spacing: number, leastSeconds: number): number {
     const now = this.#now();

@@ -10,11 +10,11 @@ export interface ServerCredentials {
   readonly key: KeyObject;
   /** DER, the server's own certificate first. */
   readonly chain: readonly Uint8Array[];
-  /** The same for clients that name the server in their hello (SNI), if they get another one. */
+  /** An alternative chain for clients that send a server name (SNI). */
   readonly namedChain?: readonly Uint8Array[];
   /**
    * DER. Clients are asked for a certificate issued by one of these; they may continue without one. Certificates are
-   * verified with the request, when an error can be sent to the client. No certificate is requested if not given.
+   * verified with the request, when an error can be sent to the client. An empty list asks for any certificate.
    */
   readonly clientAuthorities?: readonly Uint8Array[];
 }
@@ -26,7 +26,7 @@ export function contextOptions(profile: TlsProfile, credentials: ServerCredentia
     secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
     cert: chain.map((certificate) => pem("CERTIFICATE", certificate)).join(""),
     key: key.export({ format: "pem", type: "pkcs8" }),
-    // Without any, Node would send the names of all public authorities to every client.
+    // Always set `ca`, or Node would send the names of all public CAs to every client.
     ca: (clientAuthorities ?? chain.slice(-1)).map((certificate) => pem("CERTIFICATE", certificate)),
   };
 }

@@ -1,5 +1,6 @@
 /** Converts every error of a server to a typed one: those of handlers, of the web framework and of the HTTP parser. */
 import type { Socket } from "node:net";
+import { basename } from "node:path";
 import type { Writable } from "node:stream";
 
 import { systemCode } from "../runtime/errors.js";
@@ -16,9 +17,14 @@ export function overloaded(retryAfter: number): HttpError {
   });
 }
 
-/** @param whose describes which requests are limited */
-export function tooManyRequests(retryAfter: number, whose = "from this address"): HttpError {
-  return new HttpError(`too many requests ${whose}`, {
+/**
+ * @param whose describes which requests are limited
+ * @param limit the server's setting that changes this limit
+ */
+export function tooManyRequests(retryAfter: number, whose = "from this address", limit?: string): HttpError {
+  const cause = limit === undefined ? whose : `${whose} (the server's limit ${limit})`;
+  return new HttpError(`too many requests ${cause}`, {
+    details: { limit },
     status: 429,
     kind: "network",
     code: "too-many-requests",
@@ -54,8 +60,24 @@ function refusal(status: number, cause: unknown): HttpError {
   });
 }
 
+/** Removes the folder from the error of a file operation, since clients must not learn the layout of the server's disk. */
+function withoutFolder(error: SwarmkeepError): SwarmkeepError {
+  const { kind, code } = error;
+  const { path, ...details } = error.details;
+  if (kind !== "environment" || typeof path !== "string") return error;
+  const shorten = (text: string): string => text.replaceAll(path, () => basename(path));
+  return new SwarmkeepError(shorten(error.message), {
+    kind,
+    code,
+    advice: shorten(error.advice),
+    details,
+    cause: error,
+  });
+}
+
+/** Returns the error to send to a client. */
 export function typed(error: unknown, explain?: (error: unknown) => SwarmkeepError | undefined): SwarmkeepError {
-  if (error instanceof SwarmkeepError) return error;
+  if (error instanceof SwarmkeepError) return withoutFolder(error);
   const explained = explain?.(error);
   if (explained !== undefined) return explained;
   const status = (error as { statusCode?: unknown } | null)?.statusCode;
@@ -99,7 +121,7 @@ export function listenError(host: string, port: number, cause: unknown): Swarmke
       problem: "is in use",
       advice: "Stop the program that uses it, or choose another port.",
     },
-    EACCES: { code: "port-forbidden", problem: "requires other privileges", advice: "Choose a port above 1023." },
+    EACCES: { code: "port-forbidden", problem: "requires higher privileges", advice: "Choose a port above 1023." },
     EADDRNOTAVAIL: {
       code: "address-unknown",
       problem: "is not available: the address does not belong to this machine",

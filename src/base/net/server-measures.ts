@@ -2,7 +2,7 @@
 import type { Metrics } from "../runtime/metrics.js";
 
 export interface Measures {
-  shed(reason: "address" | "connections" | "event-loop" | "in-flight"): void;
+  shed(reason: "address" | "connections" | "device" | "event-loop" | "in-flight"): void;
   answered(route: string, status: number, seconds: number): void;
   connections(count: () => number): void;
 }

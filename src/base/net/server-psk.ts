@@ -31,7 +31,7 @@ export class PreSharedKeys {
 
   /** Returns the identity of a connection's key, until that key is replaced or withdrawn. */
   identityOf(socket: TLSSocket): string | undefined {
-    // A client may name an identity and then be served with a certificate.
+    // Check that the key was really used: a client may offer a PSK identity and then complete a certificate handshake.
     const used = socket.isSessionReused() ? this.#offered.get(socket) : undefined;
     const key = used && this.#find?.(used.identity);
     return key && digestOf(key) === used?.digest ? used.identity : undefined;

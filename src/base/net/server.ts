@@ -26,22 +26,30 @@ import { formatEndpoint } from "./endpoint.js";
 import { HttpError, encodeError, retryAfterOf, statusOf } from "./error-body.js";
 import { recordHandshakes, signedHandshake } from "./handshake-recorder.js";
 import { tlsServer } from "./http-listener.js";
-import { type LoadLimits, shedLoad } from "./load-shedding.js";
+import { type Charges, type Known, shedLoad } from "./load-shedding.js";
 import { readProxyHeaders } from "./proxy-protocol.js";
 import { type ServerCredentials, contextOptions } from "./server-credentials.js";
 import { answerBadRequest, listenError, typed } from "./server-errors.js";
+import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "./server-limits.js";
 import { measuresOf } from "./server-measures.js";
 import { peerCertificate } from "./peer-certificate.js";
 import type { TlsIdentity } from "./tls-identity.js";
 import { TLS_PROFILE, type TlsProfile } from "./tls-profile.js";
 import { PreSharedKeys } from "./server-psk.js";
 
-export type { ServerCredentials };
+export type { ServerCredentials, ServerLimits };
 
+/**
+ * The timeout for a PROXY protocol header. It is short, because a proxy sends the header at once, however slow its
+ * client is.
+ */
+const PROXY_HEADER_MILLISECONDS = 5_000;
 const CBOR = "application/cbor";
 const CBOR_ERRORS: ErrorFormat = { type: CBOR, encode: encodeError };
 
-/** Ends the work for a client that has left, as the agent does once enough others have answered. */
+/**
+ * The abort reason when a client disconnects. Device agents do so routinely once enough other members have responded.
+ */
 const DISCONNECTED = new Error("the client disconnected");
 
 export interface Peer {
@@ -72,6 +80,15 @@ export interface Exchange {
   readonly clientCert: string | undefined;
   /** The header `via` (RFC 9110), in which a gateway names the protocol of its client. Any client can send it. */
   readonly via?: string | undefined;
+  /** The header `accept`, unchanged. */
+  readonly accept?: string | undefined;
+  /**
+   * Charges the request to a device's rate limit instead of the IP address's, once the body has authenticated the
+   * device.
+   */
+  readonly countFor?: (device: string) => void;
+  /** The operator's multiplier for the stricter per-address rate limits of expensive routes. */
+  readonly costlyFactor?: number;
   /** Conditions of a conditional request. */
   readonly conditions: { readonly ifNoneMatch: string | undefined; readonly ifModifiedSince: string | undefined };
   readonly peer: Peer;
@@ -91,6 +108,10 @@ export interface Answer {
   readonly headers?: Readonly<Record<string, string>>;
   /** Seconds for which caches may keep the answer; not cached if not given. */
   readonly maximumAge?: number;
+  /**
+   * Whether the response gets the low rate-limit cost of stored data. Defaults to true with a `maximumAge` or an ETag.
+   */
+  readonly isCheap?: boolean;
 }
 
 export interface Route {
@@ -102,44 +123,19 @@ export interface Route {
   readonly bodyBytes?: number;
   /** Served also while the event loop is delayed. The handler has to limit its clients itself. */
   readonly isUrgent?: boolean;
-  /** Throws for a client whose body is not to be read, so that strangers cannot use a large limit to fill the memory. */
+  /**
+   * Throws to reject a client before its body is read, so that unauthenticated clients cannot fill memory with large
+   * bodies.
+   */
   readonly admit?: (peer: Peer) => void;
   /**
-   * Errors it throws are sent to the client: an `HttpError` with its status, a `SwarmkeepError` with that of its kind.
+   * Handles a request. Thrown errors go to the client: an `HttpError` sets its own status, and a `SwarmkeepError` gets
+   * the status for its kind.
    */
   handle(exchange: Exchange): Promise<Answer> | Answer;
   /** Replaces `ServerOptions.errors` for all paths with the same first segment, also for those that do not exist. */
   readonly answerError?: (error: SwarmkeepError, peerAddress: string) => Answer;
 }
-
-export interface ServerLimits extends LoadLimits {
-  readonly bodyBytes: number;
-  /** Open connections in total, and of one address (IPv6: of one /64). */
-  readonly connections: number;
-  readonly connectionsPerAddress: number;
-  readonly handshakeMilliseconds: number;
-  readonly headerMilliseconds: number;
-  /** From the first byte of a request to the last byte of its body. */
-  readonly requestMilliseconds: number;
-  readonly idleMilliseconds: number;
-}
-
-export const DEFAULT_SERVER_LIMITS: ServerLimits = {
-  bodyBytes: 16_384,
-  connections: 4_096,
-  connectionsPerAddress: 64,
-  requestsPerAddress: 600,
-  requestsPerMember: 10_000,
-  windowMilliseconds: 10_000,
-  inFlight: 256,
-  inFlightPerMember: 24,
-  eventLoopDelayMilliseconds: 500,
-  retryAfterSeconds: 2,
-  handshakeMilliseconds: 5_000,
-  headerMilliseconds: 5_000,
-  requestMilliseconds: 15_000,
-  idleMilliseconds: 30_000,
-};
 
 export interface ServerOptions {
   /** Loopback if not given. */
@@ -153,8 +149,10 @@ export interface ServerOptions {
    */
   readonly preSharedKey?: (identity: string) => Uint8Array | null;
   readonly routes: readonly Route[];
-  /** Returns the name of the member that a client is, if any. Members come first on a busy server. */
+  /** Returns the client's member name, if it is a member. Members have priority on a busy server. */
   readonly memberOf?: ((peer: Peer) => string | undefined) | undefined;
+  /** Returns an identifier for the device that the client has authenticated as, if any. Must not throw. */
+  readonly deviceOf?: ((peer: Peer, authorization: string | undefined) => string | undefined) | undefined;
   readonly log: Logger;
   readonly metrics?: Metrics;
   /** Prefix of its metrics' names: `swarmkeep_http` if not given. */
@@ -162,13 +160,16 @@ export interface ServerOptions {
   readonly limits?: Partial<ServerLimits>;
   /** Converts other errors to typed ones; `undefined` for an internal error. */
   readonly explain?: (error: unknown) => SwarmkeepError | undefined;
-  /** Addresses whose connections begin with a header of the PROXY protocol. Needs `recordsHandshakes`, which passes the address on. */
+  /**
+   * IP addresses of proxies, whose connections begin with a PROXY protocol header. Requires `recordsHandshakes`,
+   * because the recorder's stream is what passes the client's address on to the TLS socket.
+   */
   readonly proxies?: readonly string[] | undefined;
   /** TLS settings; TLS 1.3 only if not given. */
   readonly profile?: TlsProfile;
-  /** For `Peer.handshake`. All traffic then passes through JavaScript. */
+  /** Enables `Peer.handshake`, at the cost of passing all traffic through JavaScript. */
   readonly recordsHandshakes?: boolean;
-  /** Encoding of errors; CBOR (docs/protocol.md, section 9) if not given. */
+  /** Encoding of errors; CBOR (docs/protocol/http.md, section 9) if not given. */
   readonly errors?: ErrorFormat;
 }
 
@@ -198,14 +199,14 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   const preShared = new PreSharedKeys(options.preSharedKey);
   let named: SecureContext | undefined;
 
-  // For clients that do not read their answer.
+  // This inactivity timeout disconnects clients that never read their response.
   const silenceMilliseconds = limits.requestMilliseconds + limits.idleMilliseconds;
   const tls: TlsOptions = {
     ...preShared.tlsOptions,
     ...contextOptions(profile, { key: options.identity.key, chain: [options.identity.certificate] }),
     SNICallback: (_name, use) => use(null, named),
-    // Client certificates are verified with the request: the accepted issuers of a mesh change, which this option
-    // cannot.
+    // Verify client certificates per request, not in the handshake: the accepted issuers change, but these options are
+    // fixed.
     requestCert: true,
     rejectUnauthorized: false,
     handshakeTimeout: limits.handshakeMilliseconds,
@@ -218,7 +219,8 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     log.debug({ address: socket.remoteAddress, code: systemCode(error) }, "handshake failed");
   });
 
-  if (options.proxies?.length) readProxyHeaders(server, options.proxies, limits.handshakeMilliseconds);
+  if (options.proxies?.length)
+    readProxyHeaders(server, options.proxies, Math.min(limits.handshakeMilliseconds, PROXY_HEADER_MILLISECONDS));
 
   const app = fastify<Server>({
     serverFactory: (handler) => server.on("request", handler),
@@ -226,7 +228,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     genReqId: () => bytesToHex(randomBytes(8)),
     routerOptions: { maxParamLength: 100, querystringParser: (text) => Object.fromEntries(new URLSearchParams(text)) },
     clientErrorHandler: (error, socket) => answerBadRequest(error, socket),
-    // Fastify would load its own compilers, some 200 modules.
+    // Supply stub schema compilers, or Fastify would load about 200 modules for its own.
     schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
     logger: false,
   });
@@ -241,14 +243,22 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     ...(options.recordsHandshakes === true && { handshake: () => signedHandshake(socket) }),
   });
   const urgent = new Set(options.routes.filter(({ isUrgent }) => isUrgent).map(({ path }) => path));
-  shedLoad(app, { limits, measures, urgent, memberOf: (socket) => options.memberOf?.(peerOf(socket)) });
+  const identify = (socket: TLSSocket, authorization: string | undefined): Known | undefined => {
+    if (options.memberOf === undefined && options.deviceOf === undefined) return undefined;
+    const peer = peerOf(socket);
+    const member = options.memberOf?.(peer);
+    if (member !== undefined) return { member };
+    const device = options.deviceOf?.(peer, authorization);
+    return device === undefined ? undefined : { device };
+  };
+  const charges = shedLoad(app, { limits, measures, urgent, connections, identify });
 
   app.setNotFoundHandler((request) => {
     throw new HttpError(`there is no ${request.method} ${request.url.slice(0, 100)}`, {
       status: 404,
       kind: "usage",
       code: "not-found",
-      advice: "Check the path and the method in docs/protocol.md, section 9.",
+      advice: "Check the path and the method in docs/protocol/http.md, section 9.",
     });
   });
   app.setErrorHandler((raised, request, reply) => {
@@ -275,7 +285,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     measures.answered(request.routeOptions.url ?? "none", reply.statusCode, reply.elapsedTime / 1000);
     done();
   });
-  for (const route of options.routes) addRoute(app, route, peerOf, log);
+  for (const route of options.routes) addRoute(app, route, { peerOf, charges, limits, log });
   refuseOtherMethods(app, options.routes);
 
   try {
@@ -306,7 +316,14 @@ function noSchemas(): never {
   throw new RangeError("routes have no JSON schemas");
 }
 
-function addRoute(app: FastifyInstance<Server>, route: Route, peerOf: (socket: TLSSocket) => Peer, log: Logger): void {
+interface Serving {
+  readonly peerOf: (socket: TLSSocket) => Peer;
+  readonly charges: Charges;
+  readonly limits: ServerLimits;
+  readonly log: Logger;
+}
+
+function addRoute(app: FastifyInstance<Server>, route: Route, { peerOf, charges, limits, log }: Serving): void {
   app.route({
     method: route.method,
     url: route.path,
@@ -327,6 +344,9 @@ function addRoute(app: FastifyInstance<Server>, route: Route, peerOf: (socket: T
         authorization: request.headers.authorization,
         clientCert: request.headers["client-cert"]?.toString(),
         via: request.headers.via,
+        accept: request.headers.accept,
+        countFor: (device) => charges.moveTo(request, device),
+        costlyFactor: limits.costlyFactor,
         conditions: {
           ifNoneMatch: request.headers["if-none-match"],
           ifModifiedSince: request.headers["if-modified-since"],
@@ -339,6 +359,8 @@ function addRoute(app: FastifyInstance<Server>, route: Route, peerOf: (socket: T
         signal: gone.signal,
         log: log.child({ request: request.id }),
       });
+      const isStored = answer.maximumAge !== undefined || answer.headers?.["etag"] !== undefined;
+      if (answer.isCheap ?? isStored) charges.discount(request, answer.body.length);
       if (answer.maximumAge !== undefined) reply.header("cache-control", `max-age=${answer.maximumAge}`);
       return send(reply.headers(answer.headers ?? {}).code(answer.status ?? 200), answer.body, answer.type);
     },

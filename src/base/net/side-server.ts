@@ -17,7 +17,10 @@ export interface SideServerOptions {
   readonly port: number;
   readonly metrics: Metrics;
   readonly health: () => Health | Promise<Health>;
-  /** Returns the records of a batch in the log of attestations; undefined if this validator does not have it. */
+  /**
+   * Returns the attestation records that were posted to the attestation log together under the number `batch`. Returns
+   * undefined if this validator does not have them.
+   */
   readonly attestations?: ((batch: number) => Promise<Uint8Array | undefined>) | undefined;
 }
 

@@ -30,7 +30,7 @@ export interface TlsIdentity {
   readonly key: KeyObject;
   /** DER, self-signed. */
   readonly certificate: Uint8Array;
-  /** SubjectPublicKeyInfo, DER, 91 bytes: the input of the pin, and the key that verifies evidence. */
+  /** SubjectPublicKeyInfo, DER, 91 bytes. The pin is its hash, and it verifies the signatures of `signWithTlsKey`. */
   readonly spki: Uint8Array;
   readonly pin: Uint8Array;
 }
@@ -72,7 +72,7 @@ export async function tlsIdentity(pkcs8: Uint8Array): Promise<TlsIdentity> {
   return { key, certificate: selfSigned(key, publicKey), spki, pin: tlsKeyPin(spki) };
 }
 
-/** No defined end (RFC 5280, section 4.1.2.5): the pin decides, not the validity. */
+/** The certificate never expires (RFC 5280, section 4.1.2.5), because clients check only the key pin. */
 const VALIDITY = {
   notBefore: Date.UTC(2020, 0, 1) / 1000,
   notAfter: Date.UTC(9999, 11, 31, 23, 59, 59) / 1000,
@@ -82,7 +82,7 @@ function selfSigned(key: KeyObject, publicKey: DeviceKey): Uint8Array {
   const name = distinguishedName("Swarmkeep validator");
   const tbs = encodeTbsCertificate({
     ...VALIDITY,
-    // Not zero in its first byte.
+    // The leading 1 keeps the serial positive and free of leading zeros.
     serial: Uint8Array.of(1, ...randomBytes(15)),
     issuer: name,
     subject: name,
@@ -125,7 +125,7 @@ export function tlsKeyVerifier(spki: Uint8Array): (message: Uint8Array, signatur
   return (message, signature) => verify("sha256", message, { key, dsaEncoding: "ieee-p1363" }, signature);
 }
 
-/** The ledger accepts only this form. */
+/** Normalises a signature to the low-s form, which is the only form that the ledger accepts. */
 function withLowS(signature: Uint8Array): Uint8Array {
   return normalizeP256Signature(Uint8Array.from(signature));
 }

@@ -47,6 +47,12 @@ export class TokenBuckets {
     return this.#secondsUntil(tokens, cost);
   }
 
+  /** Refunds tokens once the real cost is known. A negative amount takes tokens, and may leave a negative balance. */
+  giveBack(key: string, tokens = 1): void {
+    const at = this.#now();
+    this.#buckets.set(key, { tokens: this.#filled(key, at) + tokens, at });
+  }
+
   #secondsUntil(tokens: number, cost: number): number {
     return tokens >= cost ? 0 : Math.max(1, Math.ceil((cost - tokens) / this.#perSecond));
   }

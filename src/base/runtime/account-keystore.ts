@@ -39,7 +39,7 @@ export async function writeAccountKeystore(
   await writeAtomically(path, `${json}\n`);
 }
 
-/** @throws SwarmkeepError `wrong-passphrase`, `keystore-damaged`, and those of files. */
+/** @throws SwarmkeepError `wrong-passphrase`, `keystore-damaged`, and file errors. */
 export async function readAccountKeystore(path: string, passphrase: string): Promise<AccountKeystoreContent> {
   const json = decodeText(await readLimited(path, 65_536));
   if (!isKeystoreJson(json)) throw keystoreDamaged(path, "it is not a Web3 Secret Storage keystore");

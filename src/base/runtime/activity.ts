@@ -1,6 +1,6 @@
 /**
  * Reports of long work. Code at any depth names its work with `during`; the command line shows it on a terminal
- * (src/cli/shared/status-line.ts). Without an observer, as in a daemon or a library, nothing is kept or printed.
+ * (src/terminal/status-line.ts). Without an observer, as in a daemon or a library, nothing is kept or printed.
  */
 export interface Activity {
   /** Such as "deploying the contracts". */

@@ -71,7 +71,7 @@ async function madeFolder(path: string, mode: number, hasParent = false): Promis
     }
     const parent = dirname(path);
     if (systemCode(error) !== "ENOENT" || parent === path || hasParent) throw error;
-    // Also if it exists by now: another caller may have created it since.
+    // Retry even if this call did not create the parent: another caller may have created it meanwhile.
     const first = await madeFolder(parent, mode);
     return (await madeFolder(path, mode, true)) === undefined ? first : (first ?? path);
   }
@@ -88,6 +88,26 @@ async function openToOthers(mode: number, change: () => Promise<void>): Promise<
   });
 }
 
+export interface FileAccess {
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/**
+ * Sets a file's owner, group and mode as far as this user is permitted. If the group cannot be set, the file's actual
+ * group gets only the permissions of other users.
+ */
+async function grant(handle: FileHandle, { mode, uid, gid }: FileAccess): Promise<void> {
+  const unlessForbidden = (error: unknown): void => {
+    if (!["EPERM", "EINVAL", "ENOTSUP", "ENOSYS"].includes(systemCode(error) ?? "")) throw error;
+  };
+  await handle.chown(-1, gid).catch(unlessForbidden);
+  const groupAsOthers = (mode & 0o707) | ((mode & 0o007) << 3);
+  await handle.chmod((await handle.stat()).gid === gid ? mode : groupAsOthers).catch(unlessForbidden);
+  await handle.chown(uid, -1).catch(unlessForbidden);
+}
+
 const TEMPORARY = /^\..+\.[0-9a-f]{12}\.tmp$/;
 
 function temporaryFor(path: string): string {
@@ -97,10 +117,14 @@ function temporaryFor(path: string): string {
 export type FileContent = Uint8Array | string | AsyncIterable<Uint8Array>;
 
 /**
- * Replaces whatever is at `path`; paths that users name go to `writeOutput`. When it returns, the content survives a
- * power failure. @throws SwarmkeepError
+ * Atomically replaces the file at `path`, and flushes it to disk. Use `writeOutput` for user-supplied paths.
+ * @throws SwarmkeepError
  */
-export function writeAtomically(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<void> {
+export function writeAtomically(
+  path: string,
+  content: FileContent,
+  mode: number | FileAccess = PRIVATE_FILE,
+): Promise<void> {
   return writeAndMove(path, content, mode, (temporary) => whileInUse(() => rename(temporary, path)));
 }
 
@@ -108,15 +132,15 @@ export function writeAtomically(path: string, content: FileContent, mode = PRIVA
 async function writeAndMove(
   path: string,
   content: FileContent,
-  mode: number,
+  mode: number | FileAccess,
   move: (temporary: string) => Promise<void>,
 ): Promise<void> {
   const temporary = temporaryFor(path);
   let renamed = false;
   try {
-    const handle = await open(temporary, "wx", mode);
+    const handle = await open(temporary, "wx", typeof mode === "number" ? mode : PRIVATE_FILE);
     try {
-      await openToOthers(mode, () => handle.chmod(mode));
+      await (typeof mode === "number" ? openToOthers(mode, () => handle.chmod(mode)) : grant(handle, mode));
       failpoint("atomic-file.before-write");
       await writeFile(handle, content);
       await handle.sync();
@@ -138,14 +162,16 @@ async function writeAndMove(
   }
 }
 
-/** Same as `writeAtomically`, but never replaces a file, not even one that appears meanwhile. Returns whether it wrote. */
+/**
+ * Same as `writeAtomically`, but never replaces a file, not even one that appears meanwhile. Returns whether it wrote.
+ */
 export async function writeIfAbsent(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<boolean> {
   let isWritten = true;
   await writeAndMove(path, content, mode, async (temporary) => {
     try {
       await link(temporary, path);
     } catch {
-      // The file systems of memory cards have no hard links.
+      // Fall back to a rename on file systems without hard links, such as on memory cards.
       if ((await lstat(path).catch(() => undefined)) === undefined) return rename(temporary, path);
       isWritten = false;
     }
@@ -173,8 +199,8 @@ export async function replaceErasing(path: string, content: Uint8Array): Promise
 }
 
 /**
- * Windows replaces no file that is open, so a second name keeps the previous content reachable. After a crash that name
- * stays until the data folder is next opened.
+ * The Windows variant of `replaceErasing`. Windows cannot replace an open file, so a hard link keeps the old content
+ * reachable. After a crash, the link remains until the data folder is next opened.
  */
 async function replaceErasingByLink(path: string, content: Uint8Array): Promise<void> {
   const old = temporaryFor(path);
@@ -184,7 +210,7 @@ async function replaceErasingByLink(path: string, content: Uint8Array): Promise<
   try {
     await writeAtomically(path, content);
   } catch (error) {
-    // Not erased: it may still be the content of `path`.
+    // Remove the link without overwriting its content, which may still be the content of `path`.
     await rm(old, { force: true }).catch(() => undefined);
     throw error;
   }

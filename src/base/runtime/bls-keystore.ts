@@ -4,13 +4,14 @@ import { randomBytes } from "node:crypto";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { readHex } from "../encoding/hex.js";
+import * as v from "../encoding/schema.js";
 import { decodeText } from "../statements/text.js";
 import { readLimited, writeAtomically } from "./atomic-file.js";
 import { Keystore, isValidKeystore } from "./eip2335.js";
 import { type KdfCost, STRONG_KDF } from "./sealed-file.js";
 import { keystoreDamaged, keystoreWrongPassphrase } from "./keystore-errors.js";
 
-/** Above EIP-2335's own 2^18, and below what would exhaust a small machine. */
+/** The scrypt cost limit: above the 2^18 used in EIP-2335, but low enough not to exhaust a small machine's memory. */
 const MAXIMUM_N = 1 << 20;
 const MAXIMUM_ITERATIONS = 1 << 24;
 
@@ -36,7 +37,7 @@ export async function writeBlsKeystore(
   await writeAtomically(path, `${keystore.stringify()}\n`);
 }
 
-/** @throws SwarmkeepError `wrong-passphrase`, `keystore-damaged`, and those of files. */
+/** @throws SwarmkeepError `wrong-passphrase`, `keystore-damaged`, and file errors. */
 export async function readBlsKeystore(path: string, passphrase: string): Promise<BlsKeystoreContent> {
   const keystore = parse(path, decodeText(await readLimited(path, 65_536)));
   let secretKey: Uint8Array;
@@ -51,12 +52,7 @@ export async function readBlsKeystore(path: string, passphrase: string): Promise
 }
 
 function parse(path: string, text: string): Keystore {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch (error) {
-    throw keystoreDamaged(path, "it is not JSON", error);
-  }
+  const value = v.readJson(v.unknown(), text, (problem) => keystoreDamaged(path, problem));
   if (!isValidKeystore(value)) throw keystoreDamaged(path, "it is not an EIP-2335 keystore");
   const { kdf } = value.crypto;
   const cost = kdf.function === "scrypt" ? kdf.params.n * kdf.params.r * kdf.params.p : kdf.params.c;

@@ -14,11 +14,12 @@ import { type NativeG2, useNativeG2 } from "../crypto/points.js";
 import "./sodium.js";
 
 /**
- * Not by `import`: where the package has no binary for this platform, Node 20 ends the process even if the importer catches the error.
+ * Load with `require`. If the package has no binary for this platform, a failed `import` terminates Node 20 even when
+ * the error is caught.
  */
 const blst = createRequire(import.meta.url)("@chainsafe/blst") as typeof Library;
 
-/** Of G2, compressed. */
+/** The compressed encoding of the G2 point at infinity. */
 const INFINITY = new Uint8Array(96).fill(0xc0, 0, 1);
 
 /** Runs the library, and converts its errors on invalid input. */
@@ -31,7 +32,8 @@ function translated<T>(run: () => T): T {
 }
 
 function publicKey(bytes: Uint8Array): Library.PublicKey {
-  // With validation: in the subgroup and not infinity. The uncompressed encodings that the library accepts are refused.
+  // Reject the uncompressed encoding, which the library would accept. Decoding then checks the subgroup and rejects
+  // infinity.
   if (bytes.length !== blst.PUBLIC_KEY_LENGTH_COMPRESSED) {
     throw new CryptoError(
       "length",

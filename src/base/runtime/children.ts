@@ -1,4 +1,7 @@
-/** Kills child processes when this one exits. With a listener for each, Node would warn of a leak from the eleventh on. */
+/**
+ * Kills child processes when this process exits. They share one listener, because Node warns of a leak above ten
+ * listeners.
+ */
 import type { ChildProcess } from "node:child_process";
 
 const children = new Set<ChildProcess>();
@@ -13,6 +16,6 @@ export function killAtExit(child: ChildProcess): void {
   const forget = (): void => {
     if (children.delete(child) && children.size === 0) process.off("exit", killAll);
   };
-  // A program that cannot be started is closed without an exit.
+  // A child that fails to spawn emits `close` but not `exit`.
   child.once("exit", forget).once("close", forget);
 }

@@ -3,6 +3,8 @@
 export interface Clock {
   /** Milliseconds since 1970. */
   now(): number;
+  /** Returns monotonic milliseconds, unaffected by clock changes. Defaults to `performance.now()`. */
+  steady?(): number;
   /** Resolves after `milliseconds`, or rejects with the signal's reason. */
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void>;
 }
@@ -10,6 +12,11 @@ export interface Clock {
 /** Whole seconds since 1970: the unit of certificates and of the ledger. */
 export function seconds(clock: Clock): number {
   return Math.floor(clock.now() / 1000);
+}
+
+/** Seconds from an arbitrary beginning, for measuring how much time has really passed. */
+export function steadySeconds(clock: Clock): number {
+  return (clock.steady?.() ?? performance.now()) / 1000;
 }
 
 export const systemClock: Clock = {
@@ -39,8 +46,8 @@ export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefine
   if (signal === undefined) return work;
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal.reason as Error);
-    if (signal.aborted) return abort();
-    signal.addEventListener("abort", abort, { once: true });
+    if (signal.aborted) abort();
+    else signal.addEventListener("abort", abort, { once: true });
     work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
   });
 }
@@ -48,6 +55,8 @@ export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefine
 /** A clock that advances only on request. */
 export class FakeClock implements Clock {
   #now: number;
+  /** The total of all clock jumps made by `set`. */
+  #jumped = 0;
   #sleepers: { readonly until: number; readonly wake: () => void }[] = [];
 
   constructor(now = Date.UTC(2026, 0, 1)) {
@@ -56,6 +65,10 @@ export class FakeClock implements Clock {
 
   now(): number {
     return this.#now;
+  }
+
+  steady(): number {
+    return this.#now - this.#jumped;
   }
 
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void> {
@@ -94,6 +107,7 @@ export class FakeClock implements Clock {
 
   /** Sets the time, also backwards, and wakes nobody. */
   set(now: number): void {
+    this.#jumped += now - this.#now;
     this.#now = now;
   }
 }

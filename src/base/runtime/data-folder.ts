@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { access, chmod, rename } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
+import * as v from "../encoding/schema.js";
 import {
   PRIVATE_FOLDER,
   makeFolder,
@@ -38,7 +39,7 @@ export interface DataFolder {
  * Opens a data folder; creates it if it does not exist.
  * @param role of the folder, such as `validator`; a folder of another role is refused
  * @param isLocked selects the paths that the folder's lock covers, as for `sweepTemporaries`; by default all
- * @throws SwarmkeepError `folder-locked`, `folder-newer`, `folder-role`, `folder-damaged`, and those of files
+ * @throws SwarmkeepError `folder-locked`, `folder-newer`, `folder-role`, `folder-damaged`, and file errors
  */
 export async function openDataFolder(
   path: string,
@@ -50,7 +51,8 @@ export async function openDataFolder(
   const lock = await takeLock(root);
   try {
     await chmod(root, PRIVATE_FOLDER);
-    await sweepTemporaries(root, isLocked);
+    // Skip a validator's `chain` subfolder, which belongs to the ledger node's process and has its own lock.
+    await sweepTemporaries(root, isLocked ?? (([name]) => role !== "validator" || name !== "chain"));
     await checkVersion(root, role);
     await completeResealed(root);
   } catch (error) {
@@ -62,7 +64,7 @@ export async function openDataFolder(
 
 /**
  * Opens an existing data folder without its lock, to read it, or to change parts that have locks of their own.
- * @throws SwarmkeepError `folder-newer`, `folder-role`, `folder-damaged`, and those of files
+ * @throws SwarmkeepError `folder-newer`, `folder-role`, `folder-damaged`, and file errors
  */
 export async function openSharedFolder(path: string, role: string): Promise<DataFolder> {
   const root = resolve(path);
@@ -95,7 +97,10 @@ export async function hasDataFolder(path: string): Promise<boolean> {
   );
 }
 
-/** Returns the role of an existing data folder. @throws SwarmkeepError `no-data-folder`, `folder-newer`, `folder-damaged` */
+/**
+ * Returns the role of an existing data folder.
+ * @throws SwarmkeepError `no-data-folder`, `folder-newer`, `folder-damaged`
+ */
 export async function roleOfFolder(path: string): Promise<string> {
   const root = resolve(path);
   const content = await readIfPresent(join(root, "folder.json"), 4096);
@@ -115,7 +120,8 @@ export function markAsRestored(path: string, backedUpAt: number): Promise<void> 
 }
 
 /**
- * Returns when a folder was last restored, in seconds since 1970: its counters of the time before may be too low.
+ * Returns when a folder was last restored from a backup, in seconds since 1970. Stored counters may miss activity
+ * before that time.
  * @throws SwarmkeepError `folder-damaged`
  */
 export async function restoredAt(path: string): Promise<number | undefined> {
@@ -133,7 +139,7 @@ export async function setAside(path: string, now: Date = new Date()): Promise<st
   try {
     for (let attempt = 0; ; attempt++) {
       const target = attempt === 0 ? `${root}.${stamp}` : `${root}.${stamp}.${attempt}`;
-      // Windows reports an existing target like a missing permission.
+      // Check first, because Windows reports an existing target as a permission error.
       if (existsSync(target)) continue;
       try {
         // Fails if the target is a folder that is not empty, so nothing is overwritten.
@@ -200,10 +206,5 @@ function roleIn(root: string, content: Uint8Array): string {
 }
 
 function parse(content: Uint8Array): { format: number; role: string } | undefined {
-  try {
-    const { format, role } = JSON.parse(Buffer.from(content).toString("utf8")) as Record<string, unknown>;
-    return typeof format === "number" && format >= 1 && typeof role === "string" ? { format, role } : undefined;
-  } catch {
-    return undefined;
-  }
+  return v.tryJson(v.object({ format: v.integer(Number.MAX_SAFE_INTEGER, 1), role: v.string() }), content);
 }

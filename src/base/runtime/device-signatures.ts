@@ -6,6 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { BoundedMap } from "../collections/bounded-map.js";
 import { isUsableEd25519Key } from "../encoding/ed25519-key.js";
 import type { DeviceSignatures } from "../encoding/signatures.js";
+import { p256KeyInfo } from "../encoding/public-key-info.js";
 
 function orUndefined<T>(attempt: () => T): T | undefined {
   try {
@@ -17,14 +18,16 @@ function orUndefined<T>(attempt: () => T): T | undefined {
 
 /** Importing a key takes longer than verifying a signature, and members sign with the same few keys. */
 const p256Keys = new BoundedMap<string, KeyObject>(64);
+const ed25519Keys = new BoundedMap<string, KeyObject | undefined>(64);
 
 /** Returns undefined if the bytes are not a valid key. */
 export function p256Key(key: Uint8Array): KeyObject | undefined {
   if (key.length !== 33) return undefined;
   const imported = (): KeyObject => {
-    // With OpenSSL 3, import and first use take four times as long from DER.
-    const point = ECDH.convertKey(key, "prime256v1") as Buffer;
-    const [x, y] = [point.toString("base64url", 1, 33), point.toString("base64url", 33)];
+    // Import the key as a JWK. With OpenSSL 3, importing and first using a DER key takes four times as long.
+    const info = p256KeyInfo(key, (point) => ECDH.convertKey(point, "prime256v1") as Buffer);
+    const coordinates = Buffer.from(info.subarray(-64));
+    const [x, y] = [coordinates.toString("base64url", 0, 32), coordinates.toString("base64url", 32)];
     return createPublicKey({ key: { kty: "EC", crv: "P-256", x, y }, format: "jwk" });
   };
   return orUndefined(() => p256Keys.remember(bytesToHex(key), imported));
@@ -35,9 +38,10 @@ export function p256Key(key: Uint8Array): KeyObject | undefined {
  * undefined if the bytes are not a valid key.
  */
 export function ed25519Key(key: Uint8Array): KeyObject | undefined {
-  if (!isUsableEd25519Key(key)) return undefined;
+  if (key.length !== 32) return undefined;
   const x = Buffer.from(key.buffer, key.byteOffset, key.length).toString("base64url");
-  return orUndefined(() => createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" }));
+  const imported = (): KeyObject => createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
+  return orUndefined(() => ed25519Keys.remember(x, () => (isUsableEd25519Key(key) ? imported() : undefined)));
 }
 
 export const nativeSignatures: DeviceSignatures = {
@@ -61,10 +65,10 @@ export const nativeSignatures: DeviceSignatures = {
   },
 };
 
-/** Valid signatures that are remembered: two for each request that a validator's queue holds. */
+/** The cache size: two signatures for each request that fits in a validator's queue. */
 const REMEMBERED = 256;
 
-/** Returns checks that verify a valid signature of a device key once, if it is given again soon. */
+/** Wraps a verifier with a cache of recently verified signatures. */
 export function rememberingValid(signatures: DeviceSignatures): DeviceSignatures {
   const valid = new BoundedMap<string, true>(REMEMBERED);
   const once =

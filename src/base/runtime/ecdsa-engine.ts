@@ -26,11 +26,11 @@ const NONCE = new Uint8Array(12);
 const TAG_BYTES = 16;
 const JWK_CURVE = { p256: "P-256", secp256k1: "secp256k1" } as const;
 
-/** One object for each curve: a new one costs more than a multiplication. */
+/** One ECDH object per curve is reused, because creating it costs more than a point multiplication. */
 const ecdh = { p256: createECDH("prime256v1"), secp256k1: createECDH("secp256k1") };
 const publicKeys = new BoundedMap<string, KeyObject>(256);
 
-/** `slice` of a Buffer is a view, which callers of a pure core do not expect. */
+/** Converts a Buffer to a plain Uint8Array. Callers expect `slice` to copy, but a Buffer's `slice` returns a view. */
 const plain = (bytes: Buffer): Uint8Array => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 
 function jwkOf(curve: CurveName, point: Uint8Array): { kty: string; crv: string; x: string; y: string } {
@@ -43,7 +43,10 @@ function jwkOf(curve: CurveName, point: Uint8Array): { kty: string; crv: string;
   };
 }
 
-/** The engine of an owner or a proposer, which needs no package. */
+/**
+ * The engine for parties that only coordinate a signature or a key sharing, and hold no shares. It does not need
+ * `hacl-wasm`.
+ */
 export const publicEcdsaEngine: PublicEngine = {
   sha256: (data) => plain(createHash("sha256").update(data).digest()),
   shake256: (data, outputLength) => plain(createHash("shake256", { outputLength }).update(data).digest()),
@@ -83,7 +86,10 @@ export const publicEcdsaEngine: PublicEngine = {
   },
 };
 
-/** ECPrivateKey (RFC 5915) on P-256, before and after its 32 bytes. A JWK would leave the key in a string. */
+/**
+ * The DER prefix and suffix around a P-256 secret in ECPrivateKey (RFC 5915). A JWK would leave the key in a string
+ * that cannot be erased.
+ */
 const SEC1 = [hexToBytes("30310201010420"), hexToBytes("a00a06082a8648ce3d030107")] as const;
 
 function signWith(secret: Uint8Array, message: Uint8Array): Uint8Array {

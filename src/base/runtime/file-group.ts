@@ -29,7 +29,10 @@ type Contents = Iterable<FolderContent> | AsyncIterable<FolderContent>;
 
 /** Files that are synchronised or renamed at the same time; the number of Node's threads limits them further. */
 const IN_PARALLEL = 64;
-/** With fewer files, the whole file system is not synchronised: other programs may have written much more to it. */
+/**
+ * From this many files on, the whole file system is synced in one call. For fewer files that is not worthwhile, because
+ * it also flushes whatever other programs have written.
+ */
 const WORTH_ALL = 32;
 
 /**
@@ -133,7 +136,7 @@ async function syncFileSystem(path: string): Promise<boolean> {
   if (process.platform !== "linux" || !reportsWriteErrors(release())) return false;
   try {
     if (!SYNCED_AS_A_WHOLE.has((await statfs(path)).type)) return false;
-    // The programs of BusyBox and uutils succeed whatever the call returns.
+    // Require GNU `sync`. The BusyBox and uutils versions report success even if the system call fails.
     const { stdout } = await promisify(execFile)("sync", ["--version"]);
     if (!stdout.includes("GNU coreutils")) return false;
     await promisify(execFile)("sync", ["-f", path]);

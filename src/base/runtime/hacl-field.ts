@@ -11,7 +11,7 @@ import type { Field } from "../crypto/ecdsa/engine.js";
 import { SwarmkeepError } from "../statements/errors.js";
 
 const BYTES = 32;
-/** Covers the stack of the deepest function, the exponentiation, whose table has 512 bytes. */
+/** The stack bytes to erase: enough for the deepest function, exponentiation, with its 512-byte table. */
 const STACK_BYTES = 2048;
 
 /** Arguments are addresses of little-endian numbers; the last one is the result. */
@@ -22,7 +22,7 @@ interface Memory {
   readonly buffer: ArrayBuffer;
 }
 
-/** The package's linker. Its high-level interface has no numbers of 256 bits. */
+/** The low-level WebAssembly loader of `hacl-wasm`, whose high-level API does not offer 256-bit numbers. */
 interface Loader {
   setMyPrint(print: () => void): void;
   link(
@@ -49,7 +49,8 @@ function packageFiles(from: string): { loader: Loader; paths: { name: string; pa
 }
 
 /**
- * @param from the file from which the package is resolved
+ * Loads the WebAssembly code, and returns the arithmetic modulo `prime`.
+ * @param from the file from which the package `hacl-wasm` is resolved
  * @throws SwarmkeepError `ecdsa-unavailable`
  */
 export async function loadField(prime: bigint, from: string = import.meta.url): Promise<Field> {

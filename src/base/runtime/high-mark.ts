@@ -2,6 +2,7 @@
  * Stores the highest number seen of a value that must not decrease, so that an older value is refused also after a
  * restart.
  */
+import * as v from "../encoding/schema.js";
 import { readIfPresent, writeAtomically } from "./atomic-file.js";
 import { WorkQueue } from "./work-queue.js";
 
@@ -16,17 +17,14 @@ export class HighMark {
     this.#value = value;
   }
 
-  /** @param damaged creates the error for a file without a valid number. @throws that error, and those of files */
+  /** @param damaged creates the error for a file without a valid number. @throws that error, and file errors */
   static async open(path: string, damaged: (cause: unknown) => Error): Promise<HighMark> {
     const content = await readIfPresent(path, 4_096);
     if (content === undefined) return new HighMark(path, 0);
-    try {
-      const { highest } = JSON.parse(new TextDecoder().decode(content)) as { highest: unknown };
-      if (!Number.isSafeInteger(highest)) throw new TypeError("not a number");
-      return new HighMark(path, highest as number);
-    } catch (cause) {
-      throw damaged(cause);
-    }
+    return new HighMark(
+      path,
+      v.readJson(v.object({ highest: v.safeInteger }), content, (problem) => damaged(new TypeError(problem))).highest,
+    );
   }
 
   /** 0 initially. */

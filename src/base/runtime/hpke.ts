@@ -14,7 +14,7 @@ import type { DeviceKey } from "../encoding/cose-key.js";
 import { KEY_TYPE } from "../statements/cose.js";
 import { hkdf, u16, wipe } from "./kdf.js";
 
-/** Ciphers; the shorter one is used by the vectors of RFC 9180. */
+/** The supported ciphers. AES-128-GCM is needed for the RFC 9180 test vectors. */
 const AEADS = { aes128gcm: Aes128Gcm, aes256gcm: Aes256Gcm };
 const KEMS = {
   x25519: { make: DhkemX25519HkdfSha256, encapsulatedLength: 32 },
@@ -75,19 +75,19 @@ export async function hpkeOpen(
   }
 }
 
-/** A shared secret of X25519 that was computed elsewhere, because nobody has the private key. */
+/** An X25519 shared secret computed elsewhere, because the private key exists only as shares. */
 export interface Agreement {
   readonly secret: Uint8Array;
   /** The recipient's X25519 key. */
   readonly publicKey: Uint8Array;
 }
 
-/** The sender's X25519 key, with which the recipient's has to agree on a secret. */
+/** Returns the sender's ephemeral X25519 public key from a sealed message. */
 export function encapsulatedKey(sealed: Uint8Array): Uint8Array {
   return sealed.slice(0, KEMS.x25519.encapsulatedLength);
 }
 
-/** As `hpkeOpen`, for an X25519 key in shares. */
+/** Decrypts like `hpkeOpen`, but from a precomputed shared secret, for an X25519 key that exists only as shares. */
 export async function hpkeOpenAgreed(
   agreement: Agreement,
   sealed: Uint8Array,
@@ -151,7 +151,10 @@ function agreementSecret(privateKey: KeyObject): ArrayBuffer {
   }
 }
 
-/** The library uses whole buffers; a Buffer may be a part of a shared one. */
+/**
+ * Copies bytes into their own ArrayBuffer. The library reads whole buffers, and a Buffer may be a view into a shared
+ * pool.
+ */
 function bufferOf(bytes: Uint8Array): ArrayBuffer {
   return bytes.buffer.slice(bytes.byteOffset, bytes.byteOffset + bytes.length) as ArrayBuffer;
 }

@@ -31,13 +31,13 @@ interface Append {
   readonly reject: (error: SwarmkeepError) => void;
 }
 
-/** Maximum size of a batch, so that one batch does not delay the next for long. */
+/** Maximum bytes of records that are written and synchronised together, so that later records do not wait long. */
 const BATCH_BYTES = 4 << 20;
 const SEGMENT_NAME = /^[0-9]{16}\.journal$/;
 
 /**
  * Opens a journal; creates it if it does not exist. Removes a torn record at the end.
- * @throws SwarmkeepError `journal-damaged` for any other inconsistency, and those of files
+ * @throws SwarmkeepError `journal-damaged` for any other inconsistency, and file errors
  */
 export async function openJournal(folder: string, options: JournalOptions = {}): Promise<Journal> {
   try {
@@ -115,7 +115,7 @@ export class Journal {
   /**
    * Stores a record and resolves to its number once it is on disk. Records are stored in the order of the calls.
    * @param payload up to 1 MiB; must not be changed until the promise is settled
-   * @throws SwarmkeepError `record-too-large`, `disk-full` and others of files; the record is then not stored
+   * @throws SwarmkeepError `record-too-large`, `disk-full` and other file errors; the record is then not stored
    */
   append(payload: Uint8Array): Promise<number> {
     if (payload.length > MAXIMUM_RECORD) {
@@ -160,6 +160,11 @@ export class Journal {
     } catch (error) {
       throw fileError(this.#folder, error);
     }
+  }
+
+  /** The error after which nothing more can be written. */
+  get failure(): SwarmkeepError | undefined {
+    return this.#failure;
   }
 
   /** Waits for pending appends, and refuses further ones. */
@@ -243,7 +248,10 @@ export class Journal {
     });
   }
 
-  /** Reuses the numbers: records after one that was not stored cannot be stored either. */
+  /**
+   * Rejects a failed batch and all queued records, and reuses their sequence numbers, because the journal allows no
+   * gaps.
+   */
   #abandon(batch: readonly Append[], error: SwarmkeepError): void {
     const all = [...batch, ...this.#queue];
     this.#queue = [];

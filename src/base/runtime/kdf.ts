@@ -29,7 +29,9 @@ export function hmac(key: Uint8Array, ...parts: readonly (Uint8Array | string)[]
   return mac.digest();
 }
 
-/** First step of HKDF-SHA-256 (RFC 5869, section 2.2), for several keys from one input. The caller erases the result. */
+/**
+ * First step of HKDF-SHA-256 (RFC 5869, section 2.2), for several keys from one input. The caller erases the result.
+ */
 export function hkdfExtract(key: Uint8Array, salt: Uint8Array): Buffer {
   return hmac(salt, key);
 }
@@ -52,7 +54,10 @@ export function hkdf(key: Uint8Array, salt: Uint8Array | undefined, info: Uint8A
   }
 }
 
-/** Returns the same memory as a plain array. The CBOR decoder copies from that, but returns views of a Buffer. */
+/**
+ * Returns a plain Uint8Array over the same memory. The CBOR decoder copies from a Uint8Array, but returns views into a
+ * Buffer.
+ */
 export function plainView({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }

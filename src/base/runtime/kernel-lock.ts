@@ -1,9 +1,10 @@
 /**
- * An entry of a folder that the kernel ties to a process until it ends, however it ends. Every process that sees the
- * folder can test it, whatever its namespaces, and without any help from the holder, which may be paused.
+ * A lock file that the kernel releases when its process exits, even after a crash. Any process that can see the folder
+ * can test the lock, across namespaces, and even while the owner is paused.
  *
- * Node has no `flock`. On macOS, the BSDs and Windows, a flag of `open` locks a file. Linux has no such flag, so the entry
- * is a listening socket there. A socket would not do for the BSDs, where a full backlog looks like a dead listener.
+ * Node has no `flock`. On macOS, the BSDs and Windows, an `open` flag locks a file. Linux has no such flag, so the lock
+ * is a listening Unix socket there. Sockets would not work on the BSDs, where a full backlog looks like a dead
+ * listener.
  */
 import { once } from "node:events";
 import { closeSync, constants, openSync } from "node:fs";
@@ -16,7 +17,7 @@ import { systemCode } from "./errors.js";
 
 /** O_EXLOCK and O_SHLOCK with O_NONBLOCK, of sys/fcntl.h. */
 const BSD = { hold: 0x20 | 0x4, test: 0x10 | 0x4 };
-/** Flags that Node passes on but does not export; that of Windows is libuv's UV_FS_O_EXLOCK. */
+/** The `open` flags for locking, which Node accepts but does not export. The Windows flag is libuv's UV_FS_O_EXLOCK. */
 const OPEN_FLAGS: Partial<Record<NodeJS.Platform, typeof BSD>> = {
   darwin: BSD,
   freebsd: BSD,
@@ -26,7 +27,10 @@ const OPEN_FLAGS: Partial<Record<NodeJS.Platform, typeof BSD>> = {
 };
 /** Errors of file systems and sandboxes without sockets or locks. libuv has no name for EOPNOTSUPP of macOS. */
 const UNSUPPORTED = /^(ENOTSUP|ENOSYS|ENOLCK|EPERM|EACCES|EINVAL|EIO|EAFNOSUPPORT|UNKNOWN|Unknown system error.*)$/;
-/** A locked file, a full backlog, a closed connection, or a listener that a security module shields. */
+/**
+ * Errors that mean the lock is held: a locked file, a full backlog, a reset connection, or a listener shielded by a
+ * security module.
+ */
 const HELD = /^(EBUSY|EAGAIN|ECONNRESET|EACCES|EPERM)$/;
 
 /**
@@ -40,7 +44,7 @@ export async function holdKernelLock(folder: string, name: string): Promise<(() 
     const descriptor = openSync(path, constants.O_RDWR | constants.O_CREAT | flags.hold, PRIVATE_FILE);
     return async () => {
       closeSync(descriptor);
-      // The next holder removes an entry that another program has open now.
+      // Removal may fail while another program has the file open. The next lock owner then removes it.
       await rm(path, { force: true }).catch(() => undefined);
     };
   } catch (error) {
@@ -49,7 +53,9 @@ export async function holdKernelLock(folder: string, name: string): Promise<(() 
   }
 }
 
-/** Returns whether a process holds the entry; undefined if the entry is missing or cannot be tested. Changes nothing. */
+/**
+ * Returns whether a process holds the entry; undefined if the entry is missing or cannot be tested. Changes nothing.
+ */
 export async function isKernelLockHeld(folder: string, name: string): Promise<boolean | undefined> {
   const flags = OPEN_FLAGS[process.platform];
   try {
@@ -64,7 +70,10 @@ export async function isKernelLockHeld(folder: string, name: string): Promise<bo
   }
 }
 
-/** A socket's address has at most 107 bytes. This one is short for any folder, and follows a renamed one. */
+/**
+ * Returns a socket path through the folder's descriptor. It always fits the 107-byte limit, and survives a rename of
+ * the folder.
+ */
 function addressOf(folderDescriptor: number, name: string): string {
   return `/proc/self/fd/${folderDescriptor}/${name}`;
 }
@@ -74,18 +83,18 @@ async function listen(folder: string, name: string): Promise<() => Promise<void>
   const path = addressOf(descriptor, name);
   const server = createServer((socket) => socket.destroy()).unref();
   try {
-    // Otherwise the primary process of a cluster would listen for its worker.
+    // Without `exclusive`, a cluster's primary process would own the socket instead of this worker.
     await once(server.listen({ path, exclusive: true }), "listening");
   } catch (error) {
     closeSync(descriptor);
     throw error;
   }
-  // A connection that cannot be accepted has had its answer from the kernel.
+  // Ignore accept errors: the kernel has already completed the connection, which is all that a lock test needs.
   server.on("error", () => undefined);
-  // The socket reveals nothing, and a rival that has won the folder may have removed it already.
+  // Ignore a failure: the socket reveals nothing, and a process that won the lock may already have removed it.
   await chmod(path, PRIVATE_FILE).catch(() => undefined);
   return async () => {
-    // Removes the entry by its address, which needs the descriptor.
+    // Close the server first. That unlinks the socket by a path that needs the open descriptor.
     await once(server.close(), "close");
     closeSync(descriptor);
   };

@@ -1,4 +1,7 @@
-/** Keeps commands from destroying keys: recognises files that have some, and moves those of an earlier attempt out of the way. */
+/**
+ * Prevents commands from overwriting keys. Recognises files that contain key material, and moves key files from an
+ * earlier attempt aside.
+ */
 import { existsSync } from "node:fs";
 import { mkdtemp, open, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -11,7 +14,7 @@ export const BACKUP = "a backup";
 export const FLEET_KEY = "a delegated key of a fleet";
 /** Marks the header of a recovery file that is encrypted with age. */
 export const RECOVERY_STANZA = "swarmkeep-recovery";
-/** Enough for a chain of certificates before its key. */
+/** How much of a file is inspected: enough to find a key that follows a certificate chain. */
 const READ_BYTES = 65_536;
 
 const BY_CONTENT: readonly (readonly [RegExp, string])[] = [
@@ -30,7 +33,9 @@ const BY_NAME: readonly (readonly [RegExp, string])[] = [
   [/([\\/.]|^)passphrase$/, "a passphrase"],
 ];
 
-/** Describes the key material in a regular file; undefined if it is missing, empty, or has none that can be recognised. */
+/**
+ * Describes the key material in a regular file; undefined if it is missing, empty, or has none that can be recognised.
+ */
 export async function keyMaterialIn(path: string): Promise<string | undefined> {
   const start = await startOf(path);
   if (start.length === 0) return undefined;
@@ -66,7 +71,7 @@ function isBackup(start: Buffer): boolean {
 
 /** @param content such as "a private key" */
 export function keyFileExists(path: string, content: string): SwarmkeepError {
-  return new SwarmkeepError(`${path} exists and has ${content}, which no command replaces`, {
+  return new SwarmkeepError(`${path} exists and has ${content}, which is never overwritten`, {
     kind: "usage",
     code: "key-file-exists",
     advice: "Choose another path, or move the file away first.",
@@ -75,9 +80,10 @@ export function keyFileExists(path: string, content: string): SwarmkeepError {
 }
 
 /**
- * Moves those of some files that exist to a new folder `previous-...` beside them. They keep their names, so that backups and a change of the
- * passphrase cover them.
- * @returns that folder; undefined if none of the files exists. @throws SwarmkeepError of files
+ * Moves the named files, where they exist, into a new subfolder `previous-...`. They keep their names, so that backups
+ * and passphrase changes still cover them.
+ * @returns the subfolder, or undefined if none of the files exists
+ * @throws SwarmkeepError if a file operation fails
  */
 export async function keepPrevious(folder: string, names: readonly string[]): Promise<string | undefined> {
   const present = names.filter((name) => existsSync(join(folder, name)));

@@ -1,12 +1,13 @@
 /** Loads `node:http` without its client for WebSocket. */
 import { createRequire } from "node:module";
 
-/** Getters since Node 22.5, each of which loads the library undici: 11 MB that this program does not use. */
+/** Since Node 22.5 these exports are getters that load undici, which costs 11 MB and is not used here. */
 const LAZY = ["WebSocket", "CloseEvent", "MessageEvent"];
 
 /**
- * The first `import` of a built-in module reads all its exports, also by libraries. Afterwards, these three are undefined
- * for `import`, and unchanged for `require` and as globals. So only the program calls this, not the package's exports.
+ * Imports `node:http` with the lazy getters hidden, because the first `import` of a built-in module reads all its
+ * exports. The three names then stay undefined for `import`, but still work through `require` and as globals. This
+ * affects the whole process, so only the CLI calls it, never the library.
  */
 export async function loadHttpAlone(): Promise<void> {
   const http = createRequire(import.meta.url)("node:http") as object;

@@ -14,6 +14,7 @@ import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import * as v from "../encoding/schema.js";
 import { PRIVATE_FILE, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 import { holdKernelLock, isKernelLockHeld } from "./kernel-lock.js";
@@ -23,12 +24,15 @@ import { retry } from "./retry.js";
 const CLAIM = /^lock\.[1-9][0-9]{0,14}$/;
 const KERNEL_LOCK = /^lock\.[0-9a-f]{12}\.live$/;
 
-/** Claims that this process could not withdraw, as on a full disk. They must not lock it out. */
+/**
+ * Claims that this process failed to release, for example on a full disk. It ignores them, so that it can take the lock
+ * again.
+ */
 const abandoned = new Set<string>();
 const nameOf = (path: string, { pid, namespace, kernelLock }: Claim): string =>
   `${path} ${pid} ${namespace} ${kernelLock}`;
 
-/** Its `pid` is 0 after the release. */
+/** The content of a claim file. `pid` is set to 0 when the lock is released. */
 interface Claim extends ProcessIdentity {
   readonly kernelLock: string | undefined;
 }
@@ -38,9 +42,9 @@ export interface Lock {
 }
 
 export interface LockHolder {
-  /** In the holder's own container. */
+  /** The process id, as seen inside the lock owner's container. */
   readonly pid: number;
-  /** Distinguishes the holders of a folder, whose ids may be the same. */
+  /** The claim number, which distinguishes successive lock owners that have the same process id. */
   readonly number: number;
   /** For messages: "process 7 of another container". */
   readonly description: string;
@@ -87,7 +91,7 @@ export async function lockHolder(folder: string): Promise<LockHolder | undefined
   }
 }
 
-/** Whether an entry of a folder belongs to its lock. It means nothing in a copy, and may be a socket. */
+/** Whether a file name belongs to the folder lock. Such files may be sockets, and should not be copied. */
 export function isLockEntry(name: string): boolean {
   return CLAIM.test(name) || KERNEL_LOCK.test(name);
 }
@@ -96,7 +100,7 @@ export function isLockEntry(name: string): boolean {
 async function tryNumber(folder: string, number: number, own: ProcessIdentity): Promise<Lock | undefined> {
   const path = claimPath(folder, number);
   const name = `lock.${bytesToHex(randomBytes(6))}.live`;
-  // Before the claim, which would look stale without it.
+  // Take the kernel lock first, because a claim without it would look stale.
   const free = await holdKernelLock(folder, name);
   const claim: Claim = { ...own, kernelLock: free && name };
   let isTaken = false;
@@ -137,7 +141,7 @@ async function create(folder: string, path: string, claim: Claim): Promise<boole
     await link(temporary, path);
     return true;
   } catch (error) {
-    // The process that has taken it may also have swept the temporary file away.
+    // ENOENT also means a lost race: the winner may have cleaned up this temporary file.
     if (systemCode(error) === "EEXIST" || systemCode(error) === "ENOENT") return false;
     throw error;
   } finally {
@@ -145,18 +149,20 @@ async function create(folder: string, path: string, claim: Claim): Promise<boole
   }
 }
 
-/** Leaves the path alone if the folder was renamed or replaced meanwhile. */
+/** Releases a claim, unless the folder was renamed or replaced and the path no longer contains that claim. */
 async function withdraw(path: string, claim: Claim): Promise<void> {
   const found = await readClaim(path);
   if (found?.pid !== claim.pid || found.kernelLock !== claim.kernelLock) return;
   await writeAtomically(path, JSON.stringify({ ...claim, pid: 0 }));
 }
 
-/** All other kernel locks are those of earlier holders, or of attempts that have lost against this one. */
+/**
+ * Removes older claims and all other kernel locks, which belong to earlier owners or to processes that lost the race.
+ */
 async function removeEarlier(folder: string, number: number, kernelLock: string): Promise<void> {
   for (const name of await readdir(folder)) {
     const isEarlier = CLAIM.test(name) ? numberOf(name) < number : KERNEL_LOCK.test(name) && name !== kernelLock;
-    // Windows removes no file that a loser still has open.
+    // Ignore a failure: Windows cannot remove a file that a competing process still has open.
     if (isEarlier) await rm(join(folder, name)).catch(() => undefined);
   }
 }
@@ -196,18 +202,20 @@ async function newestClaim(folder: string): Promise<number> {
   return Math.max(0, ...(await readdir(folder)).filter((name) => CLAIM.test(name)).map(numberOf));
 }
 
+const CLAIM_FIELDS = v.object({
+  pid: v.integer(Number.MAX_SAFE_INTEGER, 1),
+  started: v.string(),
+  boot: v.string(),
+  namespace: v.fallback(v.string(), ""),
+  kernelLock: v.fallback(v.optional(v.text("the name of a lock", KERNEL_LOCK)), undefined),
+});
+
 /** Returns undefined for a claim that was released or removed, or that lost its content in a power failure. */
 async function readClaim(path: string): Promise<Claim | undefined> {
   const text = await readFile(path, "utf8").catch((error: unknown) => {
     if (systemCode(error) === "ENOENT") return "";
     throw fileError(path, error);
   });
-  try {
-    const { pid, started, boot, namespace = "", kernelLock } = JSON.parse(text) as Record<string, unknown>;
-    if (typeof pid !== "number" || pid < 1 || typeof started !== "string" || typeof boot !== "string") return undefined;
-    const isNamed = typeof kernelLock === "string" && KERNEL_LOCK.test(kernelLock);
-    return { pid, started, boot, namespace: String(namespace), kernelLock: isNamed ? kernelLock : undefined };
-  } catch {
-    return undefined;
-  }
+  const claim = v.tryJson(CLAIM_FIELDS, text);
+  return claim && { ...claim, kernelLock: claim.kernelLock };
 }

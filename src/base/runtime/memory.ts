@@ -6,11 +6,11 @@ import { runInNewContext } from "node:vm";
 import type { Clock } from "./clock.js";
 
 /**
- * Share of a core above which a process is busy. With a small young generation, a validator that does nothing but issue
- * certificates issues 17 % fewer.
+ * The event loop utilisation above which a process is busy and its young generation may grow. A small young generation
+ * costs a saturated validator 17 % of its issuance rate.
  */
 const BUSY = 0.25;
-/** Share of a core below which a process serves next to no requests, so that a pause delays none. */
+/** The event loop utilisation below which a process is so idle that a garbage collection pause delays no requests. */
 const QUIET = 0.05;
 
 export type Load = "quiet" | "working" | "busy";
@@ -23,7 +23,7 @@ export function limitYoungGeneration(isLimited = true): void {
   setFlagsFromString(`--semi-space-growth-factor=${isLimited ? 1 : 2}`);
 }
 
-/** Resident bytes above which less growth is worth more collections: a million devices are to fit into 300 MB. */
+/** Above this resident size, collect more often to limit heap growth. The goal is 300 MB for a million devices. */
 const LARGE = 220e6;
 
 /**
@@ -71,13 +71,16 @@ export class YoungGeneration {
   }
 }
 
-/** Milliseconds after which everything that belongs to a change is done. */
+/** Milliseconds to wait after a change before collecting, so that the related work has finished. */
 const SETTLED = 30_000;
 
-/** As if there were no memory left, which also returns the unused part of the heap; Node 20 ignores it. */
+/**
+ * Requests a last-resort collection, which also returns unused heap to the operating system. Node 20 ignores this
+ * option.
+ */
 const COMPLETE = { type: "major", execution: "sync", flavor: "last-resort" } as const;
 
-/** Collects all garbage. Takes some 0.2 s with the heap of a validator. */
+/** Collects all garbage. Takes about 0.2 s with the heap of a validator. */
 export function collectGarbage(): void {
   // The function exists only in contexts that are created while the flag is set.
   setFlagsFromString("--expose-gc");
@@ -88,8 +91,8 @@ export function collectGarbage(): void {
 }
 
 /**
- * Collects garbage once after each change. V8 collects all of it only when the heap has grown by as much again, which
- * takes an idle process hours.
+ * Collects garbage once after each memory-intensive change. V8 runs a full collection only when the heap has doubled,
+ * which takes hours in an idle process.
  */
 export class MemoryRelease {
   readonly #clock: Clock;
@@ -104,9 +107,9 @@ export class MemoryRelease {
   }
 
   /**
-   * Called from time to time.
-   * @param state another value after each change that used much memory
-   * @param load a collection that is due waits for `quiet`: it would stall requests, and V8 then collects by itself
+   * Call this periodically.
+   * @param state a value that changes after each memory-intensive event
+   * @param load a due collection waits for `quiet`. Under load it would stall requests, and V8 collects by itself
    */
   advance(state: unknown, load: Load = "quiet"): void {
     const now = this.#clock.now();

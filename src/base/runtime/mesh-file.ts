@@ -8,10 +8,9 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { getAddress } from "ethers";
 
 import { readHex, toHex0x } from "../encoding/hex.js";
-import { JsonFields } from "../encoding/json-fields.js";
 import { parseSinglePem, pem } from "../encoding/pem.js";
 import { Refusal } from "../encoding/refusal.js";
-import { parseJsonObject } from "../statements/json.js";
+import * as v from "../encoding/schema.js";
 import { decodeText } from "../statements/text.js";
 import { PUBLIC_FILE, readLimited, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError } from "./errors.js";
@@ -48,8 +47,10 @@ export interface MeshFile extends CompanionAddresses {
   readonly deployedBlock: number;
   /** `http(s)://` or `ws(s)://`, in order of preference. */
   readonly rpc: readonly string[];
-  /** Whether the single endpoint is the reader's own node; otherwise two or more have to agree. */
+  /** Whether the first endpoint is the reader's own node, which suffices while no other is usable. */
   readonly ownNode: boolean;
+  /** The number of endpoints that have to agree, whatever `ownNode` says; by default over a third, and at least two. */
+  readonly rpcQuorum?: number;
   /** X.509, DER. */
   readonly rootCertificate: Uint8Array;
   /** SHA-256 of `rootCertificate`. */
@@ -81,6 +82,7 @@ export function formatMeshFile(mesh: MeshFile): string {
     deployedBlock,
     rpc,
     ownNode,
+    rpcQuorum: mesh.rpcQuorum,
     rootCertificate: pem("CERTIFICATE", rootCertificate),
     rootFingerprint: bytesToHex(rootFingerprint),
     ...companionsOf(mesh),
@@ -91,62 +93,74 @@ export function formatMeshFile(mesh: MeshFile): string {
   return `${JSON.stringify(fields, undefined, 2)}\n`;
 }
 
+const digest = (wanted: string): v.Schema<Uint8Array> =>
+  v.converted(wanted, (value) => readHex(typeof value === "string" ? value.trim() : value, 32));
+const ADDRESS = v.pipe(
+  v.text("an address", /^\s*0x[0-9a-fA-F]{40}\s*$/),
+  v.check((text) => addressOf(text.trim()) !== undefined, "a valid checksum"),
+  v.transform((text) => getAddress(text.trim())),
+);
+const FIELDS = v.object({
+  format: v.integer(FORMAT, FORMAT, String(FORMAT)),
+  rpc: v.custom<string[]>(
+    (list) => Array.isArray(list) && list.length > 0 && list.length <= MAXIMUM_ENDPOINTS && list.every(isEndpoint),
+    `1 to ${MAXIMUM_ENDPOINTS} http, https, ws or wss addresses`,
+  ),
+  ownNode: v.boolean(),
+  rootCertificate: v.pipe(
+    v.string("a certificate in PEM"),
+    v.check(
+      (text) => pemProblem(text) === undefined,
+      ({ input }) => `a certificate in PEM (${pemProblem(input)})`,
+    ),
+    v.transform((text) => parseSinglePem(text, "CERTIFICATE")),
+  ),
+  rootFingerprint: digest("64 hexadecimal digits"),
+  meshId: digest("0x and 64 hexadecimal digits"),
+  chainId: v.bigint("a decimal number", MAXIMUM_CHAIN_ID, 1),
+  anchor: ADDRESS,
+  deployedBlock: v.integer(Number.MAX_SAFE_INTEGER, 0, "a block number"),
+  rpcQuorum: v.exactOptional(v.integer(Number.MAX_SAFE_INTEGER, 0, "at least 2")),
+  ...v.each([...COMPANIONS, "anonymousCredentials", "unmovedAnchor"], v.exactOptional(ADDRESS)),
+  confirmedAnchors: v.exactOptional(v.converted(`a list of up to ${MAXIMUM_CONFIRMED} addresses`, anchorsOf)),
+});
+const MESH_FILE = v.pipe(
+  FIELDS,
+  v.forward(
+    v.check(
+      (file) => bytesToHex(file.rootFingerprint) === bytesToHex(fingerprintOf(file.rootCertificate)),
+      ({ input }) =>
+        `the SHA-256 of the root certificate beside it, ${bytesToHex(fingerprintOf(input.rootCertificate))}`,
+    ),
+    ["rootFingerprint"],
+  ),
+  v.forward(
+    v.check(
+      ({ rpc, rpcQuorum }) => rpcQuorum === undefined || (rpcQuorum >= 2 && rpcQuorum <= rpc.length),
+      ({ input }) => `at least 2, and at most the ${input.rpc.length} of rpc`,
+    ),
+    ["rpcQuorum"],
+  ),
+);
+
 /** @throws SwarmkeepError `mesh-file-damaged` with the place or the field */
 export function parseMeshFile(text: string, path: string): MeshFile {
-  const fields = new JsonFields(
-    parseJsonObject(text, (problem) => damaged(path, problem)),
-    ({ name, wanted, found = "nothing", line }) =>
-      damaged(path, `${line}its field ${name} must be ${wanted}, not ${found.slice(0, 80)}`, name),
-  );
-  const digest = (name: string, wanted: string): Uint8Array =>
-    fields.read(name, wanted, (value) => readHex(typeof value === "string" ? value.trim() : value, 32));
-  fields.bigint("format", String(FORMAT), FORMAT, FORMAT);
-  const rpc = fields.read("rpc", `1 to ${MAXIMUM_ENDPOINTS} http, https, ws or wss addresses`, (list) =>
-    Array.isArray(list) && list.length > 0 && list.length <= MAXIMUM_ENDPOINTS && list.every(isEndpoint)
-      ? (list as string[])
-      : undefined,
-  );
-  const ownNode = fields.oneOf("ownNode", [true, false]);
-  const rootCertificate = certificateOf(fields, "rootCertificate");
-  const rootFingerprint = fingerprintOf(rootCertificate);
-  if (bytesToHex(digest("rootFingerprint", "64 hexadecimal digits")) !== bytesToHex(rootFingerprint)) {
-    throw fields.invalid(
-      "rootFingerprint",
-      `the SHA-256 of the root certificate beside it, ${bytesToHex(rootFingerprint)}`,
-    );
-  }
-  const address = (name: string): string => {
-    const written = fields.text(name, "an address", /^\s*0x[0-9a-fA-F]{40}\s*$/).trim();
-    return fields.read(name, "a valid checksum", () => addressOf(written));
-  };
-  return {
-    meshId: digest("meshId", "0x and 64 hexadecimal digits"),
-    chainId: fields.bigint("chainId", "a decimal number", MAXIMUM_CHAIN_ID, 1),
-    anchor: address("anchor"),
-    deployedBlock: Number(fields.bigint("deployedBlock", "a block number", Number.MAX_SAFE_INTEGER)),
-    rpc,
-    ownNode,
-    rootCertificate,
-    rootFingerprint,
-    ...Object.fromEntries(
-      COMPANIONS.filter((name) => fields.value(name) !== undefined).map((name) => [name, address(name)]),
-    ),
-    ...(fields.value("anonymousCredentials") !== undefined && {
-      anonymousCredentials: address("anonymousCredentials"),
-    }),
-    ...(fields.value("confirmedAnchors") !== undefined && {
-      confirmedAnchors: fields.read("confirmedAnchors", `a list of up to ${MAXIMUM_CONFIRMED} addresses`, anchorsOf),
-    }),
-    ...(fields.value("unmovedAnchor") !== undefined && { unmovedAnchor: address("unmovedAnchor") }),
-  };
+  const { format: _format, ...file } = v.readEdited(MESH_FILE, text, (problem, wrong) => {
+    if (wrong === undefined) return damaged(path, problem);
+    const { line, name, wanted, found } = wrong;
+    // The address of an RPC provider often contains an API key.
+    const shown = name === "rpc" ? "" : `, not ${found}`;
+    return damaged(path, `${line}its field ${name} must be ${wanted}${shown}`, name);
+  });
+  return file;
 }
 
-function certificateOf(fields: JsonFields, name: string): Uint8Array {
-  const value = fields.text(name, "a certificate in PEM", () => true);
+function pemProblem(text: string): string | undefined {
   try {
-    return parseSinglePem(value, "CERTIFICATE");
+    parseSinglePem(text, "CERTIFICATE");
+    return undefined;
   } catch (error) {
-    if (error instanceof Refusal) throw fields.invalid(name, `a certificate in PEM (${error.message})`);
+    if (error instanceof Refusal) return error.message;
     throw error;
   }
 }

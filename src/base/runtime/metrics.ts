@@ -21,6 +21,8 @@ export interface Metrics {
   readonly type: string;
   /** Returns all metrics in Prometheus' format. */
   text(): Promise<string>;
+  /** Registers a step that sets gauges whenever the metrics are read. */
+  beforeScrape(update: () => void): void;
   counter<L extends string = never>(name: string, help: string, labels?: readonly L[]): Counter<L>;
   gauge<L extends string = never>(name: string, help: string, labels?: readonly L[]): Gauge<L>;
   histogram<L extends string = never>(
@@ -32,21 +34,25 @@ export interface Metrics {
 }
 
 /**
- * @param ofProcess whether to include memory, CPU time and event-loop delay of the process. They are measured from the
- * first call of `text` on, since their timer wakes the process a hundred times a second
+ * Creates a metrics registry.
+ * @param ofProcess whether to include the process's memory, CPU time and event loop delay. Measuring starts at the
+ *   first scrape, because its timer wakes the process a hundred times a second
  */
 export function createMetrics(ofProcess = true): Metrics {
   const registry = new Registry();
   let isMeasured = !ofProcess;
   const common = { registers: [registry] };
+  const updates: (() => void)[] = [];
   return {
     type: registry.contentType,
+    beforeScrape: (update) => void updates.push(update),
     text() {
       if (!isMeasured) {
         isMeasured = true;
         collectDefaultMetrics({ register: registry });
         for (const metric of registry.getMetricsAsArray()) withoutWrongType(metric);
       }
+      for (const update of updates) update();
       return registry.metrics();
     },
     counter: (name, help, labels = []) =>

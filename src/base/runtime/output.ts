@@ -26,21 +26,24 @@ export function isStandardOutput(path: string): boolean {
   if (path === "-") return true;
   try {
     const [named, own] = [statSync(path), fstatSync(1)];
-    // The same device twice, such as /dev/null or a terminal, needs no separation of data and messages.
+    // Exclude character devices such as /dev/null or a terminal, where data and messages need not be kept apart.
     return !named.isCharacterDevice() && named.ino !== 0 && named.dev === own.dev && named.ino === own.ino;
   } catch {
     return false;
   }
 }
 
-/** @param mode permissions if a file is written. @throws SwarmkeepError `key-file-exists`, those of files, and those of `content` */
+/**
+ * @param mode permissions if a file is written.
+ * @throws SwarmkeepError `key-file-exists`, file errors, and errors from `content`
+ */
 export async function writeOutput(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<void> {
   await write(path, await targetOf(path), content, mode);
 }
 
 /**
- * Same as `writeOutput`, for pieces that are known to be valid only after the last one. A file appears when all are
- * written. A stream cannot take them back, so `pieces` is read to its end once before.
+ * Works like `writeOutput`, for chunks that are known to be valid only after the last chunk. A file appears only once
+ * it is complete. Writes to a stream cannot be undone, so `pieces` is first read once to validate it.
  */
 export async function writeCheckedOutput(path: string, pieces: () => AsyncIterable<Uint8Array>): Promise<void> {
   const target = await targetOf(path);
@@ -48,7 +51,10 @@ export async function writeCheckedOutput(path: string, pieces: () => AsyncIterab
   await write(path, target, pieces(), PRIVATE_FILE);
 }
 
-/** Same as `writeOutput` for a key of raw bytes. Such a key cannot be recognised, so no other content is replaced. */
+/**
+ * Works like `writeOutput`, for a raw key. Raw keys cannot be recognised, so a file with different content is never
+ * overwritten.
+ */
 export async function writeKeyOutput(path: string, key: Uint8Array): Promise<void> {
   if ((await readReplaced(path))?.length) await expectSame(path, key, "other content that may be a key");
   await writeOutput(path, key);
@@ -60,7 +66,10 @@ export async function outputFile(path: string): Promise<string | undefined> {
   return target.kind === "file" ? target.path : undefined;
 }
 
-/** A command can be repeated if it has the same result. @throws SwarmkeepError `key-file-exists` */
+/**
+ * Throws unless the file already has this content, so that repeating a command is allowed.
+ * @throws SwarmkeepError `key-file-exists`
+ */
 async function expectSame(path: string, content: FileContent, material: string): Promise<void> {
   if ((await digestOf(content)) !== (await digestOf(createReadStream(path)))) throw keyFileExists(path, material);
 }
@@ -109,7 +118,7 @@ function print(piece: Uint8Array | string): Promise<void> {
 async function targetOf(path: string): Promise<Target> {
   if (isStandardOutput(path)) return { kind: "standard-output" };
   try {
-    // The kernel follows the links first, so that it can refuse those of other users in shared folders.
+    // Call `stat` first, so that the kernel can reject other users' symbolic links in shared folders.
     const found: Stats | undefined = await stat(path).catch(ignoring("ENOENT"));
     if (found !== undefined && !found.isFile()) return { kind: "stream", flags: "w" };
     let current = path;
@@ -118,7 +127,7 @@ async function targetOf(path: string): Promise<Target> {
       if (next === undefined) break;
       const folder = await realpath(dirname(current));
       if (DESCRIPTORS.test(folder)) return { kind: "stream", flags: "a" };
-      // Not joined: `..` after a link to a folder is for the kernel to resolve.
+      // Avoid `join`, which would collapse `..` without following symbolic links to folders.
       const joined = isAbsolute(next) ? next : `${folder}/${next}`;
       current = join(await realpath(dirname(joined)), basename(joined));
     }

@@ -1,6 +1,7 @@
 /**
- * Child processes of this program that exit with their parent, also if it is killed without a chance to stop them. The
- * parent can also ask a validator to leave the epoch running, which a validator that was started otherwise never does.
+ * Makes child processes exit with their parent (the "owner"), even if the parent is killed. The parent can also tell a
+ * child validator to send no transaction that ends the current epoch, which postpones the next rotation. A standalone
+ * validator never receives that request.
  */
 
 /** Environment variable that tells a process that its IPC channel is for {endWithOwner}. */
@@ -21,7 +22,7 @@ export function isEpochHeldByOwner(): boolean {
   return holdsEpoch;
 }
 
-/** Stops this process, as SIGTERM does, when its parent exits. Does nothing if the process was started by itself. */
+/** Stops this process, as SIGTERM does, when its parent exits. Does nothing in a standalone process. */
 export function endWithOwner(): void {
   if (process.env[OWNED] === undefined) return;
   // Not passed on to children of this process.

@@ -1,4 +1,4 @@
-/** Divides work that grows with the number of devices, so that requests are answered between its parts. */
+/** Splits long computations into time slices, so that a daemon can answer requests in between. */
 import { performance } from "node:perf_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
@@ -7,12 +7,14 @@ import { WorkQueue } from "./work-queue.js";
 
 /** Milliseconds of work between two turns of the event loop. */
 const PART_MILLISECONDS = 10;
-/** Rest of background work, relative to the time for which the loop was busy, and its limit in milliseconds. */
+/** After each slice, background work pauses for `factor` times the busy time, but at most `longest` milliseconds. */
 const REST = { factor: 2, longest: 50 } as const;
 
 const turns = new WorkQueue();
 
-/** Resolves in a turn of the event loop that no other caller gets, so that the parts of several works do not add up. */
+/**
+ * Resolves in an event loop turn reserved for this caller, so that slices of concurrent jobs never run back to back.
+ */
 export function ownTurn(): Promise<void> {
   return turns.run(() => nextTurn());
 }
@@ -41,7 +43,7 @@ export class Pace {
     this.#since = system.busy();
   }
 
-  /** Awaited between two steps. It waits only once they have added up to a part. */
+  /** Await this between steps. It yields to the event loop only when the current time slice is used up. */
   async step(): Promise<void> {
     const busy = this.#system.busy() - this.#since;
     if (busy < PART_MILLISECONDS) return;
@@ -49,7 +51,7 @@ export class Pace {
     this.#since = this.#system.busy();
   }
 
-  /** Returns all items, each of which takes a step to compute. */
+  /** Collects a lazy iterable into an array, and yields to the event loop between items as needed. */
   async collect<T>(items: Iterable<T>): Promise<T[]> {
     const all: T[] = [];
     for (const item of items) {

@@ -6,5 +6,5 @@ function folderAbove(place: URL): URL {
   return existsSync(new URL("package.json", place)) || above.href === place.href ? place : folderAbove(above);
 }
 
-/** Searched, since the built files are one folder deeper than their sources. */
+/** The package root. It is found by searching upwards, because built files are one folder deeper than their sources. */
 export const PACKAGE_FOLDER: URL = folderAbove(new URL(".", import.meta.url));

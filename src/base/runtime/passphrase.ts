@@ -39,8 +39,7 @@ const PASSPHRASE: Secret = {
   code: "passphrase",
   variable: PASSPHRASE_VARIABLE,
   fileVariable: PASSPHRASE_FILE_VARIABLE,
-  // Some programs that read a file into a variable remove surrounding spaces: systemd's EnvironmentFile, `read` of a
-  // shell.
+  // Trim spaces so that all sources agree: systemd's EnvironmentFile and the shell's `read` strip them too.
   meant: (text) => text.replaceAll("\r\n", "\n").trim(),
 };
 const PIN: Secret = {
@@ -48,12 +47,11 @@ const PIN: Secret = {
   code: "pin",
   variable: PIN_VARIABLE,
   fileVariable: PIN_FILE_VARIABLE,
-  // Keeps spaces, which a PIN may contain. A token locks itself after some wrong PINs, so only one reading can be
-  // tried.
+  // Keep spaces, which a PIN may contain. Tokens lock after a few wrong PINs, so variants cannot be tried.
   meant: (text) => text.replace(/^\ufeff/, "").replace(/[\r\n]+$/, ""),
 };
 
-/** Opens a file that another program wrote, with a key to import. */
+/** The passphrase that decrypts a third-party key file for import. */
 const KEY_PASSPHRASE: Secret = {
   ...PIN,
   name: "passphrase of the key's file",
@@ -71,7 +69,7 @@ const PKCS12_PASSWORD: Secret = {
   fileVariable: "SWARMKEEP_PKCS12_PASSWORD_FILE",
 };
 
-/** Authorise the hierarchies of a TPM. */
+/** The passwords for a TPM's owner and endorsement hierarchies. */
 const TPM_OWNER_PASSWORD: Secret = {
   ...PIN,
   name: "owner password of the TPM",
@@ -106,7 +104,7 @@ export interface GivenPassphrase {
  * Reads the passphrase from the file given by the caller, else from that of SWARMKEEP_PASSPHRASE_FILE, else from
  * SWARMKEEP_PASSPHRASE itself. A byte order mark, line ends and surrounding spaces are ignored, so that each source
  * gives the same passphrase.
- * @throws SwarmkeepError `passphrase-missing`, `passphrase-exposed`, and those of files
+ * @throws SwarmkeepError `passphrase-missing`, `passphrase-exposed`, and file errors
  */
 export async function givenPassphrase(sources: PassphraseSources = {}): Promise<GivenPassphrase> {
   const { meant, former } = await readSecret(PASSPHRASE, sources);
@@ -124,7 +122,7 @@ export function hasPassphrase(environment: NodeJS.ProcessEnv = process.env): boo
   return Boolean(environment[PASSPHRASE_FILE_VARIABLE]) || environment[PASSPHRASE_VARIABLE] !== undefined;
 }
 
-/** Whether a folder has its passphrase already. */
+/** Whether a passphrase has already been set for a folder. */
 export function isSealed(folder: string): boolean {
   return SEALS.some((name) => existsSync(join(folder, name)));
 }
@@ -136,7 +134,7 @@ export async function readPassphrase(sources?: PassphraseSources, folder?: strin
 
 /**
  * Reads the PIN of a token from SWARMKEEP_PIN_FILE or SWARMKEEP_PIN.
- * @throws SwarmkeepError `pin-missing`, `pin-empty`, `pin-garbled`, `pin-exposed`, and those of files
+ * @throws SwarmkeepError `pin-missing`, `pin-empty`, `pin-garbled`, `pin-exposed`, and file errors
  */
 export async function readPin(sources: PassphraseSources = {}): Promise<string> {
   return usable(PIN, (await readSecret(PIN, sources)).meant);
@@ -145,7 +143,7 @@ export async function readPin(sources: PassphraseSources = {}): Promise<string> 
 /**
  * Reads the passphrase of a file with a key to import from the file given by the caller, from that of SWARMKEEP_KEY_PASSPHRASE_FILE, or
  * from SWARMKEEP_KEY_PASSPHRASE.
- * @throws SwarmkeepError `key-passphrase-missing`, `key-passphrase-exposed`, and those of files
+ * @throws SwarmkeepError `key-passphrase-missing`, `key-passphrase-exposed`, and file errors
  */
 export async function readKeyPassphrase(sources: PassphraseSources = {}): Promise<string> {
   return usable(KEY_PASSPHRASE, (await readSecret(KEY_PASSPHRASE, sources)).meant);
@@ -154,7 +152,7 @@ export async function readKeyPassphrase(sources: PassphraseSources = {}): Promis
 /**
  * Reads the password of a PKCS#12 file from the file given by the caller, from that of SWARMKEEP_PKCS12_PASSWORD_FILE, or
  * from SWARMKEEP_PKCS12_PASSWORD.
- * @throws SwarmkeepError `pkcs12-password-missing`, `pkcs12-password-exposed`, and those of files
+ * @throws SwarmkeepError `pkcs12-password-missing`, `pkcs12-password-exposed`, and file errors
  */
 export async function readPkcs12Password(sources: PassphraseSources = {}): Promise<string> {
   return usable(PKCS12_PASSWORD, (await readSecret(PKCS12_PASSWORD, sources)).meant);
@@ -162,7 +160,7 @@ export async function readPkcs12Password(sources: PassphraseSources = {}): Promi
 
 /**
  * Reads the password of a TPM's hierarchy; undefined if none is given, since most TPMs have none.
- * @throws SwarmkeepError `tpm-password-exposed`, `tpm-password-empty`, `tpm-password-garbled`, and those of files
+ * @throws SwarmkeepError `tpm-password-exposed`, `tpm-password-empty`, `tpm-password-garbled`, and file errors
  */
 export async function readTpmPassword(hierarchy: "owner" | "endorsement"): Promise<string | undefined> {
   const secret = hierarchy === "owner" ? TPM_OWNER_PASSWORD : TPM_ENDORSEMENT_PASSWORD;
@@ -209,7 +207,8 @@ function usable({ name, code }: Secret, secret: string): string {
       advice: "Use at least one character, and preferably a long random value.",
     });
   }
-  // Decoding maps all invalid characters to this one, so the result would differ from the same text in UTF-8.
+  // Reject invalid encodings. Every invalid byte decodes to U+FFFD, so the secret would differ from the same text in
+  // UTF-8.
   if (secret.includes(GARBLED)) {
     throw new SwarmkeepError(`the ${name} is not encoded in UTF-8`, {
       kind: "usage",
@@ -220,7 +219,10 @@ function usable({ name, code }: Secret, secret: string): string {
   return secret;
 }
 
-/** Whether `former` opens the folder and `meant`, where it is another one, does not. */
+/**
+ * Whether the folder was sealed with the unnormalised passphrase `former`, rather than a different normalised form
+ * `meant`.
+ */
 async function isSealedUnder(folder: string, former: string, meant: string): Promise<boolean> {
   for (const path of SEALS.map((name) => join(folder, name))) {
     if ((await readIfPresent(path)) === undefined) continue;

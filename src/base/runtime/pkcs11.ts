@@ -7,7 +7,7 @@ import { SwarmkeepError } from "../statements/errors.js";
 import { CKA, CKF, CKK, CKM, CKO, CKR, CKU_USER } from "./pkcs11-constants.js";
 
 /** Location of a key. Contains no secret. */
-export interface TokenPlace {
+export interface TokenKeyLocation {
   /** Path of the vendor's shared library. */
   readonly module: string;
   /** Label of the token. */
@@ -112,14 +112,14 @@ const CONFINED: readonly (readonly [number, boolean, string])[] = [
  * @throws SwarmkeepError `pkcs11-missing`, `pkcs11-module`, `token-absent`, `token-ambiguous`, `wrong-pin`,
  * `pin-locked`, `token-key-absent`, `token-key-exportable`, `token-failed`
  */
-export async function openTokenKey(place: TokenPlace, pin: string): Promise<TokenKey> {
+export async function openTokenKey(place: TokenKeyLocation, pin: string): Promise<TokenKey> {
   const { sign, close } = keyOf(await loadBinding(place), place, pin, HMAC_SHA256);
   return { mac: sign, close };
 }
 
 /** Opens a private key. @throws SwarmkeepError as `openTokenKey` */
 export async function openTokenSigner(
-  place: TokenPlace,
+  place: TokenKeyLocation,
   pin: string,
   curve: TokenCurve = "secp256k1",
 ): Promise<TokenSigner> {
@@ -139,7 +139,7 @@ export async function openTokenSigner(
  * @throws SwarmkeepError as `openTokenKey`
  */
 export async function createTokenSigner(
-  place: TokenPlace,
+  place: TokenKeyLocation,
   pin: string,
   curve: TokenCurve = "secp256k1",
 ): Promise<boolean> {
@@ -158,7 +158,7 @@ export async function createTokenSigner(
 }
 
 /** Attributes of a permanent key with the given label. */
-function keptAs(place: TokenPlace, keyType: number): readonly Attribute[] {
+function keptAs(place: TokenKeyLocation, keyType: number): readonly Attribute[] {
   return [
     { type: CKA.keyType, value: keyType },
     { type: CKA.label, value: place.key },
@@ -176,7 +176,7 @@ const SIGNS_INSIDE: readonly Attribute[] = [
   { type: CKA.sign, value: true },
 ];
 
-function publicKeyOf(binding: Binding, place: TokenPlace, pin: string, curve: TokenCurve): Uint8Array {
+function publicKeyOf(binding: Binding, place: TokenKeyLocation, pin: string, curve: TokenCurve): Uint8Array {
   return inSession(binding, place, pin, (session) => {
     const key = findKey(binding, session, place, CKO.publicKey);
     const values =
@@ -200,7 +200,7 @@ function publicKeyOf(binding: Binding, place: TokenPlace, pin: string, curve: To
 }
 
 /** Runs `work` in a new session. */
-function inSession<T>(binding: Binding, place: TokenPlace, pin: string, work: (session: Buffer) => T): T {
+function inSession<T>(binding: Binding, place: TokenKeyLocation, pin: string, work: (session: Buffer) => T): T {
   return explained(place, () => {
     const session = openSession(binding, place, pin);
     try {
@@ -216,7 +216,7 @@ function inSession<T>(binding: Binding, place: TokenPlace, pin: string, work: (s
  * @returns whether it was created
  * @throws SwarmkeepError as `openTokenKey`
  */
-export async function createTokenKey(place: TokenPlace, pin: string): Promise<boolean> {
+export async function createTokenKey(place: TokenKeyLocation, pin: string): Promise<boolean> {
   const binding = await loadBinding(place);
   return inSession(binding, place, pin, (session) => {
     if (findKey(binding, session, place, CKO.secretKey) !== undefined) return false;
@@ -232,7 +232,7 @@ export async function createTokenKey(place: TokenPlace, pin: string): Promise<bo
 
 function keyOf(
   binding: Binding,
-  place: TokenPlace,
+  place: TokenKeyLocation,
   pin: string,
   use: Use,
 ): { sign(message: Uint8Array): Uint8Array; close(): void } {
@@ -267,7 +267,7 @@ function keyOf(
           binding.C_SignInit(open.session, { mechanism: use.mechanism }, open.key);
           return new Uint8Array(binding.C_Sign(open.session, Buffer.from(message), Buffer.alloc(use.bytes)));
         } catch (error) {
-          // Not repeated here: the next call opens a new session, and reports an error if that fails.
+          // Do not retry here. The next call opens a new session, and reports an error if that fails.
           if (SESSION_OVER.has(codeOf(error) ?? -1)) end();
           throw error;
         }
@@ -281,11 +281,11 @@ function keyOf(
  */
 const loadedModules = new Map<string, Binding>();
 
-async function loadBinding({ module }: TokenPlace): Promise<Binding> {
+async function loadBinding({ module }: TokenKeyLocation): Promise<Binding> {
   const known = loadedModules.get(module);
   if (known !== undefined) return known;
   let PKCS11: new () => Binding;
-  // In a variable, so that the compiler does not require the package.
+  // Import through a variable, so that the compiler does not require the optional package.
   const name = PKCS11_PACKAGE.split("@")[0] as string;
   try {
     const loaded = (await import(name)) as { readonly default?: typeof loaded; readonly PKCS11?: typeof PKCS11 };
@@ -319,7 +319,7 @@ async function loadBinding({ module }: TokenPlace): Promise<Binding> {
   }
 }
 
-function openSession(binding: Binding, place: TokenPlace, pin: string): Buffer {
+function openSession(binding: Binding, place: TokenKeyLocation, pin: string): Buffer {
   const slots = binding.C_GetSlotList(true).map((slot) => ({ slot, label: labelOf(binding, slot) }));
   const found = slots.filter(({ label }) => label === place.token);
   const [first, second] = found;
@@ -350,12 +350,12 @@ function openSession(binding: Binding, place: TokenPlace, pin: string): Buffer {
   return session;
 }
 
-/** The label, which is padded with spaces to 32 bytes; undefined if the slot's token is not initialised. */
+/** Returns the token's label without its padding to 32 bytes. */
 function labelOf(binding: Binding, slot: Buffer): string {
   return binding.C_GetTokenInfo(slot).label.replace(/[ \0]+$/, "");
 }
 
-function findKey(binding: Binding, session: Buffer, place: TokenPlace, kind: number): Buffer | undefined {
+function findKey(binding: Binding, session: Buffer, place: TokenKeyLocation, kind: number): Buffer | undefined {
   binding.C_FindObjectsInit(session, [
     { type: CKA.class, value: kind },
     { type: CKA.label, value: place.key },
@@ -372,7 +372,7 @@ function findKey(binding: Binding, session: Buffer, place: TokenPlace, kind: num
 }
 
 /** Refuses a key that was imported or can be exported: others may know it. */
-function expectConfined(binding: Binding, session: Buffer, key: Buffer, place: TokenPlace): void {
+function expectConfined(binding: Binding, session: Buffer, key: Buffer, place: TokenKeyLocation): void {
   const values = binding.C_GetAttributeValue(
     session,
     key,
@@ -392,7 +392,7 @@ function expectConfined(binding: Binding, session: Buffer, key: Buffer, place: T
 }
 
 /** Runs an operation of the token, and converts its numeric errors to messages. */
-function explained<T>(place: TokenPlace, work: () => T): T {
+function explained<T>(place: TokenKeyLocation, work: () => T): T {
   try {
     return work();
   } catch (error) {
@@ -428,12 +428,12 @@ function explained<T>(place: TokenPlace, work: () => T): T {
 function refusal(
   message: string,
   code: string,
-  { advice, place, cause }: { advice: string; place: TokenPlace; cause: unknown },
+  { advice, place, cause }: { advice: string; place: TokenKeyLocation; cause: unknown },
 ): SwarmkeepError {
   return new SwarmkeepError(message, { kind: "environment", code, advice, details: { ...place }, cause });
 }
 
-function tokenAbsent(place: TokenPlace, labels: readonly string[]): SwarmkeepError {
+function tokenAbsent(place: TokenKeyLocation, labels: readonly string[]): SwarmkeepError {
   const present = labels.filter((label) => label !== "").map((label) => JSON.stringify(label));
   const others = present.length === 0 ? "no token is present" : `present: ${present.join(", ")}`;
   return new SwarmkeepError(`no token is labelled ${JSON.stringify(place.token)}: ${others}`, {
@@ -444,7 +444,7 @@ function tokenAbsent(place: TokenPlace, labels: readonly string[]): SwarmkeepErr
   });
 }
 
-function keyAbsent(place: TokenPlace): SwarmkeepError {
+function keyAbsent(place: TokenKeyLocation): SwarmkeepError {
   return new SwarmkeepError(`the token ${place.token} has no key labelled ${JSON.stringify(place.key)}`, {
     kind: "environment",
     code: "token-key-absent",

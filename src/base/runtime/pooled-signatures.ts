@@ -1,7 +1,7 @@
 /**
- * Verifies device signatures in the thread pool, so that a busy validator can sign while others are checked. For code
- * that stops at the first failed check: each check returns `true` immediately, and results that depend on it are valid
- * only if `allValid` confirms.
+ * Verifies device signatures in the thread pool, which keeps a busy validator's event loop free for signing. Each
+ * `verify` method only starts a check, and returns `true` immediately. The caller must therefore await `allValid`
+ * before it uses any result. This suits only code that treats every failed check as fatal.
  */
 import { verify } from "node:crypto";
 

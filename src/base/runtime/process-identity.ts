@@ -1,9 +1,9 @@
-/** Identifies a process beyond its id, which is reused. Only Linux offers more than the id. */
+/** Identifies a process despite the reuse of process ids. The additional fields are available only on Linux. */
 import { readFile, readlink } from "node:fs/promises";
 
 import { systemCode } from "./errors.js";
 
-/** Texts are empty if unknown. */
+/** The string fields are empty if unknown. */
 export interface ProcessIdentity {
   readonly pid: number;
   /** Clock ticks between the boot and the start of the process. */
@@ -24,7 +24,9 @@ export async function ownIdentity(): Promise<ProcessIdentity> {
   return { pid, started, boot: boot.trim(), namespace };
 }
 
-/** Whether the process ran since the last boot in a namespace whose ids mean nothing here. */
+/**
+ * Whether `other` was started since the last boot in a different PID namespace, so that its id cannot be checked here.
+ */
 export function isInOtherContainer(other: ProcessIdentity, own: ProcessIdentity): boolean {
   return other.boot === own.boot && other.namespace !== "" && other.namespace !== own.namespace;
 }
@@ -40,7 +42,7 @@ export async function isRunning(other: ProcessIdentity, own: ProcessIdentity): P
   }
 }
 
-/** Returns undefined for a process that has ended, and rejects once its parent has collected it. */
+/** Returns a process's start time, or undefined for a zombie. Rejects if the process no longer exists. */
 async function startOf(pid: number | "self"): Promise<string | undefined> {
   const stat = await readFile(`/proc/${pid}/stat`, "utf8");
   // The name in parentheses may contain any character. After it come the state (field 3) and others; the start time is

@@ -1,7 +1,8 @@
 /**
- * Replaces the secrets of a data folder in one step, for a change of its passphrase. Their new versions are written into
- * a draft, whose rename decides the change. From then on, any process that takes the folder's lock completes it, which
- * needs no passphrase; and nothing is unsealed until it is complete.
+ * Atomically replaces all secrets in a data folder when its passphrase changes. The re-encrypted files are written to a
+ * draft folder, and renaming that folder commits the change. They are then copied over the old files. If that is
+ * interrupted, the next process that takes the data folder's lock finishes it, without a passphrase. Until then, no
+ * process may open the folder's secrets.
  */
 import { existsSync } from "node:fs";
 import { readFile, readdir, realpath, rename, rm } from "node:fs/promises";
@@ -13,12 +14,15 @@ import { SwarmkeepError } from "./errors.js";
 import { failpoint } from "./failpoint.js";
 import { inParallel } from "./in-parallel.js";
 
-/** Folders in the data folder; `files` is in both, and has the new versions under their own paths. */
+/**
+ * The subfolder names before and after the commit. Each contains `files`, which holds the new files at their relative
+ * paths.
+ */
 export const RESEALED = { draft: "resealed.draft", decided: "resealed", files: "files" } as const;
 
 const IN_PARALLEL = 32;
 
-/** Decides and completes the change. The caller has the folder's lock, and the draft is on disk. */
+/** Commits and completes the change. The caller must hold the folder's lock, and have flushed the draft to disk. */
 export async function commitResealed(folder: string): Promise<void> {
   failpoint("reseal.before-commit");
   await rename(join(folder, RESEALED.draft), join(folder, RESEALED.decided));
@@ -26,7 +30,7 @@ export async function commitResealed(folder: string): Promise<void> {
   await completeResealed(folder);
 }
 
-/** Completes a change that was decided, if there is one. The caller has the folder's lock. */
+/** Completes a committed change, if there is one. The caller must hold the folder's lock. */
 export async function completeResealed(folder: string): Promise<void> {
   const [decided, draft] = [join(folder, RESEALED.decided), join(folder, RESEALED.draft)];
   if (!existsSync(decided)) return;
@@ -40,7 +44,7 @@ async function replaceAll(from: string, to: string): Promise<void> {
   const entries = await readdir(from, { withFileTypes: true });
   await inParallel(entries, IN_PARALLEL, async (entry) => {
     if (entry.isDirectory()) return;
-    // The old content opens with the old passphrase, so it is overwritten, also behind a link.
+    // Overwrite the old content, even behind a symbolic link, because the old passphrase still decrypts it.
     const target = await realpath(join(to, entry.name)).catch(() => join(to, entry.name));
     await replaceErasing(target, await readFile(join(from, entry.name)));
     failpoint("reseal.after-file");
@@ -48,7 +52,10 @@ async function replaceAll(from: string, to: string): Promise<void> {
   for (const entry of entries) if (entry.isDirectory()) await replaceAll(join(from, entry.name), join(to, entry.name));
 }
 
-/** @throws SwarmkeepError `passphrase-change-unfinished` while some secrets of the folder have the old passphrase and some the new one */
+/**
+ * @throws SwarmkeepError `passphrase-change-unfinished` while some secrets of the folder have the old passphrase and
+ * some the new one
+ */
 export function expectResealed(folder: string): void {
   if (!existsSync(join(folder, RESEALED.decided))) return;
   throw new SwarmkeepError(`the change of the passphrase of ${folder} is not complete`, {

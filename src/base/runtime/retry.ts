@@ -14,21 +14,27 @@ type Limited = { readonly attempts: number } | { readonly milliseconds: number }
 
 interface Policy {
   /**
-   * Returns the milliseconds until the next attempt; undefined for an error that waiting cannot end. Not called after the last one.
+   * Returns the milliseconds until the next attempt, or undefined for a permanent error. Not called after the last
+   * attempt.
    * @param failed number of attempts so far
    */
   readonly delayAfter: (error: unknown, failed: number) => number | undefined | Promise<number | undefined>;
-  /** Throws the last error of the work instead of the signal's reason, if that says more than a timeout. */
+  /**
+   * On abort, throw the last error from `work` instead of the signal's reason. Use it where that error is more
+   * informative.
+   */
   readonly keepsErrorOnAbort?: boolean;
   readonly clock?: Clock;
 }
 
 export type RetryOptions = Limits & Limited & Policy;
 
-/** Setting the system's time must not change a limit. */
+/** Deadlines use monotonic time, so that changing the system clock does not affect them. */
 const monotonic: Clock = { ...systemClock, now: () => performance.now() };
 
-/** @throws the last error of `work`; errors of `delayAfter`; the signal's reason if it is aborted before another attempt */
+/**
+ * @throws the last error of `work`; errors of `delayAfter`; the signal's reason if it is aborted before another attempt
+ */
 export async function retry<T>(work: () => Promise<T>, options: RetryOptions): Promise<T> {
   const { attempts = Infinity, milliseconds = Infinity, signal, delayAfter, clock = monotonic } = options;
   const end = clock.now() + milliseconds;

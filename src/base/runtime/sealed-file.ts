@@ -11,7 +11,7 @@ import { dirname } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { readHex } from "../encoding/hex.js";
+import * as v from "../encoding/schema.js";
 import { TAG } from "../statements/tags.js";
 import { readIfPresent, readLimited, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError } from "./errors.js";
@@ -37,7 +37,7 @@ const NONCE = new Uint8Array(12);
 const CHECK_PURPOSE = "passphrase check";
 
 export interface Sealer {
-  /** The content of a sealed file. */
+  /** Encrypts a secret, and returns the content for a sealed file. */
   seal(purpose: string, secret: Uint8Array): Uint8Array;
   /**
    * Decrypts the content of a sealed file; the caller erases the result. @throws SwarmkeepError `sealed-file-damaged`
@@ -56,7 +56,7 @@ export interface Sealer {
 /**
  * Derives the sealing key. `path` has the salt, the cost and a check of the passphrase, and is created by the first call.
  * @param cost for a new file; an existing one keeps its own
- * @throws SwarmkeepError `wrong-passphrase`, `sealed-file-damaged`, and those of files
+ * @throws SwarmkeepError `wrong-passphrase`, `sealed-file-damaged`, and file errors
  */
 export async function openSealer(path: string, passphrase: string, cost: KdfCost = STRONG_KDF): Promise<Sealer> {
   expectResealed(dirname(path));
@@ -64,8 +64,14 @@ export async function openSealer(path: string, passphrase: string, cost: KdfCost
   if (existing === undefined) {
     const salt = randomBytes(SALT_LENGTH);
     const sealer = sealerOf(await derive(passphrase, salt, cost));
-    const check = Buffer.from(sealer.seal(CHECK_PURPOSE, randomBytes(KEY_LENGTH))).toString("utf8");
-    const header = { version: VERSION, kdf: "scrypt", ...cost, salt: bytesToHex(salt), check: JSON.parse(check) };
+    const check = sealer.seal(CHECK_PURPOSE, randomBytes(KEY_LENGTH));
+    const header = {
+      version: VERSION,
+      kdf: "scrypt",
+      ...cost,
+      salt: bytesToHex(salt),
+      check: parse(v.anyObject, path, check),
+    };
     await writeAtomically(path, `${JSON.stringify(header)}\n`);
     return sealer;
   }
@@ -86,13 +92,16 @@ export async function openSealer(path: string, passphrase: string, cost: KdfCost
   return sealer;
 }
 
-/** Keeps a process that runs without the folder's lock from sealing under a key that was replaced since its start. */
+/**
+ * Throws if the passphrase was changed after this process derived its sealing key. That can happen to a process that
+ * runs without the folder's lock, and the new passphrase would not open the files that it sealed.
+ */
 function expectSalt(path: string, salt: Uint8Array): void {
   let header: string;
   try {
     header = readFileSync(path, "utf8");
   } catch {
-    // The folder was moved, as that of a new batch is.
+    // Skip the check if the folder was renamed, as happens to a new batch's folder.
     return;
   }
   if (header.includes(bytesToHex(salt))) return;
@@ -178,51 +187,50 @@ function damaged(path: string, problem: string, cause?: unknown): SwarmkeepError
   });
 }
 
-function parseObject(path: string, content: Uint8Array): Record<string, unknown> {
-  try {
-    const value: unknown = JSON.parse(Buffer.from(content).toString("utf8"));
-    if (typeof value === "object" && value !== null) return value as Record<string, unknown>;
-  } catch (error) {
-    throw damaged(path, "it is not JSON", error);
-  }
-  throw damaged(path, "it is not a JSON object");
+const SEALED = v.object({
+  version: v.literal(VERSION),
+  purpose: v.string(),
+  sealed: v.string(),
+  salt: v.bytes(SALT_LENGTH),
+});
+/** The scrypt cost is read from a file that another user may have changed, so it is limited to protect the memory. */
+const HEADER = v.object({
+  version: v.literal(VERSION),
+  kdf: v.literal("scrypt"),
+  n: v.pipe(
+    v.integer(1 << 20, 2),
+    v.check((n) => (n & (n - 1)) === 0, "a power of two"),
+  ),
+  r: v.integer(16, 1),
+  p: v.integer(16, 1),
+  salt: v.bytes(SALT_LENGTH),
+  check: v.optional(v.unknown()),
+});
+
+function parse<T>(schema: v.Schema<T>, path: string, content: Uint8Array): T {
+  return v.readJson(
+    schema,
+    content,
+    v.quoting((problem) => damaged(path, problem)),
+  );
 }
 
 /** Checks what can be checked without the passphrase. @throws SwarmkeepError `sealed-file-damaged` */
 export function expectSealedForm(path: string, content: Uint8Array): void {
-  parseSealed(path, String(parseObject(path, content)["purpose"]), content);
+  parseSealed(path, parse(SEALED, path, content).purpose, content);
 }
 
 function parseSealed(path: string, purpose: string, content: Uint8Array): { salt: Uint8Array; sealed: Buffer } {
-  const file = parseObject(path, content);
-  if (file["version"] !== VERSION) throw damaged(path, `its version is ${JSON.stringify(file["version"])}`);
-  if (file["purpose"] !== purpose) {
-    throw damaged(path, `it contains ${JSON.stringify(file["purpose"])} instead of ${JSON.stringify(purpose)}`);
+  const file = parse(SEALED, path, content);
+  if (file.purpose !== purpose) {
+    throw damaged(path, `it contains ${JSON.stringify(file.purpose)} instead of ${JSON.stringify(purpose)}`);
   }
-  const sealed = typeof file["sealed"] === "string" ? Buffer.from(file["sealed"], "base64") : Buffer.alloc(0);
+  const sealed = Buffer.from(file.sealed, "base64");
   if (sealed.length < AUTH_TAG_LENGTH) throw damaged(path, "its content is truncated");
-  return { salt: parseSalt(path, file["salt"]), sealed };
-}
-
-function parseSalt(path: string, salt: unknown): Uint8Array {
-  const bytes = readHex(salt, SALT_LENGTH);
-  if (bytes === undefined) throw damaged(path, `its salt does not have ${SALT_LENGTH} bytes`);
-  return bytes;
+  return { salt: file.salt, sealed };
 }
 
 function parseHeader(path: string, content: Uint8Array): { salt: Uint8Array; cost: KdfCost; check: Uint8Array } {
-  const header = parseObject(path, content);
-  const { n, r, p } = header as Record<string, unknown>;
-  const within = (value: unknown, maximum: number): value is number =>
-    Number.isSafeInteger(value) && (value as number) >= 1 && (value as number) <= maximum;
-  // Other users may be able to write the disk: the file's cost must not exhaust the memory.
-  if (header["version"] !== VERSION || header["kdf"] !== "scrypt" || !within(n, 1 << 20) || !within(r, 16)) {
-    throw damaged(path, "its key derivation is not supported");
-  }
-  if (!within(p, 16) || n < 2 || (n & (n - 1)) !== 0) throw damaged(path, "its scrypt parameters are invalid");
-  return {
-    salt: parseSalt(path, header["salt"]),
-    cost: { n, r, p },
-    check: Buffer.from(JSON.stringify(header["check"]) ?? ""),
-  };
+  const { salt, n, r, p, check } = parse(HEADER, path, content);
+  return { salt, cost: { n, r, p }, check: Buffer.from(JSON.stringify(check) ?? "") };
 }

@@ -2,8 +2,8 @@
 import crypto from "node:crypto";
 
 /**
- * For short inputs, a result as text takes a third of the time of a `Hash` object, which also burdens the garbage
- * collector. Node has that function from 20.12 on.
+ * Uses `crypto.hash` where available (Node 20.12 and later). For short inputs, its string output takes a third of the
+ * time of a `Hash` object and creates less garbage.
  */
 export function nativeSha256(bytes: Uint8Array): Uint8Array {
   if (crypto.hash === undefined) return Uint8Array.from(crypto.createHash("sha256").update(bytes).digest());

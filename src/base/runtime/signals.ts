@@ -20,7 +20,7 @@ export async function runUntilStopped(daemon: {
   readonly ended: Promise<unknown>;
   stop(): Promise<void>;
 }): Promise<void> {
-  // A failure is reported where the end is awaited.
+  // Ignore errors here, because the code below awaits the same shutdown and reports them.
   stopOnSignal(() => void daemon.stop().catch(() => undefined));
   try {
     await daemon.ended;

@@ -16,11 +16,14 @@ import { PRIVATE_FILE, syncFolder } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 import { type Sqlite, type SqliteStatement, openSqlite } from "./sqlite.js";
 
-/** Size of the log at which it is copied to the database; that takes some 10 ms. */
+/**
+ * Size of the write-ahead log at which SQLite copies it into the database (a WAL "checkpoint"), which takes about 10
+ * ms.
+ */
 const CHECKPOINT_BYTES = 4 << 20;
 /** A file with the database's name and this suffix postpones checkpoints, so that a backup can copy both files. */
 export const COPYING_SUFFIX = ".copying";
-/** Limits of that delay, since a backup that is killed leaves its file behind. */
+/** Limits on postponing a checkpoint, because a killed backup leaves its marker file behind. */
 const POSTPONED = { bytes: 256 << 20, milliseconds: 600_000 } as const;
 const CACHE_KILOBYTES = 8_192;
 /** Milliseconds of writes after which a transaction ends, so that the event loop can turn. */
@@ -28,6 +31,7 @@ const TRANSACTION_MILLISECONDS = 10;
 
 interface Write {
   readonly work: () => unknown;
+  readonly isDurable: boolean;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -50,7 +54,7 @@ export class SqliteStore {
   /**
    * Opens a database, or creates it.
    * @param schema statements that can be repeated (`CREATE TABLE IF NOT EXISTS`)
-   * @throws SwarmkeepError `database-failed`, and those of files
+   * @throws SwarmkeepError `database-failed`, and file errors
    */
   static async open(path: string, schema: string, engine = openSqlite): Promise<SqliteStore> {
     let [file, sqlite]: [FileHandle?, Sqlite?] = [];
@@ -74,28 +78,63 @@ export class SqliteStore {
     if (this.#closing !== undefined && this.#writing === undefined) throw this.#failure;
     const known = this.#statements.get(sql);
     if (known !== undefined) return known;
-    const prepared = this.#sqlite.prepare(sql);
+    const prepared = this.#watched(() => this.#sqlite.prepare(sql));
     const statement: SqliteStatement = {
-      run: (...values) => prepared.run(...values),
-      all: (...values) => prepared.all(...values),
-      // In WebAssembly, `get` leaves the statement open, which would block checkpoints.
-      get: (...values) => prepared.all(...values)[0],
+      run: (...values) => this.#watched(() => prepared.run(...values)),
+      all: (...values) => this.#watched(() => prepared.all(...values)),
+      // Use `all`, because the WebAssembly `get` leaves the statement open, which would block checkpoints.
+      get: (...values) => this.#watched(() => prepared.all(...values)[0]),
     };
     this.#statements.set(sql, statement);
     return statement;
   }
 
+  /** Runs SQLite's integrity check, which reads the whole file. @throws an error for which `isDamage` is true */
+  expectIntact(): void {
+    const { integrity_check: result } = this.statement("PRAGMA integrity_check(1)").get() as {
+      integrity_check: string;
+    };
+    if (result !== "ok") throw failed(this.#path, `database disk image is malformed: ${result}`);
+  }
+
+  /** Runs `work`, and rejects all further writes if it finds the database corrupt. */
+  #watched<T>(work: () => T): T {
+    try {
+      return work();
+    } catch (error) {
+      if (isDamage(error)) this.#failure ??= failed(this.#path, error);
+      throw error;
+    }
+  }
+
   /**
    * Runs `work` in a transaction, after all earlier ones, and resolves to its result once that is on disk.
    * @param work short and synchronous. It may refuse with a `SwarmkeepError` before it has changed anything.
-   * @throws that error; SwarmkeepError `database-failed`, `disk-full` and others of files
+   * @throws that error; SwarmkeepError `database-failed`, `disk-full` and other file errors
    */
   write<T>(work: () => T): Promise<T> {
+    return this.#enqueue(work, true);
+  }
+
+  /**
+   * Commits `work` like `write`, but leaves the disk synchronisation to the next `write`. The change survives
+   * `kill -9` once this resolves; a power failure can undo it.
+   */
+  writeUnsynced<T>(work: () => T): Promise<T> {
+    return this.#enqueue(work, false);
+  }
+
+  #enqueue<T>(work: () => T, isDurable: boolean): Promise<T> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     return new Promise((resolve, reject) => {
-      this.#queue.push({ work, resolve: resolve as Write["resolve"], reject });
+      this.#queue.push({ work, isDurable, resolve: resolve as Write["resolve"], reject });
       this.#writing ??= this.#writeAll();
     });
+  }
+
+  /** The error after which nothing more can be written. */
+  get failure(): SwarmkeepError | undefined {
+    return this.#failure;
   }
 
   /** Waits for pending writes, and refuses further ones. */
@@ -110,7 +149,7 @@ export class SqliteStore {
 
   async #close(): Promise<void> {
     await this.#writing;
-    // Closing makes a checkpoint of its own.
+    // Closing runs a checkpoint, which SQLite must synchronise itself.
     this.#sqlite.exec("PRAGMA synchronous = FULL");
     this.#sqlite.close();
     await Promise.all([this.#file.close(), this.#log.close()]);
@@ -123,9 +162,13 @@ export class SqliteStore {
       const batch: Write[] = [];
       try {
         const outcomes = this.#transact(batch);
-        await this.#sync(this.#log);
+        const isDurable = batch.some((write) => write.isDurable);
+        await (isDurable ? this.#sync(this.#log) : nextTurn());
         for (const settle of outcomes) settle();
-        if (this.#isCheckpointDue()) await this.#checkpoint();
+        if (!this.#isCheckpointDue()) continue;
+        // A checkpoint may copy only pages whose log is on disk, or a power failure could corrupt the database.
+        if (!isDurable) await this.#sync(this.#log);
+        await this.#checkpoint();
       } catch (error) {
         for (const { reject } of batch) reject(storeError(this.#path, error));
         if (this.#failure?.code === "database-failed")
@@ -136,7 +179,10 @@ export class SqliteStore {
     this.#writing = undefined;
   }
 
-  /** Moves writes from the queue to `batch`, and returns the steps that settle them. */
+  /**
+   * Runs queued writes in one transaction and moves them to `batch`. Returns callbacks that resolve or reject their
+   * promises.
+   */
   #transact(batch: Write[]): (() => void)[] {
     const outcomes: (() => void)[] = [];
     const end = performance.now() + TRANSACTION_MILLISECONDS;
@@ -188,6 +234,15 @@ export class SqliteStore {
   }
 }
 
+/**
+ * Whether an error reports a corrupt database. Matches the message, because the WebAssembly build has no error codes.
+ */
+export function isDamage(error: unknown): boolean {
+  return /disk image is malformed|malformed database schema|file is not a database|unsupported file format/.test(
+    String(error),
+  );
+}
+
 function storeError(path: string, error: unknown): SwarmkeepError {
   if (error instanceof SwarmkeepError) return error;
   if (/disk is full/.test(String(error))) return fileError(path, Object.assign(new Error(), { code: "ENOSPC" }));
@@ -199,7 +254,7 @@ function failed(path: string, cause: unknown): SwarmkeepError {
     kind: "environment",
     code: "database-failed",
     advice:
-      "Check the disk and that no other process has the file open, then restart this process. Restore a damaged file from a backup.",
+      "Check the disk and that no other process has the file open, then restart this process. A validator then rebuilds a damaged database; restore any other from a backup.",
     details: { path },
     cause,
   });

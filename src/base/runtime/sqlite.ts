@@ -17,7 +17,9 @@ export interface SqliteStatement {
   get(...values: Value[]): unknown;
 }
 
-/** The used part of the class `Database` in `node-sqlite3-wasm`, which expects the values of a statement as an array. */
+/**
+ * The used part of the class `Database` in `node-sqlite3-wasm`, which expects the values of a statement as an array.
+ */
 interface WebAssemblyDatabase {
   exec(sql: string): void;
   prepare(sql: string): {
@@ -29,7 +31,9 @@ interface WebAssemblyDatabase {
   close(): void;
 }
 
-/** @param path of the file, or `:memory:`. The caller has the lock of its data folder, or the file is a private copy. */
+/**
+ * @param path of the file, or `:memory:`. The caller has the lock of its data folder, or the file is a private copy.
+ */
 export async function openSqlite(path: string): Promise<Sqlite> {
   const native = await quietly(() => import("node:sqlite").catch(() => undefined));
   return native === undefined ? openWebAssembly(path) : new native.DatabaseSync(path);
@@ -39,14 +43,15 @@ export function openWebAssembly(path: string): Sqlite {
   const { Database } = createRequire(import.meta.url)("node-sqlite3-wasm") as {
     readonly Database: new (path: string) => WebAssemblyDatabase;
   };
-  // Its lock is a folder, which is left behind if the process is killed. The data folder's lock shows that it is stale.
+  // The package locks by creating a folder, which a killed process leaves behind. The caller holds the data folder's
+  // lock, so it must be stale.
   if (path !== ":memory:") rmSync(`${path}.lock`, { recursive: true, force: true });
   const database = new Database(path);
-  // It has no shared memory, and SQLite needs that for a write-ahead log unless the lock is exclusive.
+  // The WebAssembly build has no shared memory, so a write-ahead log works only in exclusive locking mode.
   database.exec("PRAGMA locking_mode = EXCLUSIVE");
   type Prepared = ReturnType<WebAssemblyDatabase["prepare"]>;
   const statements = new Set<Prepared>();
-  /** Each ends a statement that `get` has left open, which would block `DROP TABLE` and `VACUUM`. */
+  /** Callbacks that close statements left open by `get`, which would block `DROP TABLE` and `VACUUM`. */
   const unfinished = new Set<() => void>();
   return {
     exec(sql) {
@@ -68,10 +73,13 @@ export function openWebAssembly(path: string): Sqlite {
         try {
           one.finalize();
         } catch {
-          // The error of its last use.
+          // Ignore the error, which only repeats the statement's last failure.
         }
       }
-      /** After a failure the package can neither reset a statement nor finalise it without repeating the error. */
+      /**
+       * Runs a statement and discards it on failure, because the package cannot reset or finalise it without repeating
+       * the error.
+       */
       function use<T>(work: (one: Prepared) => T): T {
         const one = prepared();
         try {
@@ -98,7 +106,7 @@ export function openWebAssembly(path: string): Sqlite {
   };
 }
 
-/** Node 22 warns once that its SQLite is experimental, which users need not read. */
+/** Suppresses Node 22's warning that SQLite is experimental while `load` runs. */
 async function quietly<T>(load: () => Promise<T>): Promise<T> {
   const { emitWarning } = process;
   process.emitWarning = ((warning: string | Error, ...rest: unknown[]): void => {

@@ -7,7 +7,7 @@ import { BaseWallet, Signature, SigningKey, computeAddress, randomBytes, recover
 
 import { fromHex0x, toHex0x } from "../encoding/hex.js";
 import { SwarmkeepError } from "../statements/errors.js";
-import { type TokenPlace, type TokenSigner, openTokenSigner } from "./pkcs11.js";
+import { type TokenKeyLocation, type TokenSigner, openTokenSigner } from "./pkcs11.js";
 
 /** Order of the group (SEC 2, section 2.4.1). */
 const ORDER = 0xfffffffffffffffffffffffffffffffebaaedce6af48a03bbfd25e8cd0364141n;
@@ -18,10 +18,11 @@ export interface TokenAccount {
 }
 
 /** @throws SwarmkeepError as `openTokenSigner` */
-export async function openTokenAccount(place: TokenPlace, pin: string): Promise<TokenAccount> {
+export async function openTokenAccount(place: TokenKeyLocation, pin: string): Promise<TokenAccount> {
   const signer = await openTokenSigner(place, pin);
   try {
-    // The public key is a separate object in the token, which anybody with the PIN could have replaced.
+    // Sign once to check that the keys match. The public key is a separate token object, which anyone with the PIN
+    // could replace.
     signatureOf(signer, toHex0x(randomBytes(32)));
   } catch (error) {
     signer.close();
@@ -59,7 +60,7 @@ function signatureOf({ publicKey, sign }: TokenSigner, digest: string): Signatur
   });
 }
 
-function inToken({ token, key }: TokenPlace): SwarmkeepError {
+function inToken({ token, key }: TokenKeyLocation): SwarmkeepError {
   return new SwarmkeepError(`the key ${key} cannot leave the token ${token}`, {
     kind: "usage",
     code: "token-key-confined",

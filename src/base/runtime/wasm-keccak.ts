@@ -7,7 +7,7 @@ import { useTreeKeccak } from "../crypto/keccak.js";
 import type { Hash } from "../crypto/merkle.js";
 
 async function load(): Promise<Hash> {
-  // The file of one algorithm has 11 kB, the package's index 280 kB.
+  // Load only the Keccak bundle (11 kB) instead of the whole package (280 kB).
   const library = createRequire(import.meta.url)("hash-wasm/dist/keccak.umd.min.js") as typeof Library;
   const hasher = await library.createKeccak(256);
   const hash: Hash = (bytes) => hasher.init().update(bytes).digest("binary");

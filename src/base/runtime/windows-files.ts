@@ -9,15 +9,23 @@ const NOT_SYNCHRONISED = ["EPERM", "EACCES", "EISDIR", "EINVAL", "ENOTSUP"];
 
 export const isWindows = (): boolean => process.platform === "win32";
 
-/** Windows synchronises only what is open for writing; other systems open a folder only for reading. */
+/**
+ * Returns the `open` flags for fsync. Windows needs write access, while other systems can open folders only for
+ * reading.
+ */
 export const flagsForSync = (): string => (isWindows() ? "r+" : "r");
 
-/** Returns whether Windows declined to synchronise a folder, as it may for one that the user cannot write, such as `C:\`. */
+/**
+ * Returns whether Windows declined to synchronise a folder, as it may for one that the user cannot write, such as
+ * `C:\`.
+ */
 export function isFolderSyncDeclined(path: string, error: unknown): boolean {
   return isWindows() && NOT_SYNCHRONISED.includes(systemCode(error) ?? "") && statSync(path).isDirectory();
 }
 
-/** Repeats a rename for two seconds: Windows replaces no file that is open, be it in a reader or a virus scanner. */
+/**
+ * Retries a rename for two seconds, because Windows cannot replace a file that a reader or a virus scanner has open.
+ */
 export function whileInUse(rename: () => Promise<void>): Promise<void> {
   const delayAfter = (error: unknown): number | undefined =>
     isWindows() && IN_USE.codes.includes(systemCode(error) ?? "") ? IN_USE.delayMilliseconds : undefined;

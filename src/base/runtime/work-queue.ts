@@ -1,4 +1,4 @@
-/** Queues that limit the work that runs at the same time. Work of one key begins in the order of the calls, also after a failure. */
+/** Queues that limit concurrency. Tasks with the same key start in call order, even if an earlier task fails. */
 import pLimit, { type LimitFunction } from "p-limit";
 
 const MAXIMUM_WAITING = 4_096;
@@ -8,8 +8,8 @@ export class WorkQueue {
   readonly #whenFull: (() => Error) | undefined;
 
   /**
-   * @param whenFull returns the error for work that would have to wait behind 4,096 others. Required unless the callers are limited
-   * themselves, as the requests of a daemon are.
+   * @param whenFull returns the error for work that would have to wait behind 4,096 others. Without it the queue is
+   *   unbounded, so omit it only if something else limits the callers, such as a server's limit on concurrent requests.
    */
   constructor(atOnce = 1, whenFull?: () => Error) {
     this.#limit = pLimit(atOnce);
@@ -53,28 +53,29 @@ interface Waiting {
 }
 
 /**
- * Lets keys, such as tenants, take turns; the one with the least work in progress comes first. In a full queue the key
- * with the most waiting work loses its newest, so one key can use the whole queue but cannot keep another out.
+ * Schedules tasks fairly between keys, such as tenants. The key with the fewest running tasks goes first. When the
+ * queue is full, the key with the most waiting tasks loses its newest task, so one key can fill the queue but cannot
+ * lock others out.
  */
 export class FairQueue {
-  /** Has one call of `#next` for each piece of work. */
-  readonly #places: WorkQueue;
+  /** The concurrency slots. One call of `#next` is queued here for each task. */
+  readonly #slots: WorkQueue;
   readonly #whenFull: (key: string) => Error;
   readonly #room: () => number;
-  /** In the order of their turns; no list is empty. */
+  /** The waiting tasks by key, in round-robin order. No list is empty. */
   readonly #waiting = new Map<string, Waiting[]>();
-  /** Pieces of work in progress by key, also those that have given up their place. No key has more than `atOnce`. */
+  /** The number of running tasks per key, at most `atOnce`. Includes slow tasks that have released their slot. */
   readonly #running = new Map<string, number>();
   readonly #atOnce: number;
   readonly #patience: number | undefined;
   #count = 0;
-  /** Calls of `#next` that found only keys at their limit, and have to be repeated. */
+  /** The number of `#next` calls that must be repeated, because every waiting key was at its limit. */
   #owed = 0;
 
   /**
-   * @param whenFull returns the error for refused work of a key
-   * @param room returns how many pieces of work may wait now; by default 4,096
-   * @param patience milliseconds after which work in progress gives up its place, and delays only its own key
+   * @param whenFull returns the error for a rejected task
+   * @param room returns how many tasks may currently wait; by default 4,096
+   * @param patience milliseconds after which a running task releases its slot, and then delays only its own key
    */
   constructor(
     atOnce: number,
@@ -84,14 +85,14 @@ export class FairQueue {
   ) {
     this.#atOnce = atOnce;
     this.#patience = patience;
-    this.#places = new WorkQueue(atOnce);
+    this.#slots = new WorkQueue(atOnce);
     this.#whenFull = whenFull;
     this.#room = room;
   }
 
   /** Whether further work would have to wait. */
   get isBusy(): boolean {
-    return this.#places.isBusy;
+    return this.#slots.isBusy;
   }
 
   /** Number of keys with waiting work. */
@@ -100,15 +101,15 @@ export class FairQueue {
   }
 
   /**
-   * @param stays never refuses this work; the caller has to limit it
-   * @throws the errors of `whenFull`, also after a wait, and of `work`
+   * @param stays exempts this task from rejection. The caller must limit such tasks
+   * @throws the error from `whenFull`, possibly after waiting, or from `work`
    */
   run<T>(key: string, work: () => Promise<T>, stays = false): Promise<T> {
     return new Promise((resolve, refuse) => {
       const own = this.#waiting.get(key) ?? [];
       if (stays || this.#count < this.#room()) {
         this.#count++;
-        void this.#places.run(() => this.#next());
+        void this.#slots.run(() => this.#next());
       } else if (this.#refuseOneOfMore(own.length + 1)) this.#repeatOwed();
       else return refuse(this.#whenFull(key));
       own.push({ stays, begin: () => Promise.resolve().then(work).then(resolve, refuse), refuse });
@@ -116,7 +117,9 @@ export class FairQueue {
     });
   }
 
-  /** Refuses the newest work of the key with the most, if that has more than `count`. Returns whether it did. */
+  /**
+   * Rejects the newest task of the key with the longest queue, if that queue exceeds `count`. Returns whether it did.
+   */
   #refuseOneOfMore(count: number): boolean {
     let [key, longest]: [string, Waiting[]] = ["", []];
     for (const entry of this.#waiting) if (entry[1].length > longest.length) [key, longest] = entry;
@@ -129,7 +132,7 @@ export class FairQueue {
   #repeatOwed(): void {
     if (this.#owed === 0) return;
     this.#owed--;
-    void this.#places.run(() => this.#next());
+    void this.#slots.run(() => this.#next());
   }
 
   /** Returns the first of the waiting keys with the least work in progress; undefined if all are at their limit. */
@@ -149,7 +152,7 @@ export class FairQueue {
     else this.#running.set(key, running);
   }
 
-  /** Begins one piece of work, and resolves when its place is free. */
+  /** Starts one task, and resolves when its slot is free again. */
   async #next(): Promise<void> {
     const key = this.#leastServed();
     if (key === undefined) return void this.#owed++;

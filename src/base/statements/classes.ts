@@ -1,10 +1,11 @@
 /**
- * Coarse classes from 0 to 15, packed in 4 bits each from the least significant on (`contracts/libraries/Classes.sol`).
+ * Packs "classes", which are quality or participation grades from 0 to 15, into 4 bits each, least significant first
+ * (`contracts/libraries/Classes.sol`).
  */
 export const CLASSES = {
   bits: 4n,
   best: 15,
-  /** Number of classes in a word. */
+  /** Number of grades that fit into 256 bits. */
   inWord: 64,
 } as const;
 

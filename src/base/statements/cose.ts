@@ -1,4 +1,7 @@
-/** Constants of the COSE and CWT profile (docs/protocol.md, sections 2.2 and 6). */
+/**
+ * Constants of the COSE and CWT profile (docs/protocol/statements.md, section 2.2; docs/protocol/certificates.md,
+ * section 6).
+ */
 
 /** COSE algorithms (RFC 9053). BLS has no registered number, so it uses one from the private range (below -65536). */
 export const COSE_ALG = {
@@ -10,7 +13,9 @@ export const COSE_ALG = {
 export type GroupAlgorithm = typeof COSE_ALG.bls | typeof COSE_ALG.eddsa;
 export type DeviceAlgorithm = typeof COSE_ALG.es256 | typeof COSE_ALG.eddsa;
 
-/** Header parameters (RFC 9052, section 3.1; `claims` is RFC 9597, `typ` RFC 9596), and two private ones of messages. */
+/**
+ * Header parameters (RFC 9052, section 3.1; `claims` is RFC 9597, `typ` RFC 9596), and two private ones of messages.
+ */
 export const COSE_HEADER = { alg: 1, kid: 4, claims: 15, typ: 16, certificate: -65537, drlProof: -65538 } as const;
 
 /** `typ` of each signed object, from the experimental range of CoAP content formats (RFC 7252, section 12.3). */
@@ -78,7 +83,7 @@ export const REVOCATION_REASON = {
 export type RevocationReason = (typeof REVOCATION_REASON)[keyof typeof REVOCATION_REASON];
 
 /**
- * Seconds for which signatures of a replaced generation of keys remain valid: the longest lifetime of a compact
+ * Seconds for which signatures of a replaced generation of keys remain valid: the default lifetime of a
  * certificate.
  */
 export const HANDOVER_SECONDS = 86_400;

@@ -1,6 +1,6 @@
 /**
- * Operator of a candidate that is a device: its index in readable form (`contracts/libraries/Operators.sol`).
- * `swarmkeep device` in ASCII, 8 zero bytes, and the index in 64 bits; other operators are hashes.
+ * Encodes the operator id of a validator candidate that is a device (`contracts/libraries/Operators.sol`): `swarmkeep
+ * device` in ASCII, 8 zero bytes, and the 64-bit device index. All other operator ids are hashes.
  */
 const PREFIX = "0x737761726d6b656570206465766963650000000000000000";
 

@@ -1,5 +1,5 @@
 /**
- * EIP-712: types and digests of all statements that the ledger accepts (docs/protocol.md, section 2.1).
+ * EIP-712: types and digests of all statements that the ledger accepts (docs/protocol/statements.md, section 2.1).
  * `contracts/libraries/Statements.sol` has the same type strings; a test compares the two. It depends only on a hash
  * function, since devices verify statements too and have no chain library.
  */
@@ -13,7 +13,7 @@ interface Field {
   readonly type: FieldType;
 }
 
-/** Parses "uint64 a,bytes32 b" to fields. The strings below are the reference. */
+/** Parses a field list of `STATEMENTS`, such as "uint64 a,bytes32 b". */
 function fields(list: string): readonly Field[] {
   return list.split(",").map((field) => {
     const [type, name] = field.split(" ") as [FieldType, string];
@@ -58,7 +58,12 @@ export const STATEMENTS = {
     "uint64 number,bytes32 previousHead,bytes32 root,uint32 records,bytes32 deadlines,uint64 policyBlock",
   AttestedValidators: "uint64 fleetId,uint64 decision,uint64 expiry",
   CredentialKey: "uint64 number,uint64 epoch,bytes32 keyHash,bytes32 dealingsHash",
-  // Verified by validators alone: no contract has its type.
+  RootRenewal: "bytes32 certificateHash",
+  RootSuccession: "uint64 number,bytes32 x,bytes32 y,bytes32 certificateHash,uint8 isSpare",
+  RootReplacement:
+    "uint64 number,bytes32 x,bytes32 y,bytes32 certificateHash,uint8 isSpare,uint64 overlapUntil,uint64 expiry",
+  RootCancellation: "bytes32 request,uint64 expiry",
+  // Only validators verify these statements. No contract defines their types.
   FleetIssuer: "uint64 fleetId,uint8 isP256,uint8 uriName,uint64 issued",
   RecordAccess: "uint64 fleetId,address member,uint64 expiry",
   StateSnapshot: "uint32 format,uint64 blockNumber,uint32 length,bytes32 contentHash",
@@ -74,6 +79,9 @@ const ACCEPTED_BY = {
   Genesis: "anchor",
   KeyCertification: "anchor",
   Successor: "anchor",
+  RootRenewal: "anchor",
+  RootReplacement: "anchor",
+  RootCancellation: "anchor",
   Admission: "registry",
   Removal: "registry",
   Activation: "ceremony",
@@ -91,7 +99,10 @@ const ACCEPTED_BY = {
   Resize: "rotation",
 } as const satisfies Partial<Record<StatementName, string>>;
 
-/** Statements that operators can approve. A revocation is signed for the mesh, since devices combine it too. */
+/**
+ * Statements that operators can approve. `Revocation` is not in `ACCEPTED_BY`, because it is signed in the EIP-712
+ * domain of the mesh's first contracts: devices also combine its signature, and they know no later contracts.
+ */
 const APPROVABLE = { ...ACCEPTED_BY, Revocation: "revocations" } as const;
 
 export type ContractStatement = keyof typeof APPROVABLE;
@@ -107,9 +118,9 @@ export function acceptingContract<Name extends ContractStatement>(name: Name): A
 }
 
 /**
- * Whether a statement is signed for the contract that accepts it. All others are signed for the mesh: in the domain of
- * the first contract with the same role, which devices and members know and which does not change when the mesh moves
- * (docs/protocol.md, section 2.1).
+ * Whether a statement is signed in the EIP-712 domain of the contract that accepts it. All others are signed in the
+ * domain of the corresponding contract of the mesh's first deployment. Devices and members know that domain, and it
+ * does not change when the mesh moves (docs/protocol/statements.md, section 2.1).
  */
 export function isForContract(name: string): name is keyof typeof ACCEPTED_BY {
   return Object.hasOwn(ACCEPTED_BY, name);

@@ -14,7 +14,7 @@ export interface ErrorOptions {
   readonly kind: ErrorKind;
   /** Stable and in kebab-case: programs compare it. */
   readonly code: string;
-  /** What the reader should do next, in one sentence. */
+  /** The reader's next step, in one sentence. */
   readonly advice: string;
   /** The wrong values; never a secret. */
   readonly details?: Readonly<Record<string, unknown>>;
@@ -22,6 +22,7 @@ export interface ErrorOptions {
 }
 
 /**
+ * The base class of Swarmkeep's errors, with a `code` for programs and `advice` for people.
  * @example
  * ```ts
  * const error = new SwarmkeepError("no device was given", { kind: "usage", code: "index-missing", advice: "Give one." });

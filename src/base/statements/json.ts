@@ -3,7 +3,7 @@
  * position. A separate parser, because the line of each field is needed for errors about its value, whole numbers above
  * 2^53 (amounts in wei) must be exact, and the device agent has to stay small.
  */
-import { placeOf, wholeNumber } from "./text.js";
+import { placeOf } from "./text.js";
 
 const MAXIMUM_DEPTH = 32;
 
@@ -34,13 +34,6 @@ export function parseJsonObject(text: string, refuse: (problem: string) => Error
 /** Whether a parsed value is an object, and neither null nor a list. */
 export function isJsonObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-/** Returns the fields, with those of `names` converted to numbers if they are whole numbers written as text. */
-export function withNumbers(fields: JsonObject["fields"], ...names: readonly string[]): Record<string, unknown> {
-  const written = names.map((name) => [name, wholeNumber(fields[name])] as const);
-  const numbers = written.filter(([, value]) => value !== undefined).map(([name, value]) => [name, Number(value)]);
-  return { ...fields, ...Object.fromEntries(numbers) };
 }
 
 /** Comments, and white space of any kind, which copied text may contain. */

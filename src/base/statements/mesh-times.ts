@@ -1,12 +1,12 @@
 /**
- * Compares the times of a mesh with those of its chain (docs/protocol/times.md). Members act only on final blocks,
- * so each response to an event is delayed by the time that the chain takes to finalise a block. If a phase is shorter
- * than that, every honest member is late and slashed. No input or output.
+ * Checks a mesh's timing parameters against the speed of its chain (docs/protocol/times.md). Members act only on
+ * finalised blocks, so every response is delayed by the chain's finality time. If a phase is shorter than that, every
+ * honest member is late and gets slashed. This module performs no I/O.
  */
 
 /** Speed of a chain, in seconds. */
 export interface ChainPace {
-  /** Between two blocks. */
+  /** The interval between blocks. */
   readonly blockSeconds: number;
   /** Maximum time from a block until members consider it final. */
   readonly finalitySeconds: number;
@@ -23,7 +23,7 @@ export interface MeshTimes {
   /** 0: the first committee is permanent. */
   readonly epochSeconds: number;
   readonly probationSeconds: number;
-  /** Number of heads. */
+  /** The length of a new committee's probation, counted in heads rather than seconds. */
   readonly probationHeads: number;
 }
 
@@ -31,13 +31,16 @@ export interface TimeBound {
   readonly parameter:
     "phaseSeconds" | "headLifetimeSeconds" | "probationSeconds" | "recoverySeconds" | "unbondingSeconds";
   readonly least: number;
-  /** Events that have to fit into it. */
+  /** Describes what must fit into this time, for error messages. */
   readonly what: string;
 }
 
 /** Phases of a key ceremony that have a deadline. */
 const PHASES = 4;
-/** Blocks until a transaction is included; reading an event and responding takes at least `LEAST_ANSWER_SECONDS`. */
+/**
+ * A member's response to a final event is assumed to need this many blocks to be mined, and at least
+ * `LEAST_ANSWER_SECONDS`.
+ */
 const BLOCKS_TO_ANSWER = 2;
 const LEAST_ANSWER_SECONDS = 2;
 /** Time for operators to approve a statement. */
@@ -50,14 +53,14 @@ function answerSeconds(pace: ChainPace | undefined): number {
 }
 
 /**
- * Returns the minimum of each time, given the others, in this order: no minimum depends on a parameter whose own
- * minimum follows later.
- * @param pace of the chain; without it only the rules of the ledger apply (contracts/libraries/GenesisRules.sol)
+ * Returns each timing parameter's minimum, given the other parameters. No minimum depends on a parameter that comes
+ * later in the result.
+ * @param pace the chain's speed. Without it, only the contract's rules apply (contracts/libraries/GenesisRules.sol)
  */
 export function timeBounds(times: MeshTimes, pace?: ChainPace): readonly TimeBound[] {
   const { phaseSeconds, headSeconds, headLifetimeSeconds, epochSeconds, probationHeads, probationSeconds } = times;
   const answer = answerSeconds(pace);
-  // A head that is not signed when the next tick has one is replaced by that.
+  // Allow one extra tick, because a head that is still unsigned is superseded by the next tick's head.
   const headAnswer = pace === undefined ? 0 : times.tickSeconds + answer;
   const bounds: readonly (TimeBound | undefined)[] = [
     {
@@ -97,8 +100,7 @@ export function brokenBounds(times: MeshTimes, pace?: ChainPace): readonly TimeB
 }
 
 /**
- * Returns the same times, with those that are too short for the chain raised, including a reserve: finality may take
- * longer, and a head may fail.
+ * Raises the timing parameters that are too short for the chain, with a margin for slower finality and a failed head.
  */
 export function fittingTimes<T extends MeshTimes>(times: T, pace: ChainPace): T {
   const reserved = (parameter: TimeBound["parameter"], least: number): number => {

@@ -2,7 +2,7 @@
 import { REVOCATION_REASON, type RevocationReason } from "./cose.js";
 import { SwarmkeepError } from "./errors.js";
 
-/** A hold is a registrar's transaction, and no reason of a revocation. */
+/** Excludes `certificateHold`, because a hold is a separate registrar transaction and not a revocation. */
 export type RevocationReasonName = Exclude<keyof typeof REVOCATION_REASON, "certificateHold">;
 
 export const REVOCATION_REASON_NAMES = Object.keys(REVOCATION_REASON).filter(

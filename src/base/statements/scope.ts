@@ -1,6 +1,6 @@
 /**
- * Scopes, in which certificates are valid (docs/protocol.md, section 3.3; `contracts/libraries/Scope.sol`): `geo:` and
- * a geohash prefix, or `grp:` and a path of segments.
+ * Scopes, in which certificates are valid (docs/protocol/ledger.md, section 3.3; `contracts/libraries/Scope.sol`):
+ * `geo:` and a geohash prefix, or `grp:` and a path of segments.
  */
 const GEO = /^geo:[0-9b-hjkmnp-z]{1,12}$/;
 const GROUP = /^grp:[a-z0-9-]+(\/[a-z0-9-]+){0,7}$/;

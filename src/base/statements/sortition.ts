@@ -1,5 +1,6 @@
 /**
- * Constants of the draw (docs/protocol.md, section 13; a test compares them with `contracts/libraries/SumTree.sol`).
+ * Constants of the draw (docs/protocol/committee.md, section 13; a test compares them with
+ * `contracts/libraries/SumTree.sol`).
  */
 export const SORTITION = {
   /** Leaves of the sum tree, 8^5. */
@@ -12,7 +13,7 @@ export const SORTITION = {
 export const WEIGHT = {
   /** Weight of the minimum stake with the best quality and reputation. */
   units: 1_000n,
-  /** Factors of class 0, in 256ths; those of class 15 are 256. */
+  /** The weight factors for the worst grade (0), in 256ths. The best grade (15) has the factor 256. */
   leastQuality: 128n,
   leastReputation: 192n,
   one: 256n,

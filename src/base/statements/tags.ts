@@ -5,7 +5,7 @@
 
 /** Hash-to-curve domain separation tags (RFC 9380; draft-irtf-cfrg-bls-signature, section 4.2.3). */
 export const DST = {
-  /** Swarm signatures, partial signatures, identity signatures. */
+  /** Committee signatures, partial signatures, identity signatures. */
   signature: "BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_",
   /** Proofs of possession of a validator's identity key. */
   possession: "BLS_POP_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_",
@@ -13,7 +13,10 @@ export const DST = {
   credential: "BLS_CREDENTIAL_BLS12381G2_XMD:SHA-256_SSWU_RO_SWARMKEEP_",
 } as const;
 
-/** Prefixes of hashes and `info` strings of HKDF (docs/protocol.md, sections 4, 6, 7, 13 and 15). */
+/**
+ * Prefixes of hashes and `info` strings of HKDF (docs/protocol/committee.md, sections 4 and 13 and 15;
+ * docs/protocol/certificates.md, sections 6 and 7).
+ */
 export const TAG = {
   dealingProof: "swarmkeep/dealing-proof/v1",
   shareOpening: "swarmkeep/share-opening/v1",
@@ -21,7 +24,9 @@ export const TAG = {
   serial: "swarmkeep/serial/v1",
   memberSerial: "swarmkeep/member-serial/v1",
   authoritySerial: "swarmkeep/authority-serial/v1",
+  rootHistory: "swarmkeep/root-history/v1",
   issuerChain: "swarmkeep/issuer-chain/v1",
+  relayedRenewal: "swarmkeep/relayed-renewal/v1",
   certifiedKey: "swarmkeep/certified-key/v1",
   renewedKey: "swarmkeep/renewed-key/v1",
   preSharedKey: "swarmkeep/psk/v1",
@@ -31,6 +36,8 @@ export const TAG = {
   acmeSecret: "swarmkeep/acme-secret/v1",
   acmeBindingKey: "swarmkeep/acme-binding-key/v1",
   acmeAccount: "swarmkeep/acme-account/v1",
+  signedTime: "swarmkeep/signed-time/v1",
+  firstBoot: "swarmkeep/first-boot/v1",
   manifestKey: "swarmkeep/manifest-key/v1",
   draw: "swarmkeep/draw/v1",
   probeWork: "swarmkeep/probe-work/v1",
@@ -54,7 +61,9 @@ export const TAG = {
   openingKey: "swarmkeep/opening-key/v1",
   openingChain: "swarmkeep/opening-chain/v1",
   retainedKeys: "swarmkeep/retained-keys/v1",
-  /** Custody (section 21): hashes of a plan, a transcript, a dealer's dealings and a record, and custodians' signatures. */
+  /**
+   * Custody (section 21): hashes of a plan, a transcript, a dealer's dealings and a record, and custodians' signatures.
+   */
   custodyPlan: "swarmkeep/custody-plan/v1",
   custodyLabel: "swarmkeep/custody-label/v1",
   custodyKeyId: "swarmkeep/custody-key-id/v1",
@@ -67,18 +76,18 @@ export const TAG = {
   /** ECDSA keys in custody: the pad of a dealt share, and a custodian's signature over its term keys. */
   custodyEcdsaShare: "swarmkeep/custody-ecdsa-share/v1",
   custodyTermKey: "swarmkeep/custody-term-key/v1",
-  /** Entries of a custodian's log, and its signature under the newest. */
+  /** Entries in a custodian's audit log, and its signature over the newest entry. */
   custodyAudit: "swarmkeep/custody-audit/v1",
   custodyAuditHead: "swarmkeep/custody-audit-head/v1",
   custodyAnchor: "swarmkeep/custody-anchor/v1",
   custodyBeacon: "swarmkeep/custody-beacon/v1",
-  /** A client's order to a coordinator, and the order in which custodians coordinate. */
+  /** A client's request to a coordinator, and the sequence in which custodians act as coordinator. */
   custodyOrder: "swarmkeep/custody-order/v1",
   custodyTurn: "swarmkeep/custody-turn/v1",
   /** Proof of a custodian's part of an X25519 secret, and the proof's nonce. */
   sharedSecretProof: "swarmkeep/shared-secret-proof/v1",
   sharedSecretNonce: "swarmkeep/shared-secret-nonce/v1",
-  /** Nonce of the proof of a custodian's part of a pseudo-random function, and the two uses of the function. */
+  /** The proof nonce for a custodian's partial PRF evaluation, and the PRF's two uses: key derivation and MACs. */
   evaluationNonce: "swarmkeep/evaluation-nonce/v1",
   custodyDerivation: "swarmkeep/custody-derivation/v1",
   custodyMac: "swarmkeep/custody-mac/v1",

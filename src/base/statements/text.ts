@@ -25,10 +25,15 @@ export function toUtf8(bytes: Uint8Array): Uint8Array {
   return bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? bytes.subarray(3) : bytes;
 }
 
-/** Controls, line breaks, invisible characters and changes of direction; not the two joiners, which scripts need. */
+/**
+ * Matches control, line-break, invisible and bidirectional characters, except the two joiners that some writing systems
+ * need.
+ */
 const HIDDEN = /(?!\u200c|\u200d)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
-/** Makes a user's text safe for one line of a terminal, with the escapes of JSON: a JSON text keeps its value. */
+/**
+ * Makes user-supplied text safe to print on one terminal line. It uses JSON escapes, so JSON strings keep their value.
+ */
 export function visibleText(text: string): string {
   const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
   return text.replace(HIDDEN, (hidden) => hidden.split("").map(escaped).join(""));

@@ -1,6 +1,6 @@
 /**
- * Weight of a candidate in the draw: stake x measured quality x reputation (docs/protocol.md, section 13.4). A test
- * compares it with `contracts/libraries/CandidateWeight.sol`.
+ * Weight of a candidate in the draw: stake x measured quality x reputation (docs/protocol/committee.md, section 13.4).
+ * A test compares it with `contracts/libraries/CandidateWeight.sol`.
  */
 import { CLASSES } from "./classes.js";
 import { SORTITION, WEIGHT } from "./sortition.js";
@@ -10,13 +10,13 @@ export interface WeightInputs {
   readonly stake: bigint;
   /** Wei, above zero. */
   readonly minimumStake: bigint;
-  /** Classes, 0 to 15. */
+  /** Grades from 0 (worst) to 15 (best). */
   readonly quality: number;
   readonly reputation: number;
 }
 
 export interface Weight {
-  /** 1,000 x stake / minimum stake, at most the capacity of a leaf. */
+  /** 1,000 x stake / minimum stake, capped at `SORTITION.maximumWeight`. */
   readonly units: number;
   /** In 256ths. */
   readonly qualityFactor: number;

@@ -1,4 +1,4 @@
-/** Constants of the X.509 profile (docs/protocol.md, section 6.2). */
+/** Constants of the X.509 profile (docs/protocol/certificates.md, section 6.2). */
 
 /**
  * Object identifiers of Swarmkeep's extensions: UUIDs in Microsoft's arc for them, seven numbers each, which need no
@@ -12,11 +12,15 @@ export const X509_OID = {
   ownNames: "1.2.840.113556.1.8000.2554.56923.24719.45817.18901.33122.7918058.14368022",
   /** In the cross-certificate: the DNS names that every validator's certificate has. */
   sharedNames: "1.2.840.113556.1.8000.2554.21307.44912.3311.19745.40871.5382916.9471203",
+  /**
+   * In the cross-certificate: tells members to build CRLs in the format of Swarmkeep 0.4.0 instead of that of 0.3.0.
+   */
+  secondListFormat: "1.2.840.113556.1.8000.2554.30871.9254.51406.17993.41620.7265113.11840637",
   /** In a device's certificate: generation, index, class and scope. */
   device: "1.2.840.113556.1.8000.2554.50735.38475.40223.17717.46433.13378754.12565955",
   /** In a validator's certificate: generation, account and scope. */
   member: "1.2.840.113556.1.8000.2554.39744.51765.31155.17142.35099.6505306.916981",
-  /** In a server's certificate: generation, index of the device that lends it its quota, and the ACME account. */
+  /** In a server certificate: the key generation, the index of the device whose quota it uses, and the ACME account. */
   server: "1.2.840.113556.1.8000.2554.49248.43186.50658.18827.34216.8063849.16234504",
   /** In a twin of a certificate or revocation list: the signature and the key identifier of its Ed25519 original. */
   twin: "1.2.840.113556.1.8000.2554.26192.47078.7847.20034.45566.14926813.4366921",
@@ -35,15 +39,15 @@ export const NAME_SUFFIX = "swarm.internal";
 /** Maximum number of additional names in a certificate. */
 export const MAXIMUM_REQUESTED_NAMES = 8;
 
-/** Maximum number of a device's names outside `NAME_SUFFIX`: one for each pattern of its fleet. */
+/** Maximum number of a device's DNS names outside `NAME_SUFFIX`: one for each host name pattern in its fleet. */
 export const MAXIMUM_OWN_NAMES = 2;
 
 /** Maximum length in bytes of a server's certificate, which has up to 100 names, and of the request for it. */
 export const MAXIMUM_SERVER_LENGTH = 10_240;
 
 /**
- * Maximum number of serials that a revocation list may need for one revoked device. Fleets whose lifetime, quota and
- * period lead to more get no X.509 certificates, so that the size of the list is limited (section 8.1).
+ * Maximum number of serials that a CRL may have to list for one revoked device. Fleets whose lifetime, quota and period
+ * lead to more get no X.509 certificates, which limits the size of the CRL (section 8.1).
  */
 export const MAXIMUM_SERIALS_PER_DEVICE = 256;
 

@@ -105,7 +105,7 @@ export function messageArgument(message: Uint8Array): MessageArgument {
     id: hex(id),
     content: hex(content),
     r: word(r),
-    // Devices sign with either s, and the library takes only the lower one.
+    // Normalise to low s: devices produce either form, but the Solidity library accepts only the low one.
     s: word(s > order / 2n ? order - s : s),
   };
 }

@@ -1,7 +1,7 @@
 /**
- * Verifies that a server is the expected member (docs/protocol.md, section 9). Its TLS key must match the pin in the
- * registry or the committee list, and its certificate must be issued by the swarm for its account; a self-issued
- * certificate is accepted only until the member first had one from the swarm.
+ * Verifies that a server is the expected member (docs/protocol/http.md, section 9). Its TLS key must match the pin in
+ * the registry or the committee list, and its certificate must be issued by the committee for its account; a
+ * self-issued certificate is accepted only until the member first had one from the committee.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -14,7 +14,7 @@ import { type MemberCertificate, type X509Trust, decodeMemberCertificate, truste
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 
-/** Code of the error about a member that shows a self-issued certificate instead of the swarm's. */
+/** Code of the error about a member that shows a self-issued certificate instead of the committee's. */
 export const NOT_CERTIFIED = "not-certified";
 
 /**
@@ -30,8 +30,8 @@ export interface MemberServersOptions {
   readonly signatures: DeviceSignatures;
   /**
    * Whether a member may use a self-issued certificate again after its certificate expired or was signed by replaced
-   * keys. Members must allow this among themselves, or a swarm that could not sign for a day, or that recovered, could
-   * not certify itself again. Other clients wait until it has.
+   * keys. Members must allow this among themselves, or a committee that could not sign for a day, or that recovered,
+   * could not certify itself again. Other clients wait until it has.
    */
   readonly bareAfterEnd: boolean;
   /** Accounts, in hexadecimal digits, that showed a certificate to an earlier process. */
@@ -51,19 +51,19 @@ interface Seen {
 /** A self-issued certificate is never accepted again. */
 const FOR_EVER: Seen = { generation: Infinity, until: Infinity };
 
-/** A certificate of the swarm whose signature was verified. */
+/** A certificate of the committee whose signature was verified. */
 interface Verified {
   readonly encoded: Uint8Array;
   readonly certificate: MemberCertificate;
   readonly groupKey: Uint8Array;
 }
 
-/** The members of two committees of the largest size. */
+/** Cache size: enough for the members of two committees of the maximum size. */
 const REMEMBERED = 64;
 
 export class MemberServers {
   readonly #options: MemberServersOptions;
-  /** Keyed by account. */
+  /** The members that have presented a committee-issued certificate, by account. */
   readonly #certified: Map<string, Seen>;
   /** The last certificate of each account, which it shows on many connections. */
   readonly #verified = new BoundedMap<string, Verified>(REMEMBERED);
@@ -103,12 +103,15 @@ export class MemberServers {
     }
     const isFirst = !this.#certified.has(name);
     const { generation, expires } = shown;
-    // By its own clock, a member returns to the self-issued certificate some time before the expiry.
+    // Allow a margin: a member falls back to its self-issued certificate shortly before the expiry, by its own clock.
     this.#certified.set(name, bareAfterEnd ? { generation, until: expires - 2 * CLOCK_SKEW_SECONDS } : FOR_EVER);
     if (isFirst) onCertified?.(name);
   }
 
-  /** Repeats all checks of a known certificate but its decoding, and its signature under the same key. @throws Refusal */
+  /**
+   * Verifies a member's certificate. For a cached one, skips decoding and, under the same key, the signature check.
+   * @throws Refusal
+   */
   #verify(
     name: string,
     known: Partial<Verified> & Pick<Verified, "encoded">,

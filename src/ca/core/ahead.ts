@@ -1,10 +1,11 @@
 /**
- * FROST without its first round trip (docs/protocol.md, section 7): members commit to nonces before they know the
- * message (RFC 9591 permits it), so that a device with such commitments of t members gets their signature shares in the
- * response to its request. It gets them with the first trust bundle, and with each certificate for the next one.
+ * FROST without its first round trip (docs/protocol/certificates.md, section 7): members commit to nonces before they
+ * know the message (RFC 9591 permits it), so that a device with such commitments of t members gets their signature
+ * shares in the response to its request. It gets them with the first trust bundle, and with each certificate for the
+ * next one.
  *
- * All of it is in the query of existing paths: validators of Swarmkeep 0.1.0 ignore it and respond as before, which costs the
- * device one more round trip.
+ * All of it is in the query of existing paths: validators of Swarmkeep 0.1.0 ignore it and respond as before, which
+ * costs the device one more round trip.
  */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, entry, list, map, nullable, tuple, uint } from "../../base/encoding/reader.js";
@@ -20,7 +21,7 @@ import { type IssueAnswer, decodeIssueAnswer, encodeIssueAnswer } from "./messag
 
 /** Name of the query parameter. */
 export const AHEAD = "ahead";
-/** Messages of one certificate that FROST signs: one for each form. */
+/** Maximum number of FROST signatures per certificate: one for the compact form and one for X.509. */
 export const MAXIMUM_MESSAGES = 2;
 /** Limit in characters, so that the parameter fits into a request's header. */
 export const MAXIMUM_AHEAD_LENGTH = 6_000;
@@ -28,7 +29,7 @@ export const MAXIMUM_AHEAD_LENGTH = 6_000;
 const SMALL: CborLimits = { maximumLength: 16_384, maximumDepth: 4 };
 const LARGE: CborLimits = { maximumLength: 131_072, maximumDepth: 4 };
 
-/** Data for a device that does not know a validator yet. */
+/** A validator's answer to a device's first contact: the trust bundle, the CA certificate and FROST commitments. */
 export interface Introduction {
   readonly bundle: Uint8Array | undefined;
   /** Mesh certificate, DER. */
@@ -53,7 +54,10 @@ export function encodeIntroduction({ bundle, authority, ahead }: Introduction): 
   return encodeCbor([bundle ?? null, authority ?? null, ahead.map(commitmentValue)]);
 }
 
-/** Also accepts the bundle alone, a map, which validators of Swarmkeep 0.1.0 send. @throws Refusal `malformed` */
+/**
+ * Decodes an introduction. Also accepts a bare trust bundle (a CBOR map), which validators of Swarmkeep 0.1.0 send.
+ * @throws Refusal `malformed`
+ */
 export function decodeIntroduction(encoded: Uint8Array): Introduction {
   const value = decodeCbor(encoded, "introduction", LARGE);
   if (value instanceof Map) return { bundle: encoded, authority: undefined, ahead: [] };
@@ -72,7 +76,7 @@ export function encodeAhead(sessions: readonly FrostSignRequest[]): string {
 
 const readSessions = list(readFrostSign, 0, MAXIMUM_MESSAGES);
 
-/** @param parameter of the query @throws Refusal `malformed` */
+/** @param parameter the value of the query parameter `ahead` @throws Refusal `malformed` */
 export function decodeAhead(parameter: string): readonly FrostSignRequest[] {
   return readSessions(decodeCbor(new Uint8Array(Buffer.from(parameter, "base64url")), AHEAD, SMALL), AHEAD);
 }
@@ -104,7 +108,11 @@ export function encodeAheadAnswer({ answer, shares, next }: AheadAnswer): Uint8A
   );
 }
 
-/** Also accepts the plain response, an array, which validators of Swarmkeep 0.1.0 send. @throws Refusal `malformed` */
+/**
+ * Decodes an issuance response with signature shares. Also accepts the response without shares (a CBOR array), which
+ * validators of Swarmkeep 0.1.0 send.
+ * @throws Refusal `malformed`
+ */
 export function decodeAheadAnswer(encoded: Uint8Array, hasX509: boolean): AheadAnswer {
   const value = decodeCbor(encoded, "issueAnswer", SMALL);
   if (!(value instanceof Map)) return { answer: decodeIssueAnswer(encoded, hasX509), shares: [], next: [] };

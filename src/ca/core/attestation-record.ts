@@ -1,6 +1,7 @@
 /**
- * The record of a machine's attestation: what the members of the committee judged, signed by the swarm (docs/protocol.md,
- * section 22.3). It is a CWT with the claims of an Entity Attestation Token (RFC 9711), and verifies offline.
+ * The record of a machine's attestation: what the members of the committee judged, signed by the committee
+ * (docs/protocol/attestation.md, section 22.3). It is a CWT with the claims of an Entity Attestation Token (RFC 9711),
+ * and verifies offline.
  */
 import { CLAIM, CLOCK_SKEW_SECONDS, COSE_ALG, COSE_TYP } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
@@ -45,7 +46,7 @@ export interface AttestationVerdict {
 }
 
 export interface AttestationRecord extends AttestationVerdict {
-  /** Generation of the group keys that sign it. */
+  /** The generation of the group keys that sign the record. */
   readonly generation: number;
   /** The subject's index in the mesh. */
   readonly index: number;
@@ -105,6 +106,7 @@ export function attestationPayload(record: AttestationRecord): Uint8Array {
 }
 
 /**
+ * Decodes a CBOR-encoded `AttestationRecord`.
  * @throws Refusal `malformed`
  * @example
  * ```ts
@@ -120,6 +122,7 @@ export function decodeAttestationPayload(payload: Uint8Array): AttestationRecord
 }
 
 /**
+ * Returns the bytes that the committee signs for an attestation record.
  * @example
  * ```ts
  * const payload = attestationPayload(attested);
@@ -132,6 +135,7 @@ export function attestationToSign(externalAad: Uint8Array, payload: Uint8Array):
 }
 
 /**
+ * Encodes an attestation record's payload and signature as COSE_Sign1.
  * @example
  * ```ts
  * const record = encodeAttestationRecord(attestationPayload(attested), new Uint8Array(96));

@@ -1,7 +1,7 @@
 /**
- * The trust bundle: everything that a device needs to verify other devices of its mesh offline (docs/protocol.md,
- * section 5). The device pins the root certificate; all other content is signed by the root or the swarm, so a bundle
- * may come from any source.
+ * The trust bundle: everything that a device needs to verify other devices of its mesh offline
+ * (docs/protocol/certificates.md, section 5). The device pins the root certificate; all other content is signed by the
+ * root or the committee, so a bundle may come from any source.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -24,7 +24,7 @@ import {
   readSuccession,
   successionRow,
 } from "../../committee/core/succession.js";
-import { MAXIMUM_X509_LENGTH } from "../../base/encoding/x509/x509.js";
+import { MAXIMUM_X509_LENGTH, type X509Certificate } from "../../base/encoding/x509/x509.js";
 import {
   type MeshFacts,
   type Validity,
@@ -32,14 +32,24 @@ import {
   verifyRootCertificate,
 } from "../../base/encoding/x509/x509-root.js";
 import { when } from "../../base/statements/time.js";
+import {
+  type KnownRoots,
+  MAXIMUM_HISTORY_LENGTH,
+  type RootMark,
+  decodeRootHistory,
+  expectReached,
+  historyToSign,
+  markOf,
+} from "./roots/root-history.js";
+import { verifyRootStep } from "./roots/root-steps.js";
 
 /** Maximum number of generations in a bundle. */
 export const MAXIMUM_GENERATIONS = 64;
 const LIMITS: CborLimits = { maximumLength: 100_000, maximumDepth: 3 };
-const KEY = { root: 1, crossCertificates: 2, committeeList: 3, successions: 4 } as const;
+const KEY = { root: 1, crossCertificates: 2, committeeList: 3, successions: 4, rootHistory: 5 } as const;
 
 export interface TrustBundle {
-  /** The root certificate, DER. */
+  /** The mesh's first root certificate, DER. */
   readonly root: Uint8Array;
   /** The cross-certificates of the generations, DER, oldest first. */
   readonly crossCertificates: readonly Uint8Array[];
@@ -47,6 +57,8 @@ export interface TrustBundle {
   readonly committeeList: Uint8Array | undefined;
   /** The links between generations, oldest first; undefined before the first re-key. */
   readonly successions?: readonly Succession[] | undefined;
+  /** The steps from `root` to the root in force; undefined before the first renewal or replacement. */
+  readonly rootHistory?: Uint8Array | undefined;
 }
 
 const readBundle = map<TrustBundle>({
@@ -54,21 +66,30 @@ const readBundle = map<TrustBundle>({
   crossCertificates: entry(KEY.crossCertificates, list(bytes(1, MAXIMUM_X509_LENGTH), 1, MAXIMUM_GENERATIONS)),
   committeeList: optional(KEY.committeeList, bytes(1, COMMITTEE_LIST_LIMITS.maximumLength)),
   successions: optional(KEY.successions, list(readSuccession, 1, MAXIMUM_GENERATIONS)),
+  rootHistory: optional(KEY.rootHistory, bytes(1, MAXIMUM_HISTORY_LENGTH)),
 });
 
 /**
+ * Encodes a trust bundle as CBOR.
  * @example
  * ```ts
  * encodeBundle(decodeBundle(bundle)); // => bundle
  * ```
  */
-export function encodeBundle({ root, crossCertificates, committeeList, successions }: TrustBundle): Uint8Array {
+export function encodeBundle({
+  root,
+  crossCertificates,
+  committeeList,
+  successions,
+  rootHistory,
+}: TrustBundle): Uint8Array {
   const fields = new Map<number, CborValue>([
     [KEY.root, root],
     [KEY.crossCertificates, crossCertificates],
   ]);
   if (committeeList !== undefined) fields.set(KEY.committeeList, committeeList);
   if (successions !== undefined) fields.set(KEY.successions, successions.map(successionRow));
+  if (rootHistory !== undefined) fields.set(KEY.rootHistory, rootHistory);
   return encodeCbor(fields);
 }
 
@@ -80,17 +101,20 @@ export function encodeBundle({ root, crossCertificates, committeeList, successio
  * ```
  */
 export function decodeBundle(encoded: Uint8Array): TrustBundle {
-  return readBundle(decodeCbor(encoded, "bundle", LIMITS), "bundle");
+  const { rootHistory, ...bundle } = readBundle(decodeCbor(encoded, "bundle", LIMITS), "bundle");
+  return rootHistory === undefined ? bundle : { ...bundle, rootHistory };
 }
 
 /** Values that a device must know to verify a bundle. */
 export interface BundlePins {
-  /** SHA-256 of the root certificate's DER. */
+  /** SHA-256 of the DER of the mesh's first root certificate, or of a later one. */
   readonly rootFingerprint: Uint8Array;
   /** Id of the mesh, if the root certifies several. */
   readonly meshId?: Uint8Array;
   /** The newest generation that this verifier has seen; older ones are refused. */
   readonly minimumGeneration?: number;
+  /** The `rootMark` of the newest bundle that this verifier has seen; earlier roots are refused. */
+  readonly minimumRoot?: RootMark | undefined;
   /** Seconds since 1970; undefined on a device without a clock. */
   readonly now: number | undefined;
 }
@@ -108,6 +132,10 @@ export interface MeshTrust extends CertificateTrust, HeadTrust, MeshFacts {
    */
   readonly validity: Validity;
   readonly committee: CommitteeList | undefined;
+  /** The root's renewals and replacements; absent before the first. */
+  readonly roots?: KnownRoots;
+  /** Identifies the current root; store it for `minimumRoot`. Absent whenever `roots` is. */
+  readonly rootMark?: RootMark;
 }
 
 /**
@@ -129,7 +157,7 @@ export function trustFrom(facts: MeshFacts): MeshFacts & HeadDomains {
 /**
  * Decodes a bundle and verifies it, starting at the pinned root.
  * @throws Refusal `malformed`, `wrong-kind`, `wrong-mesh`, `bad-signature`, `generation-old`, `generation-unknown`,
- * `not-yet-valid` or `expired`
+ * `root-forged`, `root-replayed`, `root-old`, `not-yet-valid` or `expired`
  * @example
  * ```ts
  * verifyBundle(bundle, { rootFingerprint, now }, checks).committee.members.length; // => 4
@@ -137,10 +165,16 @@ export function trustFrom(facts: MeshFacts): MeshFacts & HeadDomains {
  */
 export function verifyBundle(encoded: Uint8Array, pins: BundlePins, checks: SignatureChecks): MeshTrust {
   const bundle = decodeBundle(encoded);
-  if (!equalBytes(sha256(bundle.root), pins.rootFingerprint)) {
+  const history = bundle.rootHistory && decodeRootHistory(bundle.rootHistory, bundle.root);
+  const pinned = [bundle.root, ...(history?.steps ?? []).map(({ certificate }) => certificate)].findIndex((one) =>
+    equalBytes(sha256(one), pins.rootFingerprint),
+  );
+  if (pinned < 0) {
     throw new Refusal("wrong-mesh", "the bundle's root certificate is not the pinned one", { field: "bundle.root" });
   }
-  const root = verifyRootCertificate(bundle.root, checks.device);
+  const roots = [verifyRootCertificate(bundle.root, checks.device)];
+  // The root history is verified further below, since its signing domain comes from the cross-certificates.
+  const root = (history?.certificates ?? roots).at(-1) as X509Certificate;
   const certified = bundle.crossCertificates.map((certificate) =>
     verifyCrossCertificate(certificate, root, checks.device),
   );
@@ -156,7 +190,14 @@ export function verifyBundle(encoded: Uint8Array, pins: BundlePins, checks: Sign
   }
   const { notBefore, notAfter, ...newest } = certified.at(-1) as MeshFacts & Validity;
   const { externalAad } = trustFrom(newest);
-  const generations = followSuccessions(certified, bundle.successions ?? [], externalAad, checks.bls);
+  for (const step of history?.steps ?? []) roots.push(verifyRootStep(step, roots, externalAad, checks.device));
+  if (history !== undefined)
+    expectSigned(history, historyToSign(history.body, bundle.root, externalAad), certified, checks);
+  if (pins.minimumRoot !== undefined) expectReached(roots, pins.minimumRoot);
+  const earlier = (history?.earlier ?? [])
+    .filter((one) => certified.every((later) => one.generation < later.generation))
+    .map((one) => ({ generation: one.generation, keys: { bls: one.bls, ed25519: one.ed25519 } }));
+  const generations = followSuccessions([...earlier, ...certified], bundle.successions ?? [], externalAad, checks.bls);
   const { generation, keys } = generations.at(-1) as KnownGeneration;
   const facts = { ...newest, generation, keys };
   if (facts.generation < (pins.minimumGeneration ?? 0)) {
@@ -185,7 +226,20 @@ export function verifyBundle(encoded: Uint8Array, pins: BundlePins, checks: Sign
     notBefore: Math.max(root.notBefore, notBefore),
     notAfter: Math.min(root.notAfter, notAfter),
   };
-  return { ...trust, generations, validity, committee };
+  // Drop the roots before the pinned one, since anyone can create a root and sign a step from it to the pinned root.
+  const changes = history && { roots: { ...history, certificates: roots.slice(pinned) }, rootMark: markOf(history) };
+  return { ...trust, generations, validity, committee, ...changes };
+}
+
+function expectSigned(
+  { generation, signature }: KnownRoots,
+  message: Uint8Array,
+  certified: readonly MeshFacts[],
+  checks: SignatureChecks,
+): void {
+  const signer = certified.find((one) => one.generation === generation);
+  if (signer !== undefined && checks.device.verifyEd25519(signer.keys.ed25519, message, signature)) return;
+  throw new Refusal("root-forged", "the root history is not signed by the committee", { field: "bundle.rootHistory" });
 }
 
 function checkPeriod(what: string, { notBefore, notAfter }: Validity, now: number): void {

@@ -1,6 +1,6 @@
 /**
- * A gateway's request for admission as a candidate for the committee (docs/protocol.md, section 8.2). It contains the
- * account that will stake and the gateway's certificate, and is signed by the certified key.
+ * A gateway's request for admission as a candidate for the committee (docs/protocol/certificates.md, section 8.2). It
+ * contains the account that will stake and the gateway's certificate, and is signed by the certified key.
  */
 import { COSE_ALG, COSE_TYP, DEVICE_CLASS, type DeviceAlgorithm } from "../../base/statements/cose.js";
 import {
@@ -37,6 +37,7 @@ const readCandidacy = tuple<Candidacy>({
 });
 
 /**
+ * Signs a device's request to admit an account as a validator candidate.
  * @example
  * ```ts
  * const candidacy = { account, expiry: now + 600, channelBinding: new Uint8Array(32), certificate: gateway };

@@ -1,6 +1,7 @@
 /**
  * The compact certificate: a CWT (RFC 8392) with the holder's key (RFC 8747) in a COSE_Sign1 under a group key
- * (docs/protocol.md, section 6). The device and the validators build the same payload from the same fields.
+ * (docs/protocol/certificates.md, section 6). The device and the validators build the same payload from the same
+ * fields.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -29,7 +30,7 @@ export interface CertificateFields {
   readonly serial: Uint8Array;
   readonly key: DeviceKey;
   readonly scope: string;
-  /** Generation of the group keys that sign it. */
+  /** The generation of the group keys that sign the certificate. */
   readonly generation: number;
   /** The device's index in the mesh. */
   readonly index: number;
@@ -159,7 +160,9 @@ export interface CertificateTrust extends GenerationTrust {
 }
 
 /**
- * @param now seconds since 1970. @throws Refusal `not-yet-valid` or `expired`
+ * Checks that `now` is within a certificate's validity, allowing for clock skew at its start.
+ * @param now seconds since 1970.
+ * @throws Refusal `not-yet-valid` or `expired`
  * @example
  * ```ts
  * checkValidity({ notBefore: now - 60, expires: now + 60 }, now + 3600); // throws "expired"
@@ -205,7 +208,9 @@ export function verifyCertificate(
 }
 
 /**
- * @param trust the keys of its generation. @throws Refusal `bad-signature`
+ * Verifies the committee's signature on a compact certificate.
+ * @param trust the keys of the certificate's generation
+ * @throws Refusal `bad-signature`
  * @example
  * ```ts
  * checkCertificateSignature(decodeCertificate(certificate), trust, checks); // => undefined

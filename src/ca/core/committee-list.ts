@@ -1,6 +1,7 @@
 /**
- * The swarm-signed list of the committee, by which devices find and authenticate validators without reading the ledger
- * (docs/protocol.md, section 5). It is a deterministic function of a block, so all members sign the same bytes.
+ * The committee-signed list of the committee, by which devices find and authenticate validators without reading the
+ * ledger (docs/protocol/certificates.md, section 5). It is a deterministic function of a block, so all members sign the
+ * same bytes.
  */
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
@@ -22,13 +23,13 @@ export interface CommitteeMember {
   readonly account: Uint8Array;
   /** `host:port`, or empty if the ledger has no valid one. */
   readonly endpoint: string;
-  /** SHA-256 of the SPKI of its TLS key. */
+  /** The SHA-256 digest of the member's TLS public key (SPKI). */
   readonly tlsPin: Uint8Array;
   /** Location of the validator, or empty. */
   readonly scope: string;
-  /** Public key of its share in G1, 48 bytes, which verifies its partial signatures. */
+  /** The public key of the member's BLS share (G1, 48 bytes), used to verify partial signatures. */
   readonly blsKey: Uint8Array;
-  /** Its share's public key on Ed25519, 32 bytes. */
+  /** The public key of the member's Ed25519 share, 32 bytes. */
   readonly ed25519Key: Uint8Array;
 }
 
@@ -39,11 +40,11 @@ export interface CommitteeList {
   readonly tick: number;
   /** Seconds since 1970. */
   readonly issued: number;
-  /** In ascending order of seat. */
+  /** The members, sorted by seat number. */
   readonly members: readonly CommitteeMember[];
 }
 
-/** 32 members of 500 bytes, rounded up. */
+/** The size limit allows for 32 members of 500 bytes, with a margin. */
 export const COMMITTEE_LIST_LIMITS: CborLimits = { maximumLength: 24_576, maximumDepth: 3 };
 const KIND = { typ: COSE_TYP.committeeList, algorithm: COSE_ALG.bls } as const;
 const KEY = { generation: 1, epoch: 2, tick: 3, issued: 4, members: 5 } as const;
@@ -65,7 +66,8 @@ export function listedEndpoint(registered: string): string {
 }
 
 /**
- * See `listedEndpoint`.
+ * Returns a member's registered scope for the committee list. An invalid scope becomes empty, since it would make the
+ * whole list unreadable.
  * @example
  * ```ts
  * listedScope("not a scope"); // => ""
@@ -123,6 +125,7 @@ export function committeeListPayload({ generation, epoch, tick, issued, members 
 }
 
 /**
+ * Returns the bytes that the committee signs for a committee list.
  * @example
  * ```ts
  * const payload = committeeListPayload(committee);
@@ -135,6 +138,7 @@ export function committeeListToSign(externalAad: Uint8Array, payload: Uint8Array
 }
 
 /**
+ * Encodes a committee list's payload and signature as COSE_Sign1.
  * @example
  * ```ts
  * const payload = committeeListPayload(committee);
@@ -173,6 +177,7 @@ export function decodeCommitteeList(
 }
 
 /**
+ * Decodes a committee list and verifies it against the trusted group keys.
  * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown` or `bad-signature`
  * @example
  * ```ts

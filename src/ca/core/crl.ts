@@ -1,6 +1,6 @@
 /**
- * Content of a certificate revocation list (docs/protocol.md, section 8.1), as a function of the ledger at a head's
- * block.
+ * Content of a certificate revocation list (docs/protocol/certificates.md, section 8.1), as a function of the ledger at
+ * a head's block.
  *
  * No record of issued certificates is needed: the possible serials of a device follow from its index, the period and
  * the quota. A device is listed from its revocation until its last possible certificate has expired, with all serials
@@ -13,36 +13,16 @@ import { periodSerials } from "./period-serials.js";
 import type { CrlEntry } from "./x509/x509-crl.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { MAXIMUM_SERIALS_PER_DEVICE } from "../../base/statements/x509.js";
+import { type CrlTimes, type Lifetimes, listedPeriods, periodAt, slack, spanOf, tiersOf } from "./periods.js";
 
-interface Lifetimes {
-  readonly maximumLifetime: number;
-  readonly quota: number;
-}
-
-export interface CrlTimes {
-  readonly certificatePeriodSeconds: number;
-  readonly headLifetimeSeconds: number;
+/** Returns how many serial numbers a single revoked device can add to a CRL. */
+export function serialsPerDevice(policy: Lifetimes, times: CrlTimes): number {
+  return tiersOf(policy, times).reduce((sum, tier) => sum + policy.quota * listedPeriods(tier, times), 0);
 }
 
 /**
- * Returns the seconds from the end of a certificate period until its last certificate is on no list, without its
- * lifetime. A validator determines the period from the block time, within the clock skew; that block may be as old as a
- * head; notBefore may be ahead by the skew; and an entry remains on one more list after its certificate's expiry (RFC
- * 5280, section 3.3).
- */
-function slack({ headLifetimeSeconds }: CrlTimes): number {
-  return 2 * CLOCK_SKEW_SECONDS + 2 * headLifetimeSeconds;
-}
-
-/** Returns the maximum number of serials of one revoked device on a list. */
-export function serialsPerDevice({ maximumLifetime, quota }: Lifetimes, times: CrlTimes): number {
-  const span = maximumLifetime + slack(times) + CLOCK_SKEW_SECONDS;
-  return (Math.ceil(span / times.certificatePeriodSeconds) + 1) * quota;
-}
-
-/**
- * Returns whether devices of a fleet can have X.509 certificates: a revoked one must not fill the list. Devices of
- * other fleets are never listed.
+ * Returns whether a fleet's devices can have X.509 certificates. They cannot if revoking one device would add too many
+ * serials to the CRL; the devices of such a fleet never appear on CRLs.
  */
 export function isX509Offered(policy: Lifetimes, times: CrlTimes): boolean {
   return serialsPerDevice(policy, times) <= MAXIMUM_SERIALS_PER_DEVICE;
@@ -51,36 +31,39 @@ export function isX509Offered(policy: Lifetimes, times: CrlTimes): boolean {
 /** A device that is revoked or held on the ledger. */
 export interface ListedDevice extends Lifetimes {
   readonly index: number;
-  /** Seconds since 1970: time of the block since which it has been so without interruption. */
+  /** Time of the block since which the device has been continuously revoked or held, in seconds since 1970. */
   readonly since: number;
   /** Held but not revoked, so it may be released. */
   readonly held: boolean;
 }
 
 /**
- * Returns the first and last period whose certificates of a revoked device may be unexpired at a list's time; none if
- * first > last.
+ * Returns the periods whose certificates of a revoked device may be unexpired at a list's time, ascending.
  * @param issued time of the list, seconds since 1970
  */
-function periodsOf(
-  { since, maximumLifetime }: Pick<ListedDevice, "since" | "maximumLifetime">,
-  issued: number,
-  times: CrlTimes,
-): { readonly first: number; readonly last: number } {
-  const seconds = times.certificatePeriodSeconds;
-  // Periods whose certificates have expired: (p + 1) * seconds + slack + lifetime <= issued.
-  const ended = Math.floor((issued - slack(times) - maximumLifetime) / seconds) - 1;
-  return { first: Math.max(0, ended + 1), last: Math.floor((since + CLOCK_SKEW_SECONDS) / seconds) };
+function periodsOf(device: ListedDevice, issued: number, times: CrlTimes): number[] {
+  const periods = new Set<number>();
+  for (const { lifetime, span } of tiersOf(device, times)) {
+    // The certificates of a period p have expired if (p + 1) * seconds + slack + lifetime <= issued.
+    const first = periodAt(Math.max(0, issued - slack(times) - lifetime), times, span);
+    const last = periodAt(device.since + CLOCK_SKEW_SECONDS, times, span);
+    for (let period = first; period <= last; period += span) periods.add(period);
+  }
+  return [...periods].sort((a, b) => a - b);
 }
 
-/** Returns whether a device is on a list of this time. */
-export function isOnList(
-  device: Pick<ListedDevice, "since" | "maximumLifetime">,
-  issued: number,
-  times: CrlTimes,
-): boolean {
-  const { first, last } = periodsOf(device, issued, times);
-  return first <= last;
+/** Returns whether a CRL issued at `issued` still has entries for this revoked or held device. */
+export function isOnList(device: ListedDevice, issued: number, times: CrlTimes): boolean {
+  return periodsOf(device, issued, times).length > 0;
+}
+
+/**
+ * Adjusts revocation dates to the mesh's CRL format. A CRL is backdated by the clock skew, and in the second format no
+ * entry may be dated later than the CRL.
+ */
+export function* datedEntries(entries: Iterable<CrlEntry>, issued: number, times: CrlTimes): Generator<CrlEntry> {
+  const latest = times.secondListFormat === true ? issued - CLOCK_SKEW_SECONDS : Infinity;
+  for (const entry of entries) yield entry.revoked > latest ? { ...entry, revoked: latest } : entry;
 }
 
 /**
@@ -98,8 +81,7 @@ export function* crlEntries(
 ): Generator<CrlEntry> {
   for (const device of devices) {
     const { index, since, held, quota } = device;
-    const { first, last } = periodsOf(device, issued, times);
-    for (let period = first; period <= last; period++) {
+    for (const period of periodsOf(device, issued, times)) {
       const serialOf = periodSerials({ meshId, index, period }, hash);
       for (let k = 0; k < quota; k++) {
         yield { serial: serialOf(k), revoked: since, reason: reason ?? (held ? "certificateHold" : undefined) };
@@ -110,27 +92,27 @@ export function* crlEntries(
 
 /** Changes of a delta CRL compared with the complete list at its base, and with every list in between. */
 export interface ListChanges {
-  /** New since the base, or held then and revoked now. */
+  /** Devices listed since the base CRL, or held then and revoked now. */
   readonly added: readonly ListedDevice[];
-  /** Held at the base or since, and released. */
+  /** Devices that were held at or after the base CRL, and have been released. */
   readonly removed: readonly ListedDevice[];
 }
 
 /** Input of a delta CRL, each list ascending by index. */
 export interface ListedSince {
-  /** At the base's block. */
+  /** The devices listed at the base CRL's block. */
   readonly before: readonly ListedDevice[];
-  /** At the list's block. */
+  /** The devices listed at the delta CRL's block. */
   readonly after: readonly ListedDevice[];
   /**
-   * Released at the list's block, and held after any block from the base's on: a client may apply the delta CRL to any
-   * complete list since the base (RFC 5280, section 5.2.4), so devices that only such a list contains are removed as
-   * well.
+   * The devices that were on hold at some block since the base CRL, and are released at the delta CRL's block. This
+   * includes holds that began after the base, because a client may apply the delta CRL to any later complete CRL (RFC
+   * 5280, section 5.2.4).
    */
   readonly released: readonly ListedDevice[];
 }
 
-/** @param issued time of the list */
+/** Returns the devices that a delta CRL adds and removes. @param issued the delta CRL's issue time */
 export function listChanges({ before, after, released }: ListedSince, issued: number, times: CrlTimes): ListChanges {
   const known = new Map(before.map((device) => [device.index, device]));
   const isKnown = ({ index, held, since }: ListedDevice): boolean => {
@@ -141,4 +123,10 @@ export function listChanges({ before, after, released }: ListedSince, issued: nu
     added: after.filter((device) => !isKnown(device) && isOnList(device, issued, times)),
     removed: released.filter((device) => isOnList(device, issued, times)),
   };
+}
+
+/** Returns whether CRLs would still cover the serials of a fleet's existing certificates after a parameter change. */
+export function keepsSerials(policy: Lifetimes, before: CrlTimes, after: CrlTimes): boolean {
+  if (!isX509Offered(policy, before)) return true;
+  return isX509Offered(policy, after) && spanOf(policy, before) === spanOf(policy, after);
 }

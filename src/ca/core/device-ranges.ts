@@ -48,7 +48,7 @@ export function rangesInParts(ranges: readonly DeviceRange[]): DeviceRange[][] {
   let [room, lastWord] = [0, -1];
   for (const [first, last] of ranges) {
     for (let from = first; from <= last;) {
-      // A word that the previous range has begun takes no room.
+      // A word shared with the previous range has already been counted.
       if (wordOf(from) === lastWord) room += 1;
       if (room === 0) {
         parts.push([]);
@@ -63,7 +63,7 @@ export function rangesInParts(ranges: readonly DeviceRange[]): DeviceRange[][] {
   return parts;
 }
 
-/** Returns words and masks of merged ranges. */
+/** Converts merged ranges to the positions of words in the revocation list, each with a mask of the bits to set. */
 export function entriesOfRanges(ranges: readonly DeviceRange[]): RevocationEntries {
   const masks = new Map<number, bigint>();
   for (const [first, last] of ranges) {

@@ -1,6 +1,6 @@
 /**
- * The Merkle tree over the words of the revocation list (docs/protocol.md, section 3.7), with updates and proofs for
- * single words.
+ * The Merkle tree over the words of the revocation list (docs/protocol/ledger.md, section 3.7), with updates and proofs
+ * for single words.
  *
  * Leaves are hashed with their position, so empty regions have no common hash. Only the levels above groups of 64
  * leaves are stored: a mesh of a billion devices needs 8 MB, and an update or a proof some 150 hashes.
@@ -17,6 +17,8 @@ const EMPTY_WORD = new Uint8Array(HASH);
 
 /** Maximum number of words: about a billion devices. */
 export const MAXIMUM_WORDS = 1 << 22;
+/** Maximum number of devices in a mesh, and so in one grant: each needs a bit in the revocation list. */
+export const MAXIMUM_INDEXES = 256 * MAXIMUM_WORDS;
 
 const leafInput = new Uint8Array(1 + 4 + HASH).fill(MERKLE.leaf, 0, 1);
 const leafPosition = new DataView(leafInput.buffer);
@@ -76,6 +78,7 @@ export interface WordProof {
 }
 
 /**
+ * The Merkle tree over the words of the revocation list.
  * @example
  * ```ts
  * const tree = new DrlTree(2); // 512 devices
@@ -142,7 +145,7 @@ export class DrlTree {
     return (this.#levels.at(-1) as Uint8Array).slice();
   }
 
-  /** @throws RangeError if the list has no word at `position` */
+  /** Returns the Merkle proof for the word at `position`. @throws RangeError if the list has no word at `position` */
   prove(position: number): WordProof {
     this.#expectPosition(position);
     this.#update();

@@ -1,6 +1,6 @@
 /**
  * Heads of the distributed revocation list (DRL) and proofs under them, which a device staples to its certificate
- * (docs/protocol.md, sections 3.6, 3.7 and 6).
+ * (docs/protocol/ledger.md, sections 3.6 and 3.7; docs/protocol/certificates.md, section 6).
  */
 import { concatBytes } from "@noble/hashes/utils.js";
 
@@ -18,7 +18,7 @@ import { when } from "../../base/statements/time.js";
 import { type FormerKeys, isHandover } from "../../committee/core/succession.js";
 import { type GraceUsed, checkedGrace, graceUsed } from "./grace.js";
 
-/** Devices in a word of the list. */
+/** Number of devices in one word of the revocation list. */
 export const WORD_BITS = 256;
 const U32 = 0xffff_ffff;
 
@@ -101,6 +101,7 @@ export interface SignedDrlHead {
 }
 
 /**
+ * Encodes a revocation head and its signatures as CBOR.
  * @example
  * ```ts
  * const signed = { head, bls: new Uint8Array(96), ed25519: null };
@@ -114,6 +115,7 @@ export function encodeSignedDrlHead({ head, bls, ed25519 }: SignedDrlHead): Uint
 const readSignedHead = tuple<SignedDrlHead>({ head: readHead, bls: bytes(96), ed25519: nullable(bytes(64)) });
 
 /**
+ * Decodes a CBOR-encoded `SignedDrlHead`.
  * @throws Refusal `malformed`
  * @example
  * ```ts
@@ -136,10 +138,11 @@ export interface DrlProof {
   readonly path: Uint8Array;
 }
 
-/** A u32 number of words has at most 32 levels of 32 bytes. */
+/** The size limit allows for the longest Merkle path: 32 levels of 32 bytes. */
 const PROOF_LIMITS: CborLimits = { maximumLength: 1_280, maximumDepth: 3 };
 
 /**
+ * Encodes a revocation proof as CBOR.
  * @example
  * ```ts
  * encodeDrlProof(decodeDrlProof(drlProof)); // => drlProof
@@ -212,7 +215,7 @@ export function checkNotRevoked({ head, word, path }: DrlProof, index: number): 
   let node = drlLeaf(position, word);
   for (let height = 0; height < drlDepth(head.words); height++) {
     const sibling = path.subarray(32 * height, 32 * (height + 1));
-    // Not `>>`, since positions have up to 32 bits.
+    // Divide instead of using `>>`, which would treat a 32-bit position as signed.
     const isRight = Math.floor(position / 2 ** height) % 2 === 1;
     node = isRight ? drlNode(sibling, node) : drlNode(node, sibling);
   }
@@ -225,13 +228,16 @@ export function checkNotRevoked({ head, word, path }: DrlProof, index: number): 
 /** Data that a verifier needs to verify heads. */
 export interface HeadTrust extends HeadDomains {
   readonly keys: GroupKeys;
-  /** Keys of the previous generation: its heads remain valid until they expire or the handover time ends. */
+  /**
+   * The previous generation's keys. Heads signed with them stay valid until they expire, or until the transition time
+   * after the re-key ends.
+   */
   readonly former?: FormerKeys | undefined;
 }
 
 /**
- * Whether a head may be signed by the previous keys: it must be from before their replacement, and the handover time
- * must not be over. Without a clock, the head must expire within the handover time.
+ * Whether a head may be signed by the previous group keys: it must predate the re-key, and the transition time in which
+ * those keys are still accepted must not be over. Without a clock, the head must expire within that time.
  */
 function countsUnder(
   former: FormerKeys | undefined,

@@ -1,6 +1,7 @@
 /**
- * A verifier's grace for expired revocation heads. While the chain is away the swarm signs no heads, so that without a
- * grace nobody is accepted once the last one has expired. Within it, a device that was revoked since that head is accepted.
+ * A verifier's grace period for expired revocation heads. While the chain is unreachable the committee signs no heads,
+ * so without a grace period all devices are rejected once the last head expires. The price is that devices revoked
+ * since that head are accepted.
  */
 import { SwarmkeepError } from "../../base/statements/errors.js";
 
@@ -15,13 +16,13 @@ export interface GraceUsed {
   readonly limitSeconds: number;
 }
 
-/** Returns the grace if it is within its limit. @throws SwarmkeepError `bad-grace` */
+/** Validates a grace period in seconds and returns it. @throws SwarmkeepError `bad-grace` */
 export function checkedGrace(graceSeconds = 0): number {
   if (Number.isInteger(graceSeconds) && graceSeconds >= 0 && graceSeconds <= MAXIMUM_GRACE_SECONDS) return graceSeconds;
-  throw new SwarmkeepError(`a grace must be from 0 to ${MAXIMUM_GRACE_SECONDS} s, not ${graceSeconds}`, {
+  throw new SwarmkeepError(`a grace period must be from 0 to ${MAXIMUM_GRACE_SECONDS} s, not ${graceSeconds}`, {
     kind: "usage",
     code: "bad-grace",
-    advice: "Give whole seconds, and as few as you can: revocations of that time are not seen.",
+    advice: "Give whole seconds, and as few as you can: revocations during the grace period go unnoticed.",
     details: { graceSeconds },
   });
 }

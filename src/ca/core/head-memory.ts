@@ -11,10 +11,11 @@ export interface HeadMark {
   readonly issued: number;
 }
 
-/** Number of stored signatures of a head: there is one under each of two keys. */
+/** Number of verified signatures cached for the newest head, which is signed by each of the two group keys. */
 const KEPT = 4;
 
 /**
+ * Remembers the newest verified revocation head, so that a verifier can reject older heads.
  * @example
  * ```ts
  * let stored;
@@ -47,8 +48,9 @@ export class HeadMemory {
   }
 
   /**
+   * Rejects a head that is older than the newest one seen.
    * @param since time when the current keys replaced others: earlier head numbers do not restrict later heads, since an
-   * attacker with the old keys could have signed any number
+   *   attacker with the old keys could have signed any number
    * @throws Refusal `head-rollback`
    */
   checkOrder({ number, issued }: HeadMark, since = Infinity): void {

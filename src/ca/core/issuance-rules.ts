@@ -1,7 +1,7 @@
 /**
- * Rules for signing certificates (docs/protocol.md, section 7), from a fleet's policy and the finalised ledger. They
- * apply to both forms of a request, the compact one (`issuance.ts`) and that of EST clients (`est-issuance.ts`), and get
- * the same `IssuanceContext` for both.
+ * Rules for signing certificates (docs/protocol/certificates.md, section 7), from a fleet's policy and the finalised
+ * ledger. They apply to both forms of a request, the compact one (`issuance.ts`) and that of EST clients
+ * (`est-issuance.ts`), and get the same `IssuanceContext` for both.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -17,6 +17,7 @@ import { scopeContains } from "../../base/statements/scope.js";
 import { when } from "../../base/statements/time.js";
 import { MAXIMUM_SERIALS_PER_DEVICE } from "../../base/statements/x509.js";
 import { isX509Offered, serialsPerDevice } from "./crl.js";
+import { type CrlTimes, periodAt, spanOf, tiersOf } from "./periods.js";
 
 /** Limits of the certificates of one device or member. */
 export interface TermLimits {
@@ -26,7 +27,7 @@ export interface TermLimits {
   readonly quota: number;
 }
 
-/** Limits that a fleet's registrar has set for its devices (docs/protocol.md, section 3.4). */
+/** Limits that a fleet's registrar has set for its devices (docs/protocol/ledger.md, section 3.4). */
 export interface FleetPolicy extends TermLimits {
   readonly scopes: readonly string[];
   /** Bits of `JOIN_METHOD`. */
@@ -48,26 +49,26 @@ export interface RegisteredDevice {
   readonly appraisal?: Uint8Array | undefined;
 }
 
-/** Block time and length of a period, for checking requested terms. */
+/** The block time and period length against which a requested validity and serial are checked. */
 export interface IssuanceTimes {
-  /** Seconds of the finalised block. */
+  /** Timestamp of the finalised block, in seconds since 1970. */
   readonly blockTime: number;
   readonly certificatePeriodSeconds: number;
   /**
-   * Accepts a start up to half of the lifetime ago, and any past period. The caller has to establish that an honest
-   * member has signed the same bytes in time.
+   * Set for a late retry of a request. `notBefore` may then lie up to half of the lifetime in the past, and the period
+   * may be over. The caller has to establish that an honest member signed the same bytes while those times were
+   * current.
    */
   readonly isLateRepeat?: boolean;
 }
 
 /** Data of the finalised ledger for issuance. */
-export interface IssuanceLedger extends IssuanceTimes {
-  readonly headLifetimeSeconds: number;
+export interface IssuanceLedger extends IssuanceTimes, CrlTimes {
   /** Undefined for an index without a batch. */
   deviceAt(index: number): RegisteredDevice | undefined;
-  /** Revoked or held. */
+  /** Whether the device is revoked or held. */
   isRevoked(index: number): boolean;
-  /** Held because of its attestation, and for no other reason. */
+  /** Whether the device is held only because of a failed or missed attestation. */
   isUnattested?(index: number): boolean;
 }
 
@@ -75,14 +76,14 @@ export interface IssuanceLedger extends IssuanceTimes {
 export type DeviceSerial = Omit<SerialFields, "meshId">;
 
 /** When a requested certificate is valid, and its serial. */
-export interface RequestedTerms extends Omit<DeviceSerial, "index"> {
+export interface RequestedSlot extends Omit<DeviceSerial, "index"> {
   /** Seconds since 1970. */
   readonly notBefore: number;
   readonly expires: number;
 }
 
 /** A certificate as a device requests it, in either form. */
-export interface RequestedCertificate extends RequestedTerms, Pick<CertificateFields, "index" | "scope"> {
+export interface RequestedCertificate extends RequestedSlot, Pick<CertificateFields, "index" | "scope"> {
   readonly key: CertifiedKey;
   /** Whether the X.509 form is requested. */
   readonly isX509: boolean;
@@ -99,9 +100,12 @@ export interface IssuanceContext {
   readonly now: number;
 }
 
+/** The placeholder for a request's period until the device is identified. No encoded request can contain this value. */
+export const CURRENT_PERIOD = -1;
+
 /**
  * Returns the context of a request. @throws the errors of `expectDevice`
- * @param request without `expires` for the longest lifetime that the fleet permits.
+ * @param request without `expires` for the longest lifetime that the fleet permits; its period may be `CURRENT_PERIOD`.
  */
 export function issuanceContext(
   request: Omit<RequestedCertificate, "expires"> & Partial<Pick<RequestedCertificate, "expires">>,
@@ -110,7 +114,8 @@ export function issuanceContext(
 ): IssuanceContext {
   const device = expectDevice(ledger, request.index);
   const { expires = request.notBefore + device.policy.maximumLifetime } = request;
-  return { request: { ...request, expires }, device, ledger, now };
+  const { period } = request.period === CURRENT_PERIOD ? currentPeriod(ledger, request.index) : request;
+  return { request: { ...request, expires, period }, device, ledger, now };
 }
 
 /** Returns a device that may have certificates. @throws SwarmkeepError `unknown-device`, `revoked` or `on-hold` */
@@ -128,7 +133,11 @@ export function expectDevice(ledger: IssuanceLedger, index: number): RegisteredD
   throw ledger.isUnattested?.(index) === true ? deviceOnHold(index, device.appraisal) : deviceRevoked(index);
 }
 
-/** @param appraisal SHA-256 of the policy by which the device has to be judged, unless its fleet has none any longer */
+/**
+ * Returns the error for a device that is on hold because of a failed or missed attestation.
+ * @param appraisal SHA-256 of the appraisal policy that the device must satisfy; undefined if its fleet no longer has
+ *   one
+ */
 export function deviceOnHold(index: number, appraisal: Uint8Array | undefined): SwarmkeepError {
   return refused(
     "on-hold",
@@ -159,24 +168,28 @@ export function checkPolicy({
       { scope: request.scope, allowed: policy.scopes },
     );
   }
-  checkTerms(request, policy, ledger, now);
+  const isListed = request.isX509 && isX509Offered(policy, ledger);
+  const span = isListed ? spanOf(policy, ledger, request.expires - request.notBefore) : 1;
+  checkTerms(request, policy, ledger, now, span, tiersOf(policy, ledger).find((tier) => tier.span < span)?.lifetime);
   if (request.isX509) checkX509Offered(policy, ledger);
 }
 
-/** The device finds the policy by its digest (docs/protocol.md, section 9). */
+/**
+ * The error includes the policy's digest, by which the device fetches the policy (docs/protocol/http.md, section 9).
+ */
 function attestationNeeded(problem: string, appraisal: Uint8Array): Error {
   return refused(
     "attestation-needed",
     `the request ${problem}, which the fleet requires for each certificate`,
-    "Request it with `swarmkeep device enroll` or `device renew`, which have the machine judged first.",
+    "Request it with `swarmkeep device enroll` or `device renew`, which attest the machine first.",
     { policy: bytesToHex(appraisal) },
   );
 }
 
 /**
- * Checks the record in a request. It has to be as new as the revocation head on which it is based, so that a machine cannot keep a
- * good record for later. A fleet without an appraisal policy accepts any request.
- * @param record verified: signed by the swarm, and valid now
+ * Checks the record in a request. It has to be as new as the revocation head on which it is based, so that a machine
+ * cannot keep a good record for later. A fleet without an appraisal policy accepts any request.
+ * @param record verified: signed by the committee, and valid now
  * @throws SwarmkeepError `attestation-needed`, `not-attested`, `wrong-record` or `lifetime-too-long`
  */
 export function checkAttestation(
@@ -192,8 +205,8 @@ export function checkAttestation(
   if (index !== request.index || !isSameKey(key, request.key)) {
     throw refused(
       "wrong-record",
-      "the attestation record is about another device, or about another key than the one to certify",
-      "Have this machine judged with the key to certify.",
+      "the attestation record is about another device, or about a key other than the one to certify",
+      "Attest this machine with the key that is to be certified.",
       { index },
     );
   }
@@ -218,13 +231,17 @@ export function checkAttestation(
 /**
  * Checks lifetime, times and serial of a requested certificate, of a device or of a member.
  * @param now this validator's clock, seconds since 1970.
+ * @param span the number of ordinary periods in the certificate's period
+ * @param shorterLifetime the longest lifetime that counts in shorter periods, which have their own quota
  * @throws SwarmkeepError `lifetime-too-long`, `clock-skew`, `wrong-period` or `quota-exceeded`
  */
 export function checkTerms(
-  { notBefore, expires, period, k }: RequestedTerms,
+  { notBefore, expires, period, k }: RequestedSlot,
   { maximumLifetime, quota }: TermLimits,
   times: IssuanceTimes,
   now: number,
+  span = 1,
+  shorterLifetime?: number,
 ): void {
   const { blockTime, certificatePeriodSeconds: seconds, isLateRepeat = false } = times;
   const lifetime = expires - notBefore;
@@ -245,24 +262,46 @@ export function checkTerms(
       { notBefore, now },
     );
   }
-  const periodAt = (time: number): number => Math.floor(time / seconds);
-  const current = periodAt(blockTime);
-  if ((!isLateRepeat && period < oldestPeriod(times)) || period > periodAt(blockTime + CLOCK_SKEW_SECONDS)) {
+  const current = periodAt(blockTime, times, span);
+  // A long period is numbered after its last ordinary period. CRLs would not cover a serial with any other number.
+  const hasBegun = (period + 1) % span === 0 && period <= periodAt(blockTime + CLOCK_SKEW_SECONDS, times, span);
+  if (!hasBegun || (!isLateRepeat && period < oldestPeriod(times))) {
     throw refused(
       "wrong-period",
       `the certificate period is ${current} according to the block time, not ${period}`,
-      "Use the period in a validator's status.",
+      "Repeat the request with that period.",
       { period, current },
     );
   }
   if (k >= quota) {
     throw refused(
       "quota-exceeded",
-      `only ${quota} certificates are permitted in a period of ${seconds} s, but this would be number ${k + 1}`,
+      `only ${quota} certificates are permitted in a period of ${span * seconds} s, but this would be number ${k + 1}`,
       `Wait until ${new Date((period + 1) * seconds * 1000).toISOString()}.`,
-      { quota, k },
+      { quota, k, ...(shorterLifetime !== undefined && { shorterLifetime }) },
     );
   }
+}
+
+/**
+ * Returns the current period of a device's X.509 certificates with the longest lifetime, and the time at which it ends.
+ */
+export function currentPeriod(
+  ledger: IssuanceLedger,
+  index: number,
+): { readonly period: number; readonly ends: number } {
+  const policy = ledger.deviceAt(index)?.policy;
+  const period = periodAt(
+    ledger.blockTime,
+    ledger,
+    policy && isX509Offered(policy, ledger) ? spanOf(policy, ledger) : 1,
+  );
+  return { period, ends: (period + 1) * ledger.certificatePeriodSeconds };
+}
+
+/** Returns the earliest period whose used serials a validator retains: one before the oldest that can be requested. */
+export function firstKeptPeriod(time: number, periodSeconds: number): number {
+  return Math.floor((time - CLOCK_SKEW_SECONDS) / periodSeconds) - 1;
 }
 
 /** Returns the earliest period that a new certificate may have. */
@@ -271,18 +310,23 @@ export function oldestPeriod({ blockTime, certificatePeriodSeconds }: IssuanceTi
 }
 
 /**
- * Checks whether a device's certificate can still be renewed. The caller has verified its signature and generation, but not
- * its times.
+ * Checks whether a device's certificate can still be renewed. The caller has verified its signature and generation, but
+ * not its times.
  * @param current the certificate to renew, of either form.
+ * @param lateUntil the time until which the registrar permits a renewal after the grace
  * @throws SwarmkeepError `grace-over`
  */
-export function checkRenewal(current: Omit<CertificateFields, "key">, { device, now }: IssuanceContext): void {
+export function checkRenewal(
+  current: Omit<CertificateFields, "key">,
+  { device, now }: IssuanceContext,
+  lateUntil = 0,
+): void {
   const { graceSeconds } = device.policy;
-  if (now < current.expires + graceSeconds) return;
+  if (now < Math.max(current.expires + graceSeconds, lateUntil)) return;
   throw refused(
     "grace-over",
     `the certificate expired at ${when(current.expires)}, and the fleet's grace period of ${graceSeconds} s is over`,
-    "Enrol again, with the manifest key or a one-time code.",
+    "Enrol again, with the manifest key or a one-time code, or ask the registrar for `swarmkeep fleet allow-renewal`.",
     { expired: current.expires, grace: graceSeconds },
   );
 }
@@ -316,7 +360,8 @@ export function expectRegistered(enrolment: Enrolment, device: RegisteredDevice)
 }
 
 /**
- * Devices of a fleet with an appraisal policy may join by attestation, unless it demands pre-shared keys.
+ * Checks that the fleet permits a join method. Joining by attestation requires a fleet that has an appraisal policy and
+ * is not restricted to pre-shared keys.
  * @param method one of `JOIN_METHOD`. @throws SwarmkeepError `join-method`
  */
 export function checkJoinMethod(method: number, { device: { policy, appraisal } }: IssuanceContext): void {
@@ -333,13 +378,10 @@ export function checkJoinMethod(method: number, { device: { policy, appraisal } 
 }
 
 /**
- * Checks whether devices of a fleet can have X.509 certificates: a revoked one must not fill the revocation list.
+ * Rejects X.509 certificates for a fleet in which one revoked device would add too many serials to the CRL.
  * @throws SwarmkeepError `x509-not-offered`
  */
-export function checkX509Offered(
-  policy: FleetPolicy,
-  ledger: Pick<IssuanceLedger, "certificatePeriodSeconds" | "headLifetimeSeconds">,
-): void {
+export function checkX509Offered(policy: FleetPolicy, ledger: CrlTimes): void {
   if (isX509Offered(policy, ledger)) return;
   const serials = serialsPerDevice(policy, ledger);
   throw refused(

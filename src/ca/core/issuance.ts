@@ -1,11 +1,11 @@
 /**
- * Decides whether a validator signs a certificate that a device requests in the compact form (docs/protocol.md, section
- * 7), as one function of the request, the finalised ledger and the connection. Every field of the signed bytes is built
- * here, none is copied from the request.
+ * Decides whether a validator signs a certificate that a device requests in the compact form
+ * (docs/protocol/certificates.md, section 7), as one function of the request, the finalised ledger and the connection.
+ * Every field of the signed bytes is built here, none is copied from the request.
  */
 import { verifyAttestationRecord } from "./attestation-record.js";
-import { type CertificateFields, type CertificateTrust, certificatePayload, certificateToSign } from "./certificate.js";
-import { type RequestMemory, checkRequest } from "./request-check.js";
+import { type CertificateFields, certificatePayload, certificateToSign } from "./certificate.js";
+import { type RequestMemory, type RequestTrust, checkRequestWithCodes } from "./request-check.js";
 import { type EnrolRequest, REQUEST_KIND, decodeRequest } from "./request.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { meshAuthority } from "./x509/x509-authority.js";
@@ -24,6 +24,7 @@ import {
   checkRenewal,
   issuanceContext,
 } from "./issuance-rules.js";
+import { chosenName, expectChosenName } from "./names/common-name.js";
 
 /** The connection of a request. */
 export interface RequestChannel {
@@ -31,10 +32,12 @@ export interface RequestChannel {
   readonly binding: Uint8Array;
   /** The device whose pre-shared key or certificate opened the channel, if any. */
   readonly device: { readonly index: number; readonly by: "pre-shared-key" | "certificate" } | undefined;
+  /** Whether the agent supports common names chosen by the registrar. Agents before 0.4.0 get the default name. */
+  readonly takesCommonName?: boolean;
 }
 
 /** A certificate that may be signed. */
-export interface IssuanceOrder {
+export interface ApprovedRequest {
   readonly serial: DeviceSerial;
   readonly algorithm: GroupAlgorithm;
   readonly fields: CertificateFields;
@@ -44,23 +47,26 @@ export interface IssuanceOrder {
   readonly message: Uint8Array;
   /** The TBSCertificate of the X.509 form, if it was requested: the Ed25519 group key signs it too. */
   readonly x509: Uint8Array | undefined;
+  /** Names the code that has to be marked as used before the certificate is signed. */
+  readonly ticket?: string | undefined;
 }
 
 /** The mesh that certificates are issued for. */
-export interface IssuanceTrust extends CertificateTrust {
-  readonly meshId: Uint8Array;
-  /** From the root's newest cross-certificate; part of every X.509 certificate. */
+export interface IssuanceTrust extends RequestTrust {
+  /** The CRL distribution point for all X.509 certificates, taken from the newest cross-certificate. */
   readonly crlUrl?: string | undefined;
-  /** Returns the inputs of a device's own names; without it, devices have none. */
+  /** Returns the data that determines a device's own names. If omitted, devices have none. */
   readonly namingOf?: ((index: number) => DeviceNaming) | undefined;
+  /** Returns the time until which a device's registrar lets it renew after its grace, in seconds since 1970. */
+  readonly lateRenewalUntil?: ((index: number) => number) | undefined;
 }
 
 /**
- * Checks a request.
+ * Validates a signed certificate request, and returns the certificate to sign.
  * @param now this validator's clock, seconds since 1970
- * @param memory of earlier requests
- * @throws Refusal (certificate layer) for invalid bytes or signatures; SwarmkeepError `wrong-channel`, and those of
- * `checkPolicy`, `checkEnrolment`, `checkRenewal` and `checkAttestation`
+ * @param memory caches filled by earlier requests
+ * @throws Refusal (certificate layer) for invalid bytes or signatures; SwarmkeepError `wrong-channel`, and the errors
+ *   of `checkPolicy`, `checkEnrolment`, `checkRenewal` and `checkAttestation`
  */
 export function judgeIssuance(
   encoded: Uint8Array,
@@ -70,7 +76,7 @@ export function judgeIssuance(
   now: number,
   checks: SignatureChecks,
   memory?: RequestMemory,
-): IssuanceOrder {
+): ApprovedRequest {
   const signed = decodeRequest(encoded);
   const { request } = signed;
   // Cheap checks come first, so that many invalid requests do not cost signature checks.
@@ -92,22 +98,27 @@ export function judgeIssuance(
   }
   if (request.kind === REQUEST_KIND.enrol) checkJoining(request, context, channel);
 
-  const { certificate, renewed } = checkRequest(signed, trust, checks, memory);
-  if (renewed !== undefined) checkRenewal(renewed, context);
+  const { certificate, renewed } = checkRequestWithCodes(signed, trust, checks, memory);
+  if (renewed !== undefined) checkRenewal(renewed, context, trust.lateRenewalUntil?.(request.index));
   const { x509Names, attestation } = request;
   if (attestation !== undefined)
     checkAttestation(verifyAttestationRecord(attestation, trust, now, checks.bls), context);
   const { requested, ownNames } = splitNames(x509Names ?? []);
-  const { index, expires } = request;
+  const { index, notBefore, expires, commonName } = request;
+  if (x509Names !== undefined && (commonName !== undefined || channel.takesCommonName === true)) {
+    expectChosenName(commonName, expires, chosenName(trust.namingOf?.(index), notBefore));
+  }
   if (ownNames.length > 0) expectOwnNames(ownNames, expires, ownNamesOf(index, trust.namingOf?.(index)));
   const payload = certificatePayload(certificate);
   return {
     serial: { index: request.index, period: request.period, k: request.k },
     algorithm: request.algorithm,
     fields: certificate,
+    ...(request.kind === REQUEST_KIND.enrol && request.ticket !== undefined && { ticket: request.ticket }),
     payload,
     message: certificateToSign(request.algorithm, trust.externalAad, payload),
-    x509: x509Names && deviceCertificateToSign({ ...certificate, ownNames }, requested, meshAuthority(trust)),
+    x509:
+      x509Names && deviceCertificateToSign({ ...certificate, ownNames, commonName }, requested, meshAuthority(trust)),
   };
 }
 
@@ -119,7 +130,7 @@ function checkJoining(
 ): void {
   checkEnrolment(enrolment, joinMethod, context);
   if (joinMethod === JOIN_METHOD.csr && csr === undefined) {
-    throw refused("join-method", "a join by certificate request requires one", "Add the PKCS#10 request.");
+    throw refused("join-method", "this join method requires a certificate request", "Add the PKCS#10 request.");
   }
   const byPreSharedKey = joinMethod === JOIN_METHOD.preSharedKey;
   if (byPreSharedKey && channel.device?.by !== "pre-shared-key") {

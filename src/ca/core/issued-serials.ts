@@ -1,6 +1,6 @@
 /**
- * Report of a former committee to the next one, in the form of the releases: the (device, period, k) for which it has signed certificates, so that a
- * handover does not allow more certificates than the quota (docs/protocol.md, section 13.5).
+ * The handover report that older versions use: a former committee lists each (device, period, k) that it has signed, so
+ * that the next committee does not exceed the quota (docs/protocol/committee.md, section 13.5).
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
@@ -13,7 +13,10 @@ export interface IssuedRecord extends DeviceSerial {
 
 /** Maximum number of records in one response, some 50 bytes each. */
 export const MAXIMUM_SERIALS = 16_384;
-/** Maximum number of records in all responses of one report: a member of a version before 0.3.0 needs 4 GB for so many. */
+/**
+ * Maximum number of serials that one member may report over all its responses. An honest member stays below it, since a
+ * version before 0.3.0 would need 4 GB to hold that many.
+ */
 export const MAXIMUM_REPORTED = 1 << 23;
 /** Maximum length of a response in bytes. */
 export const MAXIMUM_SERIALS_BYTES = 1 << 20;
@@ -30,8 +33,8 @@ export interface SerialsAnswer {
   /** Offset of the next records; null after the last ones. */
   readonly next: number | null;
   /**
-   * Name of the committee term at whose beginning the member knew all earlier records; null for none. Since then it has
-   * signed nothing for periods in which earlier committees may have signed.
+   * The last term for which the member copied all serials that earlier committees had signed; null for none. In later
+   * terms it has signed nothing for a period in which an earlier committee may have signed.
    */
   readonly known: string | null;
 }
@@ -57,7 +60,7 @@ export function encodeSerialsRequest({ ceremony, offset }: SerialsRequest): Uint
   return encodeCbor([ceremony, offset]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `SerialsRequest`. @throws Refusal `malformed` */
 export function decodeSerialsRequest(encoded: Uint8Array): SerialsRequest {
   return readRequest(decodeCbor(encoded, "counters", SMALL), "counters");
 }
@@ -66,15 +69,16 @@ export function encodeSerialsAnswer({ records, next, known }: SerialsAnswer): Ui
   return encodeCbor([records.map(({ index, period, k, digest }) => [index, period, k, digest]), next, known]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `SerialsAnswer`. @throws Refusal `malformed` */
 export function decodeSerialsAnswer(encoded: Uint8Array): SerialsAnswer {
   return readAnswer(decodeCbor(encoded, "countersAnswer", LARGE), "countersAnswer");
 }
 
 /**
- * Returns whether enough members of a committee knew all earlier records: then more than f honest ones report the
- * records that it took over. Otherwise the committee before that one is asked as well, and so on. @param names of that
- * committee's term, and of later ones
+ * Returns whether a committee's reports also cover the serials that earlier committees signed. They do if so many
+ * members had copied those serials that more than f of them are honest. Otherwise the caller has to ask the preceding
+ * committee too.
+ * @param names the names of this committee's term and of later terms
  */
 export function isChainWhole(
   reports: readonly Pick<SerialsAnswer, "known">[],

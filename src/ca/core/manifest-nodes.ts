@@ -24,6 +24,7 @@ export interface ManifestWalk {
 }
 
 /**
+ * Caches verified nodes of manifest Merkle trees, so that later proofs need fewer hashes.
  * @example
  * ```ts
  * const nodes = new ManifestNodes(); // for all devices that a validator enrols

@@ -1,6 +1,6 @@
 /**
- * Manifests: the Merkle tree over a fleet's devices, whose root is on the ledger (docs/protocol.md, section 3.5). Each
- * device stores its own entry and path, so the ledger reveals no device.
+ * Manifests: the Merkle tree over a fleet's devices, whose root is on the ledger (docs/protocol/ledger.md, section
+ * 3.5). Each device stores its own entry and path, so the ledger reveals no device.
  */
 import { CryptoError } from "../../base/crypto/errors.js";
 import { chunks, equalBytes, toBytes } from "../../base/crypto/bytes.js";
@@ -54,7 +54,11 @@ export function manifestLeaf({ index, salt, key, deviceClass }: ManifestEntry): 
  * ```
  */
 export class ManifestTree extends PackedTree {
-  /** @param leaves in index order, 32 bytes each (`manifestLeaf`), concatenated; at least one. @throws RangeError */
+  /**
+   * Builds the tree.
+   * @param leaves in index order, 32 bytes each (`manifestLeaf`), concatenated; at least one.
+   * @throws RangeError
+   */
   constructor(leaves: Uint8Array) {
     super("the manifest", treeKeccak, leaves);
   }
@@ -71,6 +75,7 @@ export interface ManifestProof {
 }
 
 /**
+ * Verifies the Merkle path from a device's manifest entry to its batch's root.
  * @param nodes cache for callers that check many devices of a batch
  * @throws Refusal `not-listed` if `entry` is not in the batch
  * @example

@@ -1,17 +1,20 @@
-/** Bodies of the CA's routes (docs/protocol.md, section 9): deterministic CBOR with strict decoders. */
+/** Bodies of the CA's routes (docs/protocol/http.md, section 9): deterministic CBOR with strict decoders. */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, expectAscending, list, map, optional, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { type CommitmentAnswer, type PartialAnswer, readCommitment, readPartial } from "../../committee/core/api.js";
-import { MAXIMUM_ACME_REQUEST } from "./acme/acme.js";
+import { MAXIMUM_ACME_REQUEST } from "./revoked-certificates.js";
 
 const SMALL: CborLimits = { maximumLength: 24_576, maximumDepth: 4 };
 const LARGE: CborLimits = { maximumLength: 1 << 20, maximumDepth: 4 };
 const U32 = 0xffff_ffff;
 
-/** Response to a certificate request: a part of the compact form, and of the X.509 form if it was requested. */
+/**
+ * One member's response to a certificate request. It has a partial BLS signature or FROST commitments for the compact
+ * certificate, and commitments for the X.509 certificate if that was requested.
+ */
 export interface IssueAnswer {
   readonly compact: PartialAnswer | CommitmentAnswer;
   readonly x509: CommitmentAnswer | undefined;
@@ -21,7 +24,7 @@ const readCompact: Reader<PartialAnswer | CommitmentAnswer> = (value, field) =>
   Array.isArray(value) && value.length === 3 ? readPartial(value, field) : readCommitment(value, field);
 const readIssueAnswer = tuple({ compact: readCompact, x509: readCommitment });
 
-/** Without an X.509 form only the compact part. */
+/** Encodes a response. If no X.509 form was requested, the result is just the compact part, not a pair. */
 export function encodeIssueAnswer({ compact, x509 }: IssueAnswer): Uint8Array {
   const part = (answer: PartialAnswer | CommitmentAnswer): CborValue =>
     "partial" in answer
@@ -30,7 +33,10 @@ export function encodeIssueAnswer({ compact, x509 }: IssueAnswer): Uint8Array {
   return encodeCbor(x509 === undefined ? part(compact) : [part(compact), part(x509)]);
 }
 
-/** @param hasX509 whether the X.509 form was requested */
+/**
+ * Decodes a member's response to a certificate request.
+ * @param hasX509 whether the X.509 form was requested
+ */
 export function decodeIssueAnswer(encoded: Uint8Array, hasX509: boolean): IssueAnswer {
   const value = decodeCbor(encoded, "issueAnswer", SMALL);
   if (hasX509) return readIssueAnswer(value, "issueAnswer");
@@ -89,7 +95,7 @@ export function decodeRevokeRequest(encoded: Uint8Array): RevokeRequest {
   return { by: "server", ...(server as NonNullable<typeof server>) };
 }
 
-/** A revocation for the ledger: words and masks of the bitmap, signed by the swarm. */
+/** A revocation for the ledger: words and masks of the bitmap, signed by the committee. */
 export interface SignedRevocation {
   /** Ascending. */
   readonly words: readonly number[];
@@ -131,9 +137,12 @@ export interface PreSharedKeys {
   readonly expiry: number;
   /** Ascending by index; keys for this validator (`validatorPreSharedKey`), 32 bytes. */
   readonly keys: readonly { readonly index: number; readonly key: Uint8Array }[];
-  /** By the registrar's account over PreSharedKeys, 65 bytes. */
+  /** The registrar's signature over the statement PreSharedKeys, 65 bytes. */
   readonly signature: Uint8Array;
-  /** Account of the validator, 20 bytes. Without it, as before Swarmkeep 0.4.0, one validator can pass its keys to another. */
+  /**
+   * The receiving validator's account, 20 bytes. Messages from before Swarmkeep 0.4.0 omit it, so one validator can
+   * replay them to another.
+   */
   readonly recipient?: Uint8Array | undefined;
 }
 
@@ -169,12 +178,12 @@ export function decodePreSharedKeys(encoded: Uint8Array): PreSharedKeys {
   return message;
 }
 
-/** Numbers of the channel keys that a validator has of one batch. */
+/** How many of a batch's channel keys a validator stores. */
 export interface KeyCount {
   /** First index of the batch. */
   readonly base: number;
   readonly all: number;
-  /** Those whose message names this validator. */
+  /** Number of keys whose upload named this validator as the recipient. */
   readonly addressed: number;
 }
 

@@ -1,9 +1,16 @@
-/** Paths of the CA's routes (docs/protocol.md, section 9). */
+/** Paths of the CA's routes (docs/protocol/http.md, section 9). */
 export const CA_PATH = {
   bundle: "/v1/bundle",
   drlHead: "/v1/drl/head",
   drlProof: "/v1/drl/proof",
   issue: "/v1/issue",
+  /**
+   * Renewal through one member (`relayed-renewal.ts`). The device calls `renew`, and that member calls `renewalPartial`
+   * at the other signers.
+   */
+  renew: "/v1/renew",
+  renewalPartial: "/v1/renew/partial",
+  time: "/v1/time",
   revoke: "/v1/revoke",
   revocations: "/v1/revocations",
   /** Between members (`lost-revocations.ts`). */
@@ -13,24 +20,30 @@ export const CA_PATH = {
   enrolmentCodes: "/v1/codes",
   hostNames: "/v1/host-names",
   serials: "/v1/serials",
+  factoryKeys: "/v1/factory-keys",
+  commonNames: "/v1/common-names",
+  lateRenewals: "/v1/late-renewals",
   names: "/v1/names",
   log: "/v1/log",
   logEntries: "/v1/log/entries",
-  /** src/ca/record/pages.ts: for registrars, and for members after a handover. */
+  /** The record of certificates (src/ca/record/pages.ts). Registrars read `issued`; members copy from `records`. */
   issued: "/v1/issued",
   records: "/v1/records",
-  /** Between members (`issued-serials.ts`, src/committee/core/member-messages.ts). */
+  /**
+   * Members ask each other for supported features (`abilities`), for used serials (`counters`, `issued-serials.ts`),
+   * and whether they have signed a given certificate (`signed`).
+   */
   abilities: "/v1/abilities",
   counters: "/v1/counters",
   signed: "/v1/signed",
-  /** `revoked-certificates.ts`. */
+  /** Revocations of single certificates (`revoked-certificates.ts`). */
   revokedCertificates: "/v1/revoked-certificates",
-  /** `replication.ts`. */
+  /** Replication of records between validators (`replication.ts`). */
   replicationSummary: "/v1/replication",
   replicationListing: "/v1/replication/listing",
   replicationRecords: "/v1/replication/records",
   frostResult: "/v1/frost/result",
-  /** `acme/acme.ts`. */
+  /** ACME requests between members (src/acme/core). */
   acmeChallenge: "/v1/acme/challenge",
   acmeOpening: "/v1/acme/opening",
   acmeRecord: "/v1/acme/record",
@@ -41,3 +54,6 @@ export const CA_PATH = {
   crl: "/crl/mesh.crl",
   deltaCrl: "/crl/mesh-delta.crl",
 } as const;
+
+/** Asks for the bundle with the root history, which programs before 0.4.0 cannot read. */
+export const WHOLE_BUNDLE = `${CA_PATH.bundle}?roots=1`;

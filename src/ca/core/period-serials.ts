@@ -1,4 +1,4 @@
-/** Serials of a device's certificates in one period, of which a revocation list has very many. */
+/** Computes a device's serials for one period with a reused buffer, since a CRL can list very many. */
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { toBytes } from "../../base/crypto/bytes.js";
@@ -8,7 +8,10 @@ import { TAG } from "../../base/statements/tags.js";
 
 const SERIAL_TAG = utf8ToBytes(TAG.serial);
 
-/** Returns `certificateSerial` for each k of a period. @param hash SHA-256 */
+/**
+ * Returns a function that computes the device's serial for a counter `k` in this period.
+ * @param hash SHA-256
+ */
 export function periodSerials(
   { meshId, index, period }: { readonly meshId: Uint8Array; readonly index: number; readonly period: number },
   hash: Hash,

@@ -1,6 +1,6 @@
 /**
- * Joining by pre-shared key (docs/protocol.md, section 7). Device and factory know the complete key; each validator
- * gets a key derived from it, which secures its channel with the device but cannot enrol one.
+ * Joining by pre-shared key (docs/protocol/certificates.md, section 7). Device and factory know the complete key; each
+ * validator gets a key derived from it, which secures its channel with the device but cannot enrol one.
  */
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -18,8 +18,9 @@ export function validatorPreSharedKey(preSharedKey: Uint8Array, meshId: Uint8Arr
 }
 
 /**
- * Returns the key of the DTLS channel between the device and the CoAP gateway with this name (docs/protocol.md, section
- * 25.1): 128 bits as 32 hexadecimal characters, since clients such as coap-client take a key only as text.
+ * Returns the key of the DTLS channel between the device and the CoAP gateway with this name
+ * (docs/protocol/constrained-devices.md, section 25.1): 128 bits as 32 hexadecimal characters, since clients such as
+ * coap-client take a key only as text.
  */
 export function gatewayPreSharedKey(preSharedKey: Uint8Array, meshId: Uint8Array, gateway: string): Uint8Array {
   const info = utf8ToBytes(`${TAG.gatewayPreSharedKey}${gateway}`);

@@ -1,6 +1,6 @@
 /**
  * A presentation: a device's certificate, a revocation proof, and a signature by the certified key over the verifier's
- * challenge (docs/protocol.md, section 6). `verifyPresentation` verifies it.
+ * challenge (docs/protocol/certificates.md, section 6). `verifyPresentation` verifies it.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -53,6 +53,7 @@ const readAnswer = tuple<Answer>({
 });
 
 /**
+ * Encodes a certificate, a revocation proof and a challenge response as one CBOR message.
  * @example
  * ```ts
  * encodePresentation(decodePresentation(presentation)); // => presentation
@@ -63,6 +64,7 @@ export function encodePresentation({ certificate, drlProof, answer }: Presentati
 }
 
 /**
+ * Decodes a CBOR-encoded `Presentation`.
  * @throws Refusal `malformed`
  * @example
  * ```ts
@@ -74,6 +76,7 @@ export function decodePresentation(encoded: Uint8Array): Presentation {
 }
 
 /**
+ * Decodes a device's signed challenge response, without verifying the signature.
  * @throws Refusal `malformed` or `wrong-kind`
  * @example
  * ```ts

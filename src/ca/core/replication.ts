@@ -13,11 +13,13 @@ export const REPLICATION_LIMITS = {
   idsPerFetch: 64,
   recordBytes: 1 << 20,
   requestBytes: 4_352,
-  /** A list of records ends with the record that takes it beyond `recordBytes`. */
+  /** A response ends with the first record that takes it beyond `recordBytes`, so it can be twice that size. */
   answerBytes: (2 << 20) + 1_024,
 } as const;
 
-/** Of two records with the same key, the one with the higher rank wins. The second number decides a tie in the first. */
+/**
+ * Of two records with the same key, the one with the higher rank wins. The second number decides a tie in the first.
+ */
 export type Rank = readonly [number, number];
 
 export function outranks(a: Rank, b: Rank): boolean {
@@ -52,7 +54,7 @@ export interface FetchRequest {
   readonly ids: readonly Uint8Array[];
 }
 
-/** The records for the first ids of a request; null where the validator has none. */
+/** The records for a prefix of the requested IDs; null for a record that the validator does not store. */
 export type FetchedRecords = readonly (Uint8Array | null)[];
 
 const SHORT: CborLimits = { maximumLength: REPLICATION_LIMITS.requestBytes, maximumDepth: 3 };
@@ -72,7 +74,7 @@ export function encodeRecordSummary({ term, readyTerm, isRestored, kinds }: Reco
   return encodeCbor([term, readyTerm, isRestored, kinds.map(({ name, digest }) => [name, digest])]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `RecordSummary`. @throws Refusal `malformed` */
 export function decodeRecordSummary(encoded: Uint8Array): RecordSummary {
   return readSummary(decodeCbor(encoded, "recordSummary", SHORT), "recordSummary");
 }
@@ -87,7 +89,7 @@ export function encodeListingRequest({ kind, digests, after }: ListingRequest): 
   return encodeCbor([kind, digests, after]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `ListingRequest`. @throws Refusal `malformed` */
 export function decodeListingRequest(encoded: Uint8Array): ListingRequest {
   return readListingRequest(decodeCbor(encoded, "listingRequest", SHORT), "listingRequest");
 }
@@ -98,7 +100,10 @@ export function encodeRecordListing(entries: readonly ListingEntry[]): Uint8Arra
   return encodeCbor(entries.map(({ id, rank }) => [id, ...rank]));
 }
 
-/** @throws Refusal `malformed` */
+/**
+ * Decodes one page of record ids with their ranks.
+ * @throws Refusal `malformed`
+ */
 export function decodeRecordListing(encoded: Uint8Array): readonly ListingEntry[] {
   const entries = readListing(decodeCbor(encoded, "recordListing", LONG), "recordListing");
   return entries.map(({ id, first, second }) => ({ id, rank: [first, second] }));
@@ -110,7 +115,7 @@ export function encodeFetchRequest({ kind, ids }: FetchRequest): Uint8Array {
   return encodeCbor([kind, ids]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `FetchRequest`. @throws Refusal `malformed` */
 export function decodeFetchRequest(encoded: Uint8Array): FetchRequest {
   return readFetchRequest(decodeCbor(encoded, "fetchRequest", SHORT), "fetchRequest");
 }
@@ -121,7 +126,7 @@ export function encodeFetchedRecords(records: FetchedRecords): Uint8Array {
   return encodeCbor(records);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `FetchedRecords`. @throws Refusal `malformed` */
 export function decodeFetchedRecords(encoded: Uint8Array): FetchedRecords {
   return readFetched(decodeCbor(encoded, "fetchedRecords", LONG), "fetchedRecords");
 }

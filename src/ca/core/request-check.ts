@@ -9,6 +9,7 @@ import {
   certificateToSign,
   decodeCertificate,
 } from "./certificate.js";
+import { type FindCode, expectCode } from "./first-boot.js";
 import { type DeviceKey, isSignedByDevice, verifyByDevice } from "../../base/encoding/cose-key.js";
 import { checkManifest } from "./manifest.js";
 import type { ManifestNodes } from "./manifest-nodes.js";
@@ -24,6 +25,12 @@ import {
 import { isSameKey } from "../../base/encoding/same-key.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { keysOf } from "../../committee/core/succession.js";
+
+export interface RequestTrust extends CertificateTrust {
+  readonly meshId: Uint8Array;
+  /** Looks up first-boot codes. If omitted, all codes are rejected. */
+  readonly findCode?: FindCode | undefined;
+}
 
 /** Results of a successful check. */
 export interface CheckedRequest {
@@ -59,6 +66,16 @@ export function checkRequest(
   checks: SignatureChecks,
   memory?: RequestMemory,
 ): CheckedRequest {
+  return checkRequestWithCodes(signed, trust, checks, memory);
+}
+
+/** The validator's variant of `checkRequest`, which also accepts first-boot codes. */
+export function checkRequestWithCodes(
+  signed: SignedRequest,
+  trust: RequestTrust,
+  checks: SignatureChecks,
+  memory?: RequestMemory,
+): CheckedRequest {
   const { request } = signed;
   const { signer, deviceClass, renewed } = checkSubject(request, trust, checks, memory);
   if (!isSignedByDevice(signed, signer, trust.externalAad, checks.device)) {
@@ -73,13 +90,14 @@ export function checkRequest(
 /** Determines the required signer: the listed device, or the holder of the certificate to renew. */
 function checkSubject(
   request: IssuanceRequest,
-  trust: CertificateTrust,
+  trust: RequestTrust,
   checks: SignatureChecks,
   memory: RequestMemory | undefined,
 ): { signer: DeviceKey; deviceClass: number; renewed: CertificateFields | undefined } {
   if (request.kind === REQUEST_KIND.enrol) {
     const { enrolment, index } = request;
-    checkManifest({ ...enrolment, index }, enrolment, memory?.nodes);
+    if (request.ticket !== undefined) expectCode(request, trust.findCode);
+    else checkManifest({ ...enrolment, index }, enrolment, memory?.nodes);
     return { signer: enrolment.key, deviceClass: enrolment.deviceClass, renewed: undefined };
   }
   const renewed = decodeCertificate(request.certificate);

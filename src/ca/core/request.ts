@@ -1,6 +1,6 @@
 /**
- * The request for a certificate (docs/protocol.md, section 7): every field of the requested certificate, the device's
- * authentication, and the channel binding.
+ * The request for a certificate (docs/protocol/certificates.md, section 7): every field of the requested certificate,
+ * the device's authentication, and the channel binding.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
@@ -39,6 +39,7 @@ import {
 } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { isDnsName } from "../../base/encoding/x509/x509-names.js";
+import { isCommonName } from "./x509/subject.js";
 
 const U32 = 0xffff_ffff;
 /** Maximum length of a path: 53 levels, one for each bit of an index. */
@@ -74,7 +75,9 @@ export interface RequestedFields {
    * (section 6.3).
    */
   readonly x509Names?: readonly string[] | undefined;
-  /** A record about the certified key, if the fleet requires one (section 22.6). */
+  /** The common name of the X.509 certificate, if the registrar has chosen one. */
+  readonly commonName?: string | undefined;
+  /** An attestation record for the certified key, if the fleet requires one (section 22.6). */
   readonly attestation?: Uint8Array | undefined;
 }
 
@@ -89,6 +92,11 @@ export interface EnrolRequest extends RequestedFields {
   readonly enrolment: Enrolment;
   /** One of `JOIN_METHOD`. */
   readonly joinMethod: number;
+  /**
+   * Identifies the first-boot code with which the device enrols. `enrolment.key` is then the key derived from that
+   * code, and the manifest is not consulted.
+   */
+  readonly ticket?: string | undefined;
 }
 
 export interface RenewRequest extends RequestedFields {
@@ -119,6 +127,8 @@ const KEY = {
   keyProof: 15,
   x509Names: 16,
   attestation: 17,
+  commonName: 18,
+  ticket: 19,
 } as const;
 
 const readEnrolmentFields = tuple({
@@ -135,6 +145,7 @@ const readEnrolmentFields = tuple({
 });
 
 /**
+ * Reads the enrolment fields of a certificate request.
  * @example
  * ```ts
  * readEnrolment(enrolmentValue(enrolment), "enrolment").key; // => device.key
@@ -166,24 +177,31 @@ const readFields = map({
   csr: optional(KEY.csr, bytes(1, MAXIMUM_CSR_LENGTH)),
   keyProof: optional(KEY.keyProof, bytes(64)),
   x509Names: optional(KEY.x509Names, list(text("a DNS name in lower case", isDnsName), 0, MAXIMUM_REQUESTED_NAMES)),
+  commonName: optional(KEY.commonName, text("a common name", isCommonName)),
+  ticket: optional(
+    KEY.ticket,
+    text("32 hexadecimal digits", (ticket) => /^[0-9a-f]{32}$/.test(ticket)),
+  ),
   attestation: optional(KEY.attestation, bytes(1, MAXIMUM_RECORD_LENGTH)),
 });
 
 const readRequest: Reader<IssuanceRequest> = (value, field) => {
-  const { kind, enrolment, certificate, joinMethod, ...rest } = readFields(value, field);
+  const { kind, enrolment, certificate, joinMethod, commonName, ticket, ...others } = readFields(value, field);
+  const rest = { ...others, ...(commonName !== undefined && { commonName }) };
   if (rest.notBefore >= rest.expires) {
     throw malformed(`${field}.expires`, `${when(rest.expires)} is not after notBefore, ${when(rest.notBefore)}`);
   }
   if (kind === REQUEST_KIND.enrol && enrolment !== undefined && joinMethod !== undefined && certificate === undefined) {
-    return { kind, ...rest, enrolment, joinMethod };
+    return { kind, ...rest, enrolment, joinMethod, ...(ticket !== undefined && { ticket }) };
   }
-  if (kind === REQUEST_KIND.renew && certificate !== undefined && enrolment === undefined && joinMethod === undefined) {
+  if (kind === REQUEST_KIND.renew && certificate !== undefined && (enrolment ?? joinMethod ?? ticket) === undefined) {
     return { kind, ...rest, certificate };
   }
   throw malformed(field, "an enrolment needs keys 11 and 13 without 12, a renewal key 12 without 11 and 13");
 };
 
 /**
+ * Converts the enrolment fields of a certificate request to a CBOR array.
  * @example
  * ```ts
  * enrolmentValue(enrolment)[0]; // => enrolment.fleetId
@@ -195,6 +213,7 @@ export function enrolmentValue({ key, ...enrolment }: Enrolment): CborValue {
 }
 
 /**
+ * Encodes the part of a certificate request that the device signs.
  * @example
  * ```ts
  * decodeCbor(encodeRequestPayload(request), "request").get(2); // => request.index
@@ -221,6 +240,8 @@ export function encodeRequestPayload(request: IssuanceRequest): Uint8Array {
     [KEY.keyProof, keyProof],
     [KEY.x509Names, x509Names],
     [KEY.attestation, attestation],
+    [KEY.commonName, request.commonName],
+    [KEY.ticket, kind === REQUEST_KIND.enrol ? request.ticket : undefined],
   ];
   return encodeCbor(new Map(fields.filter((field): field is [number, CborValue] => field[1] !== undefined)));
 }

@@ -9,7 +9,10 @@ export interface ScopeRequirement {
   readonly scopeRule?: "overlap" | "equal";
 }
 
-/** @throws Refusal `out-of-scope` */
+/**
+ * Checks that the scope `found` equals or overlaps the required scope, depending on `scopeRule`.
+ * @throws Refusal `out-of-scope`
+ */
 export function checkScope(found: string, { scope, scopeRule }: ScopeRequirement): void {
   const counts = scopeRule === "equal" ? found === scope : scopesOverlap(found, scope);
   if (!counts) throw new Refusal("out-of-scope", `the certificate is valid in ${found}, not in ${scope}`);

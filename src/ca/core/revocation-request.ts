@@ -1,7 +1,7 @@
 /**
- * A device's request for its own revocation (docs/protocol.md, section 8), for example after it was sold, lost or
- * tampered with. It is signed by the certified key and contains the certificate, or by the manifest key with its
- * manifest proof.
+ * A device's request for its own revocation (docs/protocol/certificates.md, section 8), for example after it was sold,
+ * lost or tampered with. It is signed by the certified key and contains the certificate, or by the manifest key with
+ * its manifest proof.
  */
 import { COSE_ALG, COSE_TYP, type DeviceAlgorithm } from "../../base/statements/cose.js";
 import {
@@ -46,6 +46,7 @@ const readRevocation = tuple<DeviceRevocation>({
 });
 
 /**
+ * Signs a revocation request with a device's key.
  * @example
  * ```ts
  * const { index } = fields;

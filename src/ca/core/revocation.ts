@@ -1,6 +1,6 @@
 /**
- * The Revocation statement (docs/protocol.md, section 3.6): bits of the revocation list, set permanently by a swarm
- * signature.
+ * The Revocation statement (docs/protocol/ledger.md, section 3.6): bits of the revocation list, set permanently by a
+ * committee signature.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { concatBytes } from "@noble/hashes/utils.js";
@@ -47,7 +47,7 @@ export function revocationParts(indexes: readonly number[], devices: number): re
   return parts;
 }
 
-/** Returns words and masks of the devices. */
+/** Converts device indexes to the positions of words in the revocation list, each with a mask of the bits to set. */
 export function revocationEntries(indexes: readonly number[]): RevocationEntries {
   const masks = new Map<number, Uint8Array>();
   for (const index of indexes) {
@@ -66,7 +66,7 @@ export function revocationEntriesHash({ words, masks }: RevocationEntries): Uint
 }
 
 /**
- * Returns the digest that the swarm signs, 32 bytes.
+ * Returns the digest that the committee signs, 32 bytes.
  * @param revocations EIP-712 domain separator of the RevocationList
  * @param expiry until when the ledger accepts it, seconds since 1970
  */

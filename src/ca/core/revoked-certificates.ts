@@ -1,6 +1,6 @@
 /**
- * Revocations of single certificates of servers (docs/protocol.md, section 8.3). The ledger has only bits of devices, so
- * each is a record under the Ed25519 group key, which validators store and pass on.
+ * Revocations of single certificates of servers (docs/protocol/certificates.md, section 8.3). The ledger can revoke
+ * only whole devices, so each of these revocations is a replicated record, signed with the Ed25519 group key.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -8,16 +8,20 @@ import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../b
 import { bytes, list, tuple, uint } from "../../base/encoding/reader.js";
 import { bytesToSign } from "../../base/encoding/cose.js";
 import { COSE_ALG, COSE_TYP } from "../../base/statements/cose.js";
-import { MAXIMUM_ACME_REQUEST } from "./acme/acme.js";
+
+/**
+ * Size limit in bytes of a signed ACME request, which contains a certificate or CSR that is base64url-encoded twice.
+ */
+export const MAXIMUM_ACME_REQUEST = 24_000;
 
 export interface RevocationFields {
-  /** Of the group key that signs the record. */
+  /** The generation of the group key that signs the record. */
   readonly generation: number;
   /** 16 bytes. */
   readonly serial: Uint8Array;
-  /** The device whose serial it is. */
+  /** The device from whose quota the certificate was issued. */
   readonly index: number;
-  /** Seconds since 1970: heads issued from the first time and before the second have it on their lists. */
+  /** CRLs issued from `revoked` and before `until` list the certificate. Both are seconds since 1970. */
   readonly revoked: number;
   readonly until: number;
 }
@@ -27,7 +31,10 @@ export interface RevokedCertificate extends RevocationFields {
   readonly signature: Uint8Array;
 }
 
-/** Records in a file or a message: four times as many as members sign, since they cannot count concurrent ones. */
+/**
+ * Maximum number of revoked certificates in a file or message. Members stop signing revocations at a quarter of this
+ * number; the margin is for concurrent revocations, which can overshoot that limit.
+ */
 export const MAXIMUM_REVOKED = 65_536;
 /** A record has at most 128 bytes. */
 export const MAXIMUM_REVOKED_LENGTH = 128 * MAXIMUM_REVOKED;
@@ -44,7 +51,10 @@ const valuesOf = ({ generation, serial, index, revoked, until }: RevocationField
   until,
 ];
 
-/** Returns the bytes that the swarm signs. @param externalAad the domain separator of the TrustAnchor */
+/**
+ * Returns the bytes that the committee signs.
+ * @param externalAad the domain separator of the TrustAnchor
+ */
 export function revocationToSign(externalAad: Uint8Array, fields: RevocationFields): Uint8Array {
   const kind = { typ: COSE_TYP.revokedCertificate, algorithm: COSE_ALG.eddsa };
   return bytesToSign(kind, externalAad, encodeCbor(valuesOf(fields)));
@@ -83,21 +93,21 @@ export function decodeRevokedCertificates(encoded: Uint8Array): RevokedCertifica
   return readRecords(decodeCbor(encoded, "revokedCertificates", LIST_LIMITS), "revokedCertificates");
 }
 
-/** Asks a member to sign a record. */
-export interface RevocationOrder {
+/** Asks a member to co-sign the revocation of one certificate, which an ACME client has requested. */
+export interface CertificateRevocationRequest {
   /** Seconds since 1970. */
   readonly revoked: number;
   /** The flattened JWS (RFC 7515), as the client sent it. */
   readonly request: Uint8Array;
 }
 
-const readOrder = tuple<RevocationOrder>({ revoked: uint(), request: bytes(1, MAXIMUM_ACME_REQUEST) });
+const readOrder = tuple<CertificateRevocationRequest>({ revoked: uint(), request: bytes(1, MAXIMUM_ACME_REQUEST) });
 
-export function encodeRevocationOrder({ revoked, request }: RevocationOrder): Uint8Array {
+export function encodeCertificateRevocationRequest({ revoked, request }: CertificateRevocationRequest): Uint8Array {
   return encodeCbor([revoked, request]);
 }
 
-/** @throws Refusal `malformed` */
-export function decodeRevocationOrder(encoded: Uint8Array): RevocationOrder {
+/** Decodes a CBOR-encoded `CertificateRevocationRequest`. @throws Refusal `malformed` */
+export function decodeCertificateRevocationRequest(encoded: Uint8Array): CertificateRevocationRequest {
   return readOrder(decodeCbor(encoded, "revocationOrder", ORDER_LIMITS), "revocationOrder");
 }

@@ -1,6 +1,7 @@
 /**
  * A signed message: a COSE_Sign1 by a device's certified key, whose payload is the application's content
- * (docs/protocol.md, section 6.5). `verifyMessage` verifies it, and so does contracts/libraries/DeviceMessages.sol.
+ * (docs/protocol/certificates.md, section 6.5). `verifyMessage` verifies it, and so does
+ * contracts/libraries/DeviceMessages.sol.
  */
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
@@ -72,7 +73,7 @@ const readProtected = map({
   typ: entry(COSE_HEADER.typ, uint()),
 });
 
-/** Both objects have the swarm's signature, so they need not have the device's. */
+/** The committee has signed certificate and proof, so the device's signature need not cover them. */
 const readUnprotected = map({
   certificate: entry(COSE_HEADER.certificate, bytes(1, MAXIMUM_CERTIFICATE_LENGTH)),
   drlProof: optional(COSE_HEADER.drlProof, bytes(1, 1_280)),
@@ -151,7 +152,7 @@ export interface MessageRequest extends MessageClaims {
   readonly content: Uint8Array | string;
   /** The device's compact certificate. */
   readonly certificate: Uint8Array;
-  /** Without it, the verifier needs a proof of its own. */
+  /** The device's revocation proof. If it is omitted, the verifier has to obtain one itself. */
   readonly drlProof?: Uint8Array | undefined;
   /** The EIP-712 domain separator of the mesh's TrustAnchor. */
   readonly externalAad: Uint8Array;

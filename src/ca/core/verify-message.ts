@@ -1,6 +1,6 @@
 /**
- * Verifies a signed message, at once or later from a queue (docs/protocol.md, section 6.5). The signer chooses
- * `signedAt`, so that time decides nothing about revocation or replaced group keys: the time of receipt does.
+ * Verifies a signed message, at once or later from a queue (docs/protocol/certificates.md, section 6.5). The signer
+ * chooses `signedAt`, so that time decides nothing about revocation or replaced group keys: the time of receipt does.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -42,9 +42,14 @@ export interface MessageVerification extends ScopeRequirement {
    * a time that the sender supplies: a revoked device could name one before its revocation.
    */
   readonly receivedAt?: number | undefined;
-  /** Longest time from signing to receipt; a day by default. Also how long an expired certificate's key can backdate. */
+  /**
+   * Maximum time from signing to receipt; a day by default. This also limits how long after a certificate's expiry its
+   * key can produce accepted, backdated messages.
+   */
   readonly maximumAgeSeconds?: number | undefined;
-  /** The verifier's own revocation proof for the device, which replaces the message's. It may be newer than the receipt. */
+  /**
+   * The verifier's own revocation proof for the device, which replaces the message's. It may be newer than the receipt.
+   */
   readonly drlProof?: Uint8Array | undefined;
   /**
    * Seconds, at most a day, for which an expired revocation head is accepted, counted up to the receipt;
@@ -57,7 +62,10 @@ export interface MessageVerification extends ScopeRequirement {
 /** An accepted message, with the fields of its signer's certificate. */
 export interface AcceptedMessage extends Accepted, MessageClaims {
   readonly content: Uint8Array;
-  /** The same for each copy of a message, also one with other bytes. The application refuses a key that it has seen. */
+  /**
+   * Identifies the message, even if it was re-encoded. To stop replays, the application rejects values that it has
+   * seen.
+   */
   readonly replayKey: string;
 }
 
@@ -171,7 +179,7 @@ function checkRevocation(
         "If it arrived earlier, give that time (receivedAt, --received-at); otherwise a newer proof (drlProof, --proof or --validator).",
     });
   }
-  // A queue has messages in any order, so a head is not compared with those of other messages.
+  // Use a fresh memory: queued messages arrive in any order, so an older head is not a rollback.
   const memory = new HeadMemory(undefined, () => undefined);
   const grace = verifyDrlHead(proof, trust, Math.max(receivedAt, Math.min(issued, now)), memory, checks, graceSeconds);
   checkNotRevoked(proof, index);

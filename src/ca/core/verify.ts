@@ -31,8 +31,8 @@ export interface VerificationRequest extends ScopeRequirement {
    */
   readonly now: number | undefined;
   /**
-   * Seconds, at most a day, for which an expired revocation head is accepted, as it has to be while the chain is away;
-   * 0 by default. Revocations since that head are not seen. Certificates get no grace.
+   * Seconds for which an expired revocation head is still accepted, to survive a chain outage; 0 by default, at most a
+   * day. Revocations since that head are not seen. Certificates get no grace.
    */
   readonly graceSeconds?: number | undefined;
   readonly memory: HeadMemory;

@@ -1,7 +1,7 @@
 /**
- * Identifies the client of a connection (docs/protocol.md, section 9). TLS has proven that the client holds the key of
- * its credentials; here they are checked against the ledger and the swarm's key, again with every request, so that a
- * connection is useless once its owner is revoked.
+ * Identifies the client of a connection (docs/protocol/http.md, section 9). TLS has proven that the client holds the
+ * key of its credentials; here they are checked against the ledger and the committee's key, again with every request,
+ * so that a connection is useless once its owner is revoked.
  */
 import { createHash } from "node:crypto";
 
@@ -27,13 +27,14 @@ import { indexOfIdentity } from "../core/pre-shared-key.js";
 import { SwarmkeepError, deviceRevoked } from "../../base/statements/errors.js";
 import { isRevoked, isUnattested, registeredDevice } from "./issuing/issuing.js";
 import { toHex0x } from "../../base/encoding/hex.js";
-import { type Caller, type CallerOptions, formerKeys, standingOf } from "../../committee/node/published.js";
+import { type Caller, type CallerOptions, committeeTrust, standingOf } from "../../committee/node/published.js";
 
 /**
- * Identifies a caller. A client without a certificate, or with a key that is not registered, is anonymous, and
- * so is a former validator. A certificate issued to a device or member must be valid.
- * @throws Refusal for a certificate that is expired, of another generation or not signed by the swarm; SwarmkeepError
- * `revoked`, `on-hold`, `not-a-validator`, or `ledger-away` until this validator has keys to verify one
+ * Identifies a caller. A client without a certificate, or with a key that is not registered, is anonymous, and so is a
+ * former validator. A certificate issued to a device or member must be valid.
+ * @throws Refusal for a certificate that is expired, of another generation or not signed by the committee;
+ *   SwarmkeepError `revoked`, `on-hold`, `not-a-validator`, or `ledger-away` until this validator has keys to verify
+ *   one
  */
 export function callerOf(
   options: CallerOptions,
@@ -49,7 +50,10 @@ export function callerOf(
   return "account" in shown ? byMemberCertificate(options, shown) : byKey(options, shown);
 }
 
-/** Returns the account of the validator that the peer is; undefined for all others, also where their certificate is refused. */
+/**
+ * Returns the account of the validator that the peer is; undefined for all others, also where their certificate is
+ * refused.
+ */
 export function validatorAt(options: CallerOptions, peer: Peer): string | undefined {
   try {
     const caller = callerOf(options, peer);
@@ -59,13 +63,16 @@ export function validatorAt(options: CallerOptions, peer: Peer): string | undefi
   }
 }
 
-/** The last is a self-issued certificate. */
+/** A client certificate. A plain `X509Certificate` is a self-issued one. */
 type Shown = MemberCertificate | DeviceCertificate | X509Certificate;
 
-/** Decoded certificates: all requests of a connection have the same byte array. */
+/** Caches decoded certificates by identity: all requests on a connection share the same byte array. */
 const readBefore = new WeakMap<Uint8Array, Shown>();
 
-/** Decodes a certificate, or the original of a twin, without verifying it. @throws Refusal `malformed`, `wrong-kind` or `name-not-allowed` */
+/**
+ * Decodes a certificate, or the original of a twin, without verifying it.
+ * @throws Refusal `malformed`, `wrong-kind` or `name-not-allowed`
+ */
 function shownBy(certificate: Uint8Array): Shown {
   const known = readBefore.get(certificate);
   if (known !== undefined) return known;
@@ -107,7 +114,10 @@ function pinOf(key: CertifiedKey): string {
   return pin;
 }
 
-/** A registered key in a self-issued certificate, which a validator uses until it has its first certificate. */
+/**
+ * Identifies a validator by its registered TLS key. This serves self-issued certificates, which a validator presents
+ * until the committee has issued it one.
+ */
 function byKey({ ledger }: CallerOptions, { key }: X509Certificate): Caller {
   const pin = pinOf(key);
   const member = ledger.projection.members().find((one) => hasPin(one, pin));
@@ -154,16 +164,8 @@ function hasPin({ contact }: Member, pin: string): boolean {
 }
 
 function trustOf({ context, ledger, nowSeconds }: CallerOptions): X509Trust {
-  const { committee } = ledger;
-  if (committee !== undefined) {
-    const { generation, keys } = committee;
-    return {
-      meshId: context.meshId,
-      generation,
-      keys,
-      former: formerKeys(ledger.projection, generation, nowSeconds()),
-    };
-  }
+  const { committee, projection } = ledger;
+  if (committee !== undefined) return committeeTrust(context, { committee, projection }, nowSeconds());
   throw new SwarmkeepError("this validator has not read any committee yet, so it cannot verify certificates", {
     kind: "network",
     code: "ledger-away",

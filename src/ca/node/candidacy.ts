@@ -1,7 +1,7 @@
 /**
- * Admits gateways as candidates (docs/protocol.md, section 8.2): signs for a device that presents its certificate,
- * without an operator's approval. The ledger enforces the grant's number of candidates; the same checks here save the
- * gas of a refused transaction.
+ * Admits gateways as candidates (docs/protocol/certificates.md, section 8.2): signs for a device that presents its
+ * certificate, without an operator's approval. The ledger enforces the grant's number of candidates; the same checks
+ * here save the gas of a refused transaction.
  */
 import { ZeroAddress, getAddress } from "ethers";
 
@@ -12,7 +12,7 @@ import type { PartialAnswer } from "../../committee/core/api.js";
 import { deviceOfOperator, deviceOperator } from "../../base/statements/device-operator.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { deviceRevoked, refused } from "../../base/statements/errors.js";
-import { formerKeys, notInOffice } from "../../committee/node/published.js";
+import { committeeTrust, notInOffice } from "../../committee/node/published.js";
 import { type IssuingOptions, isRevoked } from "./issuing/issuing.js";
 import { expectExpiry, expectSameChannel } from "./revocation/revoking.js";
 
@@ -30,13 +30,7 @@ export async function coSignCandidacy(
   const { context, signingStatus, prover, checks, nowSeconds } = options;
   const { signer, committee, projection, finalised } = signingStatus.inOffice();
   const now = nowSeconds();
-  const former = formerKeys(projection, committee.generation, now);
-  const trust = {
-    externalAad: context.separators.anchor,
-    generation: committee.generation,
-    keys: committee.keys,
-    former,
-  };
+  const trust = committeeTrust(context, { committee, projection }, now);
   const { account, expiry, channelBinding, device } = verifyCandidacy(body, trust, now, checks);
   expectSameChannel(channelBinding, binding);
   expectExpiry("admission", expiry, now);
@@ -44,13 +38,13 @@ export async function coSignCandidacy(
   expectAllowed(projection, device.index, getAddress(toHex0x(account)), finalised.timestamp);
   await prover.prove(device.index, finalised);
   if (signingStatus.inOffice().signer !== signer) throw notInOffice();
-  // The proof may be a few blocks old.
+  // Check the latest finalised state too, since the state proof may be a few blocks old.
   if (isRevoked(projection, device.index, signingStatus.expectLedger().number)) throw deviceRevoked(device.index);
   const { index } = device;
   return signer.partial(statementDigest(context.separators.registry, "DeviceAdmission", { account, index, expiry }));
 }
 
-/** Checks that the ledger performs as well. */
+/** Repeats the contract's checks, so that no gas is spent on a transaction that would revert. */
 function expectAllowed(projection: Projection, index: number, account: string, time: number): void {
   const grantId = grantOf(projection, index);
   const grant = grantId === undefined ? undefined : projection.grants.get(grantId);
@@ -79,7 +73,7 @@ function expectAllowed(projection: Projection, index: number, account: string, t
       "Run the validator that has this account.",
     );
   }
-  // A cancelled grant keeps its terms in the projection.
+  // A cancelled grant still has its limits in the projection, so treat it as permitting none.
   const permitted = grant.registrar === ZeroAddress ? 0 : Number(grant.candidates);
   if (taken >= permitted) {
     throw refused(
@@ -102,7 +96,11 @@ function grantOf(projection: Projection, index: number): bigint | undefined {
   return batch && projection.fleets.get(batch.fleetId)?.grantId;
 }
 
-/** Checks a gateway that asks to become a candidate. Its certificate shows that it is attested. @throws SwarmkeepError `other-fleet`, `requirement-untrusted` */
+/**
+ * If the mesh requires attested validators, checks that a gateway belongs to the fleet designated for them. That fleet
+ * gets certificates only after attestation, so no further evidence is needed.
+ * @throws SwarmkeepError `other-fleet`, `requirement-untrusted`
+ */
 export function expectValidatorFleet(projection: Pick<Projection, "attestation" | "batchOf">, index: number): void {
   const { validatorFleet } = projection.attestation;
   projection.attestation.expectTrusted("validators");

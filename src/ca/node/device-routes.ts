@@ -1,62 +1,83 @@
-/** Routes of a validator for certificates and revocations (docs/protocol.md, section 9). */
+/** Routes of a validator for certificates and revocations (docs/protocol/http.md, section 9). */
 import { encodeCbor } from "../../base/encoding/cbor.js";
-import { encodeSignedDrlHead } from "../core/drl.js";
+import { answerTime } from "../core/signed-time.js";
 import { addressKey } from "../../base/net/addresses.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
-import { AHEAD, encodeIntroduction, messagesAhead } from "../core/ahead.js";
-import { type CommitmentAnswer, PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
+import { AHEAD } from "../core/ahead.js";
+import { PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
+import { WITH_CONDITION, encodeStatusReport } from "../../committee/core/condition.js";
 import { versionHeaders } from "../../committee/core/member-version.js";
 import { packageVersion } from "../../base/runtime/version.js";
 import { CA_PATH } from "../core/paths.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
-import { SwarmkeepError } from "../../base/statements/errors.js";
-import type { AcmeService } from "./acme/service.js";
-import { hostNameRoutes } from "./est/host-name-routes.js";
-import type { EstService } from "./est/service.js";
-import type { CalledRoute, SigningStatus } from "../../committee/node/published.js";
+import type { CalledRoute } from "../../committee/node/published.js";
 import { type RevokingOptions, coSignRevocation, submitRevocation } from "./revocation/revoking.js";
-import { x509Routes } from "./revocation/x509-routes.js";
+import { bundleRoute, revocationRoutes } from "./public-routes.js";
 import { HealthStatements } from "./issuing/transparency.js";
 import type { Stores } from "./stores.js";
 import { abilitiesRoute } from "./issuing/abilities.js";
-import { MAXIMUM_ACME_REQUEST } from "../core/acme/acme.js";
 import { knownAuthority } from "./issuing/authority.js";
 import { decodeRequest } from "../core/request.js";
 import { isRefusal } from "./issuing/collecting.js";
-import { currentBundle } from "./issuing/bundle.js";
-import { type IssuingHost, issue, noteRefusal } from "./issuing/issuing.js";
 import { signedRoute } from "./issuing/late-repeats.js";
 import { coSignCandidacy } from "./candidacy.js";
 import type { FleetIssuers } from "./issuer/fleet-issuers.js";
+import { rootHeaders } from "./root-news.js";
+import { TAKES_COMMON_NAME } from "../core/names/names-header.js";
+import { MAXIMUM_ACME_REQUEST } from "../core/revoked-certificates.js";
+import type { Naming } from "./names/naming.js";
+import { issue, noteRefusal, type IssueOptions } from "./issuing/agent-requests.js";
+import type { IssuingHost } from "./issuing/issuing.js";
+import { type RenewingOptions, renewalRoutes } from "./issuing/renewing.js";
 
-export interface DeviceRouteOptions extends Pick<Stores, "heads" | "files" | "listPath"> {
+export interface DeviceRouteOptions extends Pick<Stores, "heads" | "files" | "listPath" | "roots"> {
   readonly revoking: RevokingOptions;
-  readonly est: Pick<EstService, "codes" | "hostNames" | "serials" | "naming">;
-  readonly acme: AcmeService;
-  readonly fleetIssuers: Pick<FleetIssuers, "headersFor">;
+  readonly naming: Naming;
+  readonly firstBootCodes: NonNullable<IssueOptions["codes"]>;
+  readonly fleetIssuers: Pick<FleetIssuers, "headersFor" | "ofDevice">;
   readonly identity: TlsIdentity;
-  readonly rootCertificate: Uint8Array;
 }
 
-/** Limit in bytes of a list of revocations or codes. */
+/** Limit in bytes of a list of revocations. */
 const LIST_BODY_BYTES = 1 << 20;
 
-export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: DeviceRouteOptions): CalledRoute[] {
+/** Returns the dependencies that a member needs to validate certificate requests from device agents. */
+export function agentIssuing(
+  { issuing, term }: IssuingHost,
+  { naming, firstBootCodes, fleetIssuers, roots }: DeviceRouteOptions,
+): RenewingOptions {
+  return {
+    ...issuing,
+    members: () => term().expectOffice().signing,
+    codes: firstBootCodes,
+    namingOf: (index) => naming.of(index),
+    lateRenewalUntil: naming.lateRenewalUntil,
+    async settingsOf(request) {
+      await naming.expectCurrent();
+      return {
+        issuer: fleetIssuers.ofDevice(request.index)?.issuer ?? "ed25519",
+        names: request.x509Names === undefined ? [] : naming.offeredNames(request),
+        rootSequence: roots.signed?.sequence,
+      };
+    },
+  };
+}
+
+export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): CalledRoute[] {
+  const { issuing, limited } = host;
   const { context, signingStatus, nowSeconds } = issuing;
-  const { revoking, est, acme, fleetIssuers, heads, files, listPath, identity, rootCertificate } = options;
+  const { revoking, naming, fleetIssuers, heads, roots, identity } = options;
   const health = new HealthStatements(issuing.issued, identity, context.separators.anchor);
-  const members = () => term().expectOffice().signing;
-  const named = { ...issuing, members, namingOf: (index: number) => est.naming.of(index) };
+  const forAgents = agentIssuing(host, options);
   // Read once: an update replaces the package's files while this process still runs the previous version.
   const statusHeaders = versionHeaders(packageVersion());
   return [
     {
       method: "GET",
       path: PATH.status,
-      handle: () => ({
-        headers: statusHeaders,
-        body: encodeStatus({
+      handle: ({ query }) => {
+        const status = {
           time: nowSeconds(),
           finalisedBlock: signingStatus.finalised?.number ?? 0,
           blockTime: signingStatus.finalised?.timestamp ?? 0,
@@ -65,37 +86,14 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
           epoch: signingStatus.committee?.epoch ?? 0,
           seat: signingStatus.signer?.seat ?? 0,
           headNumber: heads.newest?.head.number ?? 0,
-        }),
-      }),
-    },
-    {
-      method: "GET",
-      path: CA_PATH.bundle,
-      handle: async ({ query }) => {
-        const bundle = (): Promise<Uint8Array> => currentBundle(signingStatus.projection, rootCertificate, listPath);
-        const ahead = query.get(AHEAD);
-        if (ahead === undefined) return { body: await bundle(), maximumAge: 1 };
-        return {
-          body: encodeIntroduction({
-            bundle: query.get("bundle") === "none" ? undefined : await bundle(),
-            authority: files.get("authority")?.content,
-            ahead: commitmentsFor(signingStatus, messagesAhead(ahead)),
-          }),
         };
+        const body = query.has(WITH_CONDITION)
+          ? encodeStatusReport(status, signingStatus.condition())
+          : encodeStatus(status);
+        return { headers: statusHeaders, body };
       },
     },
-    {
-      method: "GET",
-      path: CA_PATH.drlHead,
-      handle: () => {
-        if (heads.newest !== undefined) return { body: encodeSignedDrlHead(heads.newest), maximumAge: 1 };
-        throw new SwarmkeepError("there is no signed revocation head yet", {
-          kind: "network",
-          code: "no-head",
-          advice: "Try again in a few seconds.",
-        });
-      },
-    },
+    bundleRoute(issuing, options),
     {
       method: "GET",
       path: `${CA_PATH.drlProof}/:index`,
@@ -105,31 +103,38 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
           query.get("alg") === "ed25519" ? COSE_ALG.eddsa : COSE_ALG.bls,
         ),
         maximumAge: 1,
+        headers: rootHeaders(roots),
       }),
     },
     {
       method: "POST",
       path: CA_PATH.issue,
-      // A device that renews shows its certificate, so its revocation or hold ends the request here.
+      // A revoked or held device is rejected by its client certificate before `handle` runs, so record that refusal
+      // here.
       onRefused: (error, { body, peer }) =>
         noteRefusal(issuing, error, body, { binding: peer.channelBinding, device: undefined }),
-      handle: async ({ body, peer, query, signal }, caller) => {
+      handle: async ({ body, peer, query, signal, countFor }, caller) => {
         const device = caller.kind === "device" ? caller : undefined;
-        const channel = { binding: peer.channelBinding, device };
-        const issued = () => issue(named, body, channel, query.get(AHEAD), signal);
-        await est.naming.expectCurrent();
+        const channel = { binding: peer.channelBinding, device, takesCommonName: query.has(TAKES_COMMON_NAME) };
+        const issued = () => issue(forAgents, body, channel, query.get(AHEAD), signal);
+        await naming.expectCurrent();
         const answer = await issued()
           .catch(async (error: unknown) => {
-            // This member may have missed the fleet's newest patterns.
-            const isNamed = isRefusal(error, "name-not-allowed");
-            if (isNamed && (await est.naming.learn(decodeRequest(body).request.index))) return issued();
+            // A new member may not have read the codes of the previous committee yet.
+            if (isRefusal(error, "wrong-code")) return issuing.replication.expectReady().then(issued);
+            if (await naming.learnAfter(error, body)) return issued();
             throw error;
           })
           .catch((error: unknown) => {
-            noteRefusal(issuing, error, body, channel);
+            // Do not report this refusal to the registrar: the agent retries with the correct name.
+            if (!isRefusal(error, "common-name-differs")) noteRefusal(issuing, error, body, channel);
             throw error;
           });
-        return { body: answer, headers: { ...fleetIssuers.headersFor(body), ...est.naming.headersFor(body) } };
+        if (device === undefined) countFor?.(`device ${decodeRequest(body).request.index}`);
+        return {
+          body: answer,
+          headers: { ...fleetIssuers.headersFor(body), ...naming.headersFor(body), ...rootHeaders(roots) },
+        };
       },
     },
     {
@@ -145,21 +150,20 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
     },
     {
       method: "POST",
+      path: CA_PATH.time,
+      handle: ({ body }) => {
+        const sign = (message: Uint8Array): Uint8Array => signingStatus.inOffice().signer.partial(message).partial;
+        return { body: answerTime(body, context.separators.anchor, nowSeconds(), sign), headers: rootHeaders(roots) };
+      },
+    },
+    {
+      method: "POST",
       path: CA_PATH.revocations,
       isUrgent: true,
       bodyBytes: LIST_BODY_BYTES,
       handle: async (exchange) => {
         limited(exchange);
         return { body: encodeCbor(await submitRevocation(revoking, exchange.body)) };
-      },
-    },
-    {
-      method: "POST",
-      path: CA_PATH.enrolmentCodes,
-      bodyBytes: LIST_BODY_BYTES,
-      handle: async (exchange) => {
-        limited(exchange);
-        return { body: encodeCbor(await est.codes.take(exchange.body)) };
       },
     },
     {
@@ -171,19 +175,17 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
         return { body: encodeCbor(authority?.names ?? []), maximumAge: 1 };
       },
     },
-    ...hostNameRoutes({
-      book: est.hostNames,
-      serials: est.serials,
-      limited,
-    }),
     {
       method: "GET",
       path: CA_PATH.log,
       handle: async ({ query }) => {
-        // Its records may be incomplete if another process signed.
-        signingStatus.expectPlace();
+        // Only the process that holds the instance lease answers. Another process of the same validator would not know
+        // all certificates that the validator has signed.
+        signingStatus.assertActiveInstance();
         return {
           body: await health.statement(indexParameter(query.get("period")), nowSeconds()),
+          // The statement for a period without certificates is signed anew for each request.
+          isCheap: false,
           maximumAge: 1,
         };
       },
@@ -201,20 +203,6 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
         return { body: await health.digests(period, { offset, count }, addressKey(peer.address)) };
       },
     },
-    { method: "GET", path: CA_PATH.acmePlace, handle: () => ({ body: encodeCbor(acme.placeOf("ed25519")) }) },
-    {
-      method: "POST",
-      path: CA_PATH.acmeOpening,
-      handle: ({ body }, caller) => ({ body: encodePartialAnswer(acme.openCapsule(body, caller)) }),
-    },
-    {
-      method: "POST",
-      path: CA_PATH.acmeChallenge,
-      handle: async ({ body }) => {
-        await acme.proofs.prove(body);
-        return { body: encodeCbor(null) };
-      },
-    },
     {
       method: "POST",
       path: CA_PATH.candidacy,
@@ -225,19 +213,9 @@ export function deviceRoutes({ issuing, limited, term }: IssuingHost, options: D
         };
       },
     },
+    ...renewalRoutes(forAgents),
     abilitiesRoute,
     signedRoute(issuing.issued),
-    ...x509Routes(files),
+    ...revocationRoutes(options).map((route) => ({ ...route, method: "GET" as const })),
   ];
-}
-
-/** Returns commitments for a device that is about to enrol; none from a validator that cannot sign now. */
-function commitmentsFor(signingStatus: SigningStatus, count: number): readonly CommitmentAnswer[] {
-  try {
-    const { signer } = signingStatus.inOffice();
-    return Array.from({ length: count }, () => signer.commitAhead("stranger"));
-  } catch (error) {
-    if (error instanceof SwarmkeepError) return [];
-    throw error;
-  }
 }

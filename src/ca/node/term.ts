@@ -4,7 +4,7 @@
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { ownTurn } from "../../base/runtime/pace.js";
-import type { PostEvery } from "../../committee/client/mesh/running-costs.js";
+import type { PostEvery } from "../../committee/client/running-costs.js";
 import { type FrostResult, decodeFrostResult } from "../../committee/core/member-messages.js";
 import {
   type CalledRoute,
@@ -20,14 +20,14 @@ import { decodeHandoverRequest } from "../record/pages.js";
 import type { Inheritance } from "./issuing/inheritance.js";
 import { Following } from "./revocation/follower.js";
 import { HeadMaker } from "./revocation/heads.js";
-import type { RevokedBook } from "./revocation/revoked-book.js";
+import type { RevokedStore } from "./revocation/revoked-store.js";
 import type { Replication, TermStart } from "./replication/replication.js";
 import type { Stores } from "./stores.js";
 
 export interface CaTermOptions {
-  readonly stores: Pick<Stores, "heads" | "files" | "listPath">;
+  readonly stores: Pick<Stores, "heads" | "files" | "listPath" | "roots">;
   readonly inheritance: Inheritance;
-  readonly revoked: RevokedBook;
+  readonly revoked: RevokedStore;
   readonly replication: Replication;
   /** Messages that a member signs on others' request, in addition to the objects that are due at ticks. */
   readonly topics: FrostTopics;
@@ -45,12 +45,19 @@ export interface CaTerm {
   advance(finalised: FinalisedBlock): Promise<void>;
 }
 
-export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHost, options: CaTermOptions): CaTerm {
+export function caTerm(
+  { projection, clock, witnessed, log }: DaemonHost,
+  member: MemberHost,
+  options: CaTermOptions,
+): CaTerm {
   const { context, signingStatus, source, sender, channel, checks, term } = member;
   const { stores, inheritance, revoked, replication, topics, postEvery } = options;
   const { heads, files, listPath } = stores;
   const common = { context, projection, heads, listPath, checks, log };
-  /** Set by `prepare`. Replication begins afterwards, when this validator has stopped signing for the previous committee. */
+  /**
+   * Set by `prepare`. Replication begins afterwards, when this validator has stopped signing for the previous
+   * committee.
+   */
   let start: TermStart;
   let maker: HeadMaker | undefined;
   let following: Following | undefined;
@@ -77,6 +84,7 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
           source,
           sender,
           files,
+          roots: stores.roots,
           clock,
           postEvery,
         });
@@ -125,14 +133,15 @@ export function caTerm({ projection, clock, log }: DaemonHost, member: MemberHos
         handle: async ({ body }, caller) => {
           const { account } = expectValidator(caller);
           const { from, to } = decodeHandoverRequest(body);
-          // All members read pages at the same time. A certificate waits for the claims of a single device.
+          // A request for many devices first yields to the event loop, since all members send these at once. A request
+          // for one device does not, because a certificate is waiting for it.
           if (to > from + 1) await ownTurn();
           return { body: inheritance.answerRange(body, account) };
         },
       },
     ],
     async advance(finalised) {
-      replication.sweep(finalised.timestamp);
+      replication.sweep(witnessed(finalised.timestamp));
       if (term().speaking !== undefined) await maker?.advance(finalised);
       following?.advance(finalised);
     },

@@ -1,7 +1,8 @@
 /**
- * Entries of a member's records (docs/protocol.md, section 13.7). Those of one table have the same length and begin
- * with the device's index, so that they sort by device, and two members agree if their bytes are equal. They are held
- * as hexadecimal text, which compares and counts faster than arrays of bytes.
+ * Entries of a member's three tables: claims (used serials), certificates and refused requests
+ * (docs/protocol/committee.md, section 13.7). Those of one table have the same length and begin with the device's
+ * index, so that they sort by device, and two members agree if their bytes are equal. They are held as hexadecimal
+ * text, which compares and counts faster than arrays of bytes.
  */
 import type { SwarmkeepError } from "../../base/statements/errors.js";
 import type { IssuedRecord } from "../core/issued-serials.js";
@@ -9,29 +10,29 @@ import type { IssuedRecord } from "../core/issued-serials.js";
 /** Bytes of an entry in each table. */
 export const ENTRY_BYTES = { claims: 48, certificates: 65, refusals: 512 } as const;
 export type Table = keyof typeof ENTRY_BYTES;
-/** In the order of their numbers on the wire. */
+/** The position in this list is the table's number on the wire. */
 export const TABLES = ["claims", "certificates", "refusals"] as const satisfies readonly Table[];
 
 /** Lower-case hexadecimal digits. */
 export type Entry = string;
 
-/** Above the indexes of all devices, and those that members use for their own serials. */
+/** Upper bound of all indexes, including those that members use for their own certificates. */
 export const END_OF_INDEXES = 2 ** 48 - 1;
 
-/** Retention of the record. */
+/** How long certificates and refusals are retained. */
 export const RECORD_KEPT = {
-  /** Seconds after the end of a certificate, and after a refusal. */
+  /** Seconds for which an entry is retained after a certificate's expiry, or after a refusal. */
   seconds: 7 * 86_400,
-  /** Newest certificates of a device, which are kept without a limit in time. */
+  /** Number of each device's newest certificates that are retained indefinitely. */
   lastCertificates: 4,
-  /** Reasons of one device's refusals, each with its last time; those of strangers are counted apart. */
+  /** Number of distinct refusal reasons retained per device, for authenticated and for unauthenticated requests. */
   reasons: { proven: 8, unproven: 2 },
 } as const;
 
 /**
- * Protocols, in the order of their numbers. Signers see `own`, `est` or `acme`. An entry with `coap` or `twin` is a
- * mark on the certificate with the same fields, from the members that took part. `unknown` is that of a serial signed
- * by a version before 0.3.0, which stored only a digest.
+ * Enrolment protocols; the position is the encoded number. Signers record `own` (the agent's protocol), `est` or
+ * `acme`. A `coap` or `twin` entry is a mark: it annotates the certificate with the same fields, at the members
+ * involved. `unknown` is used for serials signed by a version before 0.3.0, which stored only a digest.
  */
 export const WAYS = ["unknown", "own", "est", "acme", "coap", "twin"] as const;
 export type Way = (typeof WAYS)[number];
@@ -48,7 +49,7 @@ export const deviceOf = (entry: Entry): number => numberAt(entry, 0, 6);
 /** Returns the beginning of a certificate, or the time of a refusal. */
 export const timeOf = (entry: Entry): number => numberAt(entry, 6, 5);
 
-/** Splits ascending entries into those of each device. */
+/** Groups sorted entries by device. */
 export function byDevice(entries: readonly Entry[]): Entry[][] {
   const devices: Entry[][] = [];
   let prefix = "-";
@@ -62,7 +63,7 @@ export function byDevice(entries: readonly Entry[]): Entry[][] {
   return devices;
 }
 
-/** u48 index | u48 period | u32 k | SHA-256 of the signed bytes */
+/** Encodes a claim, the record that a serial was used: u48 index | u48 period | u32 k | SHA-256 of the signed bytes. */
 export function claimEntry({ index, period, k, digest }: IssuedRecord): Entry {
   return digits(index, 6) + digits(period, 6) + digits(k, 4) + hexOf(digest);
 }
@@ -76,12 +77,12 @@ export function claimOf(entry: Entry): IssuedRecord {
 
 export interface CertificateEntry {
   readonly index: number;
-  /** Seconds since 1970. The way `unknown` has the beginning and the end of the period. */
+  /** Seconds since 1970. If `way` is `unknown`, the two times are the start and the end of the period. */
   readonly notBefore: number;
   readonly expires: number;
   /** 32 hexadecimal digits. */
   readonly serial: string;
-  /** SHA-256 of the SubjectPublicKeyInfo, 64 hexadecimal digits; zeros for the way `unknown`. */
+  /** SHA-256 of the SubjectPublicKeyInfo, 64 hexadecimal digits; zeros if `way` is `unknown`. */
   readonly key: string;
   readonly way: Way;
 }
@@ -96,7 +97,13 @@ export function certificateEntry({ index, notBefore, expires, serial, key, way }
 
 export const expiryOf = (entry: Entry): number => numberAt(entry, 11, 5);
 export const serialOf = (entry: Entry): string => entry.slice(32, 64);
-export const isMark = (entry: Entry): boolean => entry.endsWith("04") || entry.endsWith("05");
+/**
+ * Marks an entry that a member copied although fewer than t members vouched for it. Swarmkeep 0.3.0 shows no such mark.
+ */
+const HEARSAY = "06";
+export const isHearsay = (entry: Entry): boolean => entry.endsWith(HEARSAY);
+export const hearsayOf = (entry: Entry): Entry => withoutWay(entry) + HEARSAY;
+export const isMark = (entry: Entry): boolean => entry.endsWith("04") || entry.endsWith("05") || isHearsay(entry);
 /** Returns the fields that a certificate has in common with its marks. */
 export const withoutWay = (entry: Entry): string => entry.slice(0, -2);
 
@@ -125,14 +132,14 @@ export interface RefusalEntry extends Pick<SwarmkeepError, "code" | "message" | 
   readonly time: number;
   /** Whether the request had the device's signature, code or account. Otherwise it only named the device. */
   readonly isProven: boolean;
-  /** Whether the member has it from one of an earlier committee. */
+  /** Whether the refusal was copied from a member of an earlier committee. */
   readonly isRelayed: boolean;
   readonly way: Way;
 }
 
 const TEXT_BYTES = { code: 35, message: 232, advice: 232 } as const;
 
-/** Replaces all but printable ASCII: texts quote requests, come from single members, and end in terminals. */
+/** Replaces all but printable ASCII, since the texts quote requests, come from single members, and reach terminals. */
 const printable = (text: string): string => text.replace(/[^ -~]/g, "?");
 
 function textDigits(text: string, bytes: number): string {
@@ -163,7 +170,7 @@ export function refusalOf(entry: Entry): RefusalEntry {
   };
 }
 
-/** Splits the digits of several entries. */
+/** Splits a hexadecimal string of concatenated entries. */
 export function entriesIn(all: string, table: Table): Entry[] {
   const length = 2 * ENTRY_BYTES[table];
   const entries: Entry[] = [];

@@ -1,15 +1,17 @@
 /**
- * Reads the same devices from all members of a committee, and counts who reports each entry (docs/protocol.md, section
- * 13.7). Of the t signers of a certificate more than f are neither corrupt nor unavailable, so the entries that more than
- * f report include all certificates, and none that only dishonest members name.
+ * Reads the entries (used serials, certificates or refusals) of one range of devices from all members of a committee,
+ * and counts who reports each entry (docs/protocol/committee.md, section 13.7). Of the t signers of a certificate more
+ * than f are neither corrupt nor unavailable, so the entries that more than f report include all certificates, and none
+ * that only dishonest members name.
  */
 import { type Clock, pause } from "../../base/runtime/clock.js";
-import { type Entry, digits, isMark, withoutWay } from "./entries.js";
+import { type Entry, digits, hearsayOf, isHearsay, isMark, withoutWay } from "./entries.js";
 import { type DeviceRange, MAXIMUM_PAGE_BYTES, type RecordPage } from "./pages.js";
+import { agreedByMoreThan } from "../../base/statements/quorum.js";
 
 /** Milliseconds that remaining members have to answer once enough have. */
 export const GRACE_MILLISECONDS = 4_000;
-/** Milliseconds for which a member that missed the grace is asked, but not waited for. */
+/** Milliseconds for which a member that missed `GRACE_MILLISECONDS` is still asked, but not waited for. */
 const LATE_MILLISECONDS = 30_000;
 
 const OVER = new Error("the page is no longer needed");
@@ -25,7 +27,7 @@ export interface Report extends RecordPage {
   readonly name: string;
 }
 
-/** The members' entries of the devices from the requested one up to `end`. */
+/** The result of one read from all members: their entries from the first requested device up to the index `end`. */
 export interface Round {
   readonly end: number;
   readonly reports: readonly Report[];
@@ -35,9 +37,9 @@ export interface Round {
 
 export interface RoundOptions {
   readonly f: number;
-  /** Reports after which the grace begins. */
+  /** Number of reports after which the remaining members get only `GRACE_MILLISECONDS` more. */
   readonly needed: number;
-  /** Milliseconds after which fewer are accepted; by default only when all others have failed. */
+  /** Milliseconds after which fewer than `needed` reports are accepted. By default that requires all others to fail. */
   readonly patience?: number | undefined;
   /** Ends the grace as soon as the missing members could not change which entries more than f report. */
   readonly isUrgent?: boolean;
@@ -54,8 +56,9 @@ export class RecordReader {
   }
 
   /**
-   * Reads a page from each member. The round ends where the f + 1 shortest pages do, so that dishonest members cannot
-   * slow the reading with short pages; the up to f shorter ones are continued to there. @throws the signal's reason
+   * Reads a page from each member. The round extends to the end of the (f + 1)th shortest page, so that dishonest
+   * members cannot slow it down with short pages. Members with shorter pages are asked for the rest.
+   * @throws the signal's reason
    */
   async round(sources: readonly RecordSource[], { from, to }: DeviceRange, options: RoundOptions): Promise<Round> {
     const missing = new Map<string, unknown>();
@@ -69,7 +72,7 @@ export class RecordReader {
     });
     const rest = await this.#ask(continued, { from, to: goal }, { ...options, needed: 0, isUrgent: false }, missing);
     const whole = [...first.filter(({ name }) => !short.has(name)), ...rest];
-    // A shorter round is better than one with too few reports.
+    // If too few members delivered entries up to `goal`, end at the shortest first page, which all reports cover.
     const isEnough = whole.length >= Math.min(options.needed, first.length);
     if (!isEnough) for (const name of short.keys()) missing.delete(name);
     const end = isEnough ? goal : (ends[0] ?? to);
@@ -108,20 +111,20 @@ export class RecordReader {
       isGrace = true;
     };
     signal.throwIfAborted();
-    // Node keeps a combined signal for as long as it has a listener.
+    // Use `once`, since Node never collects a combined signal that still has a listener.
     const ended = new Promise((resolve) => stop.addEventListener("abort", resolve, { once: true }));
     if (patience !== undefined) void endAfter(patience);
     for (const source of sources) {
       const { name } = source;
-      const settle = (note: () => void): void => {
+      const finishMember = (note: () => void): void => {
         if (stop.aborted) return;
         note();
         open.delete(name);
         look();
       };
       source.read(range, stop).then(
-        (page) => settle(() => reports.push({ ...page, name })),
-        (error: unknown) => settle(() => missing.set(name, error)),
+        (page) => finishMember(() => reports.push({ ...page, name })),
+        (error: unknown) => finishMember(() => missing.set(name, error)),
       );
     }
     look();
@@ -158,20 +161,35 @@ export function countsOf(reports: readonly Entries[]): Map<Entry, number> {
   return counts;
 }
 
+/**
+ * Returns the number of members that vouch for each certificate: they signed it, or saw that t members vouch for it.
+ */
+export function witnessesOf(reports: readonly Entries[]): Map<Entry, number> {
+  return countsOf(
+    reports.map(({ entries }) => {
+      const doubted = new Set(entries.filter(isHearsay));
+      return { entries: entries.filter((one) => !isMark(one) && (doubted.size === 0 || !doubted.has(hearsayOf(one)))) };
+    }),
+  );
+}
+
 /** Returns the entries that more than f members report, ascending. */
 export function confirmed(reports: readonly Entries[], f: number): Entry[] {
-  const found: Entry[] = [];
-  for (const [entry, count] of countsOf(reports)) if (count > f) found.push(entry);
-  return found.sort();
+  return agreedByMoreThan(
+    f,
+    reports.flatMap(({ entries }) => entries),
+  ).sort();
 }
 
 /**
- * Returns the certificates that more than f members report, ascending, with the marks that any member has for them:
- * only one member sees a gateway's request, and only f + 1 sign a twin.
+ * Returns the certificates that more than f members report, ascending, with their marks: the notes that a certificate
+ * got a twin or went through a CoAP gateway. One report is enough for a mark, since only one member sees a gateway's
+ * request, and only some members sign a twin.
  */
 export function confirmedCertificates(counts: ReadonlyMap<Entry, number>, f: number): Entry[] {
   const [found, marks]: [Entry[], Entry[]] = [[], []];
   for (const [entry, count] of counts) {
+    if (isHearsay(entry)) continue;
     if (isMark(entry)) marks.push(entry);
     else if (count > f) found.push(entry);
   }
@@ -179,7 +197,7 @@ export function confirmedCertificates(counts: ReadonlyMap<Entry, number>, f: num
   return found.concat(marks.filter((mark) => marked.has(withoutWay(mark)))).sort();
 }
 
-/** Returns the time from which more than f members have the record; null if fewer have any. */
+/** Returns the time since which more than f members have recorded certificates; null if at most f have a record. */
 export function beginningOf(reports: readonly RecordPage[], f: number): number | null {
   return reports.flatMap(({ begins }) => begins ?? []).toSorted((a, b) => a - b)[f] ?? null;
 }

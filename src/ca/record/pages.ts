@@ -1,4 +1,7 @@
-/** Requests for a range of a member's records, and the pages that answer them (docs/protocol.md, section 13.7). */
+/**
+ * Requests for a member's claims (used serials), certificates or refusals in a range of devices, and the pages that
+ * answer them (docs/protocol/committee.md, section 13.7).
+ */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
@@ -14,7 +17,7 @@ import {
   hexOf,
 } from "./entries.js";
 
-/** Bytes of entries that a member reads for one page. It then completes the last device. */
+/** Target page size in bytes. A member exceeds it to complete the last device's entries. */
 export const PAGE_BYTES = 128 << 10;
 /** Limit of an answer in bytes: both forms of one device's serials in a period, at the largest quota. */
 export const MAXIMUM_PAGE_BYTES = 8 << 20;
@@ -30,16 +33,16 @@ export interface DeviceRange {
 }
 
 export interface RecordPage {
-  /** Ascending, and complete for the devices below `end`. */
+  /** All entries of the requested devices below `end`, sorted. */
   readonly entries: readonly Entry[];
   readonly end: number;
   /** Name of the committee term at whose beginning the member had all earlier entries of this table. */
   readonly known: string | null;
-  /** Time from which its record of certificates is complete; null if it has none. */
+  /** The time from which the member's certificate record is complete; null if the member has no record. */
   readonly begins: number | null;
 }
 
-/** Request of a member that takes over records. */
+/** A new member's request for an earlier committee's records. */
 export interface HandoverRequest extends DeviceRange {
   /** The ceremony that put its committee into office. */
   readonly ceremony: number;
@@ -48,7 +51,7 @@ export interface HandoverRequest extends DeviceRange {
   readonly since: number;
 }
 
-/** In the order of their numbers on the wire. */
+/** The position in this list is the view's number on the wire. */
 const VIEWS = ["certificates", "last", "refusals"] as const;
 export type View = (typeof VIEWS)[number];
 
@@ -102,7 +105,7 @@ export function encodeHandoverRequest({ ceremony, table, from, to, since }: Hand
   return encodeCbor([ceremony, TABLES.indexOf(table), from, to, since]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `HandoverRequest`. @throws Refusal `malformed` */
 export function decodeHandoverRequest(encoded: Uint8Array): HandoverRequest {
   const request = readHandover(decodeCbor(encoded, "records", REQUEST), "records");
   return withDevices({ ...request, table: TABLES[request.table] as Table }, "records");
@@ -113,7 +116,10 @@ export function encodeRecordQuery(query: RecordAccess & RecordQuery): Uint8Array
   return encodeCbor([fleetId, expiry, signature, VIEWS.indexOf(view), from, to, since, serial]);
 }
 
-/** @throws Refusal `malformed` */
+/**
+ * Decodes a registrar's query, without verifying its signature.
+ * @throws Refusal `malformed`
+ */
 export function decodeRecordQuery(encoded: Uint8Array): RecordAccess & RecordQuery {
   const query = readQuery(decodeCbor(encoded, "query", REQUEST), "query");
   return withDevices({ ...query, view: VIEWS[query.view] as View }, "query");
@@ -124,8 +130,9 @@ export function encodeRecordPage({ entries, end, known, begins }: RecordPage): U
 }
 
 /**
- * Accepts only a page that makes progress, with strictly ascending entries of the requested devices: a member so counts
- * once for an entry. @throws Refusal `malformed`
+ * Decodes a page. It must make progress, and contain strictly ascending entries of the requested devices, so that a
+ * member cannot be counted twice for an entry.
+ * @throws Refusal `malformed`
  */
 export function decodeRecordPage(encoded: Uint8Array, table: Table, { from, to }: DeviceRange): RecordPage {
   const { entries: packed, ...page } = readPage(decodeCbor(encoded, "page", PAGE), "page");

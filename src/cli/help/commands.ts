@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Argument, type Command } from "commander";
 
 import { PUBLIC_FILE, PUBLIC_FOLDER, makeFolder, writeAtomically } from "../../base/runtime/atomic-file.js";
-import { action } from "../shared/command.js";
+import { action } from "../../terminal/command.js";
 import { COMPLETIONS } from "./completion.js";
 import { manPages } from "./man-pages.js";
 

@@ -9,7 +9,7 @@ import { commandsFrom, optionsOf, wordsOf } from "./help.js";
 /** The values that a shell can offer: paths, names of contexts, listed words, or nothing. */
 type Values = "file" | "folder" | "context" | "none" | readonly string[];
 
-/** Prints the names of the contexts (src/cli/shared/contexts.ts), in all three shells. Omits other files, since bash inserts words unquoted. */
+/** Prints the names of the contexts (src/terminal/contexts.ts), in all three shells. Omits other files, since bash inserts words unquoted. */
 const LIST_CONTEXTS = `sh -c 'ls "\${SWARMKEEP_CONTEXTS:-$HOME/.swarmkeep/contexts}" 2>/dev/null' | sed -n '/^[A-Za-z0-9][A-Za-z0-9._-]*$/s/[.]json$//p'`;
 
 /** Names of operands and of options' values that are paths. */
@@ -31,13 +31,13 @@ function operandValues(operand: Argument): Values {
   return operand.argChoices ?? valuesNamed(operand.name());
 }
 
-/** Returns the values of all operands of a command, for shells that do not count them. */
+/** Returns one completion type for all of a command's operands, for shells that do not track operand positions. */
 function anyOperand(command: Command): Values {
   const all = command.registeredArguments.map(operandValues);
   return all.includes("file") ? "file" : (all.find((values) => values !== "none") ?? "none");
 }
 
-/** Returns the start of a description, which fits beside a word. */
+/** Returns the first clause of a description, short enough for a completion menu. */
 function brief(text: string): string {
   return text.split(/; |\. /)[0] ?? "";
 }

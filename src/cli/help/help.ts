@@ -6,7 +6,7 @@ import { EXAMPLES } from "./examples.js";
 /** Headings in the help of large groups, with their commands. The others follow under `OTHERS`. */
 const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   mesh: {
-    "Found a mesh:": ["init", "found", "next", "status", "deploy", "certify"],
+    "Found a mesh:": ["init", "found", "next", "status", "deploy", "certify", "update-profile"],
     "Propose to the validators:": [
       "grant",
       "cancel-grant",
@@ -18,9 +18,10 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[
       "attested-validators",
       "rekey",
       "cancel-recovery",
+      "cancel-root-replacement",
       "succeed",
     ],
-    "Act as the root CA:": ["issuer", "names", "root-crl", "recover", "migrate"],
+    "Act as the root CA:": ["root", "issuer", "names", "root-crl", "recover", "migrate"],
     "Add contracts:": ["directory", "attestation-log", "anonymous-credentials"],
   },
   validator: {
@@ -56,7 +57,7 @@ export function optionsOf(command: Command): Option[] {
   return command.options.filter(({ hidden }) => !hidden);
 }
 
-/** Returns the examples of a command; of a group, the first one of its commands. */
+/** Returns a command's examples. For a group, returns only the first example of its commands. */
 export function examplesOf(command: Command): string[] {
   if (command.parent === null) return ["swarmkeep up"];
   const start = `${wordsOf(command).join(" ")} `;

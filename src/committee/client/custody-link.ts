@@ -1,38 +1,45 @@
 /**
- * A root's or an account's key in custody. A file names the folder of the client that may use the key, the key's name there, and its
- * public key, which detects another key in its place. Custody is an optional part, so commands supply it.
+ * Link files for root keys and account keys that are held in custody. A link file records the custody client's data
+ * folder, the key's name, and its public key, so that a substituted key is detected. Custody is optional, so commands
+ * pass in the function that opens the key.
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { CurveName } from "../../base/crypto/ecdsa/types.js";
-import { JsonFields } from "../../base/encoding/json-fields.js";
+import * as v from "../../base/encoding/schema.js";
 import type { DigestKey } from "../../base/ledger/digest-signer.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { parseJsonObject } from "../../base/statements/json.js";
-import { decodeText } from "../../base/statements/text.js";
 
 const FORMAT = "swarmkeep-custody-link/1";
 
-export interface CustodyPlace {
+export interface CustodyKeyLocation {
   /** Data folder of `swarmkeep keys`, as an absolute path. */
   readonly folder: string;
   readonly key: string;
 }
 
 /** Opens a key of that curve. It stays usable until the command ends. */
-export type Custody = (place: CustodyPlace, curve: CurveName) => Promise<DigestKey>;
+export type Custody = (place: CustodyKeyLocation, curve: CurveName) => Promise<DigestKey>;
 
-/** Writes the file for a key. */
-export function linkToCustody(path: string, place: CustodyPlace, { publicKey }: DigestKey): Promise<void> {
+/** Writes the link file for a key. */
+export function linkToCustody(path: string, place: CustodyKeyLocation, { publicKey }: DigestKey): Promise<void> {
   const fields = { format: FORMAT, folder: place.folder, key: place.key, publicKey: bytesToHex(publicKey) };
   return writeAtomically(path, `${JSON.stringify(fields, undefined, 2)}\n`);
 }
 
+const TEXT = v.text("a text", (text) => text !== "" && text.length < 4_096);
+const LINK = v.object({
+  format: v.literal(FORMAT),
+  folder: TEXT,
+  key: TEXT,
+  publicKey: v.text("65 bytes in hexadecimal", /^04[0-9a-f]{128}$/),
+});
+
 /**
- * Returns the key that a file names; undefined without the file. Custody is opened for the first signature, so that commands without
- * one work while it is away.
+ * Returns the key to which a link file refers, or undefined if the file does not exist. Custody is not contacted until
+ * the first signature, so commands that sign nothing work while custodians are unreachable.
  * @throws SwarmkeepError `folder-damaged`
  */
 export async function readCustodyLink(
@@ -42,14 +49,10 @@ export async function readCustodyLink(
 ): Promise<DigestKey | undefined> {
   const content = await readIfPresent(path, 16_384);
   if (content === undefined) return undefined;
-  // Operators edit `folder` after they have moved it.
-  const object = parseJsonObject(decodeText(content), (problem) => damaged(path, problem));
-  const fields = new JsonFields(object, ({ name, wanted, line }) => damaged(path, `${line}${name} must be ${wanted}`));
-  if (fields.value("format") !== FORMAT) throw fields.invalid("format", JSON.stringify(FORMAT));
-  const textOf = (name: string): string => fields.text(name, "a text", (text) => text !== "" && text.length < 4_096);
-  const place = { folder: textOf("folder"), key: textOf("key") };
-  const isPoint = (text: string): boolean => /^04[0-9a-f]{128}$/.test(text);
-  const publicKey = hexToBytes(fields.text("publicKey", "65 bytes in hexadecimal", isPoint));
+  // Errors name the field and line, because operators edit this file by hand after moving the custody folder.
+  const link = v.readEdited(LINK, content, (problem) => damaged(path, problem));
+  const place = { folder: link.folder, key: link.key };
+  const publicKey = hexToBytes(link.publicKey);
   return {
     publicKey,
     async sign(digest) {
@@ -61,9 +64,12 @@ export async function readCustodyLink(
   };
 }
 
-/** @param expected the file that has the right public key */
-export function otherCustodyKey({ folder, key }: CustodyPlace, expected: string): SwarmkeepError {
-  return new SwarmkeepError(`the key ${key} in ${folder} is not that of ${expected}`, {
+/**
+ * Returns the error for a key in custody whose public key is not the recorded one.
+ * @param expected the file that has the right public key
+ */
+export function otherCustodyKey({ folder, key }: CustodyKeyLocation, expected: string): SwarmkeepError {
+  return new SwarmkeepError(`the key ${key} in ${folder} does not match the public key in ${expected}`, {
     kind: "usage",
     code: "custody-key-differs",
     advice: "Name the key with that public key; `swarmkeep keys show` prints it.",

@@ -1,16 +1,19 @@
 /** Funds for accounts on a development chain, from an unlocked account of its node or from a well-known one. */
 import { HDNodeWallet } from "ethers";
 
+import * as v from "../../base/encoding/schema.js";
+import { readAnswer } from "../../base/ledger/answers.js";
 import type { Endpoint } from "../../base/ledger/endpoint.js";
 import { LedgerError } from "../../base/ledger/errors.js";
 import { LOCAL_CHAIN_ID, LOCAL_MNEMONIC } from "../../base/ledger/local-node.js";
 import { pause } from "../../base/runtime/clock.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
-import { firstEndpoint, withSender } from "./ledger.js";
+import { withSender } from "./ledger.js";
+import { openCommandEndpoints } from "../../base/ledger/endpoints/group.js";
 
 /** Sends `wei` from the node's first account to each of `accounts`. @throws LedgerError `unsendable` on any other chain. */
 export async function fundFromNode(endpoint: Endpoint, accounts: readonly string[], wei: bigint): Promise<void> {
-  const unlocked = (await endpoint.send("eth_accounts").catch(() => [])) as readonly string[];
+  const unlocked = readAnswer(v.strings, await endpoint.send("eth_accounts").catch(() => []), endpoint.label);
   const from = unlocked[0];
   if (from === undefined && endpoint.chainId === LOCAL_CHAIN_ID) return fundFromMnemonic(endpoint, accounts, wei);
   if (from === undefined) {
@@ -26,17 +29,20 @@ export async function fundFromNode(endpoint: Endpoint, accounts: readonly string
   }
 }
 
-/** geth has no unlocked accounts, except in its development mode. */
+/** Pays from the well-known development mnemonic, because geth has unlocked accounts only in its development mode. */
 async function fundFromMnemonic(endpoint: Endpoint, accounts: readonly string[], value: bigint): Promise<void> {
   await withSender(endpoint, HDNodeWallet.fromPhrase(LOCAL_MNEMONIC), (sender) =>
     Promise.all(accounts.map((to) => sender.send({ to, data: "0x", value, action: `fund ${to}` }))),
   );
 }
 
-/** Sends an ether to an account without funds if the mesh is on a chain of this machine. @returns whether it has funds there */
+/**
+ * Sends one ether to an empty account if the mesh runs on a local development chain.
+ * @returns whether the account is now funded on such a chain
+ */
 export async function fundLocally({ rpc, chainId }: MeshFile, account: string): Promise<boolean> {
   if (chainId !== LOCAL_CHAIN_ID) return false;
-  const endpoint = await firstEndpoint(rpc, chainId);
+  const endpoint = openCommandEndpoints({ rpc, chainId });
   try {
     if (BigInt(String(await endpoint.send("eth_getBalance", [account, "latest"]))) === 0n) {
       await fundFromNode(endpoint, [account], 10n ** 18n);

@@ -2,6 +2,7 @@
 import { Wallet, toBeHex } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
+import * as v from "../../base/encoding/schema.js";
 import type { Account } from "../../base/ledger/account.js";
 import { expectAnchor } from "../../base/ledger/anchor-check.js";
 import {
@@ -11,8 +12,8 @@ import {
   type MeshContracts,
   contractsAt,
 } from "../../base/ledger/contracts.js";
-import { Endpoint } from "../../base/ledger/endpoint.js";
-import { LedgerError, isPassing } from "../../base/ledger/errors.js";
+import type { Endpoint } from "../../base/ledger/endpoint.js";
+import { LedgerError } from "../../base/ledger/errors.js";
 import { falseNaming } from "../../base/ledger/false-naming.js";
 import { newestState, storedAddresses } from "../../base/ledger/moves/stored-state.js";
 import { checkSuccessor } from "../../base/ledger/moves/successor-check.js";
@@ -26,6 +27,7 @@ import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
 import { expectNotPruned } from "../../base/ledger/node-history.js";
+import { openCommandEndpoints } from "../../base/ledger/endpoints/group.js";
 
 export interface MeshLedger {
   readonly mesh: MeshFile;
@@ -33,13 +35,13 @@ export interface MeshLedger {
   /** Current contracts of the mesh. */
   readonly addresses: MeshAddresses;
   readonly contracts: MeshContracts;
-  /** All contracts that it has had, and a named successor. */
+  /** Every set of contracts that the mesh has used, and the successor if one has been named. */
   readonly places: Places;
   /** Returns the release of the current contracts. */
   release(): Promise<Release>;
   /**
-   * Returns the EIP-712 domain separator of the mesh's first contract, for statements that devices, members and
-   * registrars verify.
+   * Returns the EIP-712 domain separator of a contract at its original address, which stays the same after a move. It
+   * is used for statements that devices, members and registrars verify.
    */
   separator(contract: ContractName): Uint8Array;
   /** Returns the EIP-712 domain separator of the current contract, for statements that only this contract accepts. */
@@ -48,13 +50,12 @@ export interface MeshLedger {
 }
 
 /**
- * Opens the first endpoint that responds. If none is a local node, all responding endpoints must return the same
- * contracts; later reads trust the first one.
- * @throws LedgerError `wrong-chain`, `no-mesh`, `endpoints-disagree` and those of the connection; SwarmkeepError
+ * Opens the endpoints of the mesh file, of which a quorum has to agree on each result.
+ * @throws LedgerError `wrong-chain`, `no-mesh`, `endpoints-disagree` and connection errors; SwarmkeepError
  * `wrong-mesh`
  */
 export async function openMeshLedger(mesh: MeshFile): Promise<MeshLedger> {
-  const endpoint = await firstEndpoint(mesh.rpc, mesh.chainId);
+  const endpoint = openCommandEndpoints(mesh);
   try {
     await expectAnchor(endpoint, mesh.anchor, mesh.deployedBlock);
     const places = await placesOf(mesh.anchor, endpoint.provider, mesh);
@@ -70,7 +71,6 @@ export async function openMeshLedger(mesh: MeshFile): Promise<MeshLedger> {
         details: { anchor: mesh.anchor, found, expected },
       });
     }
-    if (!mesh.ownNode) await expectAgreement(mesh, endpoint, places);
     const { chainId, meshId } = mesh;
     const separatorOf = (address: string): Uint8Array =>
       domainSeparator({ chainId, meshId, verifyingContract: fromHex0x(address) });
@@ -100,7 +100,10 @@ export function acceptingAddress(
   return name === "attestations" ? attestationLogOf(mesh) : addresses[name];
 }
 
-/** @throws SwarmkeepError `no-attestation-log` */
+/**
+ * Returns the address of the mesh's attestation log contract.
+ * @throws SwarmkeepError `no-attestation-log`
+ */
 export function attestationLogOf({ attestationLog }: MeshFile): string {
   if (attestationLog !== undefined) return attestationLog;
   throw new SwarmkeepError("the mesh file names no log of attestation records", {
@@ -124,10 +127,10 @@ export async function withLedger<T>(mesh: MeshFile, work: (ledger: MeshLedger) =
  * Returns the same mesh with its previous contracts, where a validator's stake and rewards stay until it withdraws
  * them. @throws SwarmkeepError `never-moved`
  */
-export function formerPlace(ledger: MeshLedger): MeshLedger {
+export function formerLedger(ledger: MeshLedger): MeshLedger {
   const former = ledger.places.all.at(-2);
   if (former === undefined) {
-    throw new SwarmkeepError("the mesh still has its first contracts", {
+    throw new SwarmkeepError("the mesh has never moved, so it has no former contracts", {
       kind: "usage",
       code: "never-moved",
       advice: "Omit --former.",
@@ -141,7 +144,7 @@ export function formerPlace(ledger: MeshLedger): MeshLedger {
  * Returns the same mesh with the contracts of a move that was given up, where validators may have a stake.
  * @throws SwarmkeepError `not-abandoned`; LedgerError `no-mesh`
  */
-export async function abandonedPlace(ledger: MeshLedger, anchor: string): Promise<MeshLedger> {
+export async function abandonedLedger(ledger: MeshLedger, anchor: string): Promise<MeshLedger> {
   const { mesh, places } = ledger;
   const { provider } = ledger.endpoint;
   const addresses = await storedAddresses(newestState(provider), anchor);
@@ -161,11 +164,11 @@ export async function abandonedPlace(ledger: MeshLedger, anchor: string): Promis
   const at = { provider, chainId: mesh.chainId, meshId: toHex0x(mesh.meshId) };
   for (const former of isInUse ? [] : places.all) {
     const { kind } = await checkSuccessor(at, former.addresses.anchor, addresses);
-    // An exit and a withdrawal pay nothing, so known code is enough.
+    // Exiting and withdrawing send no funds to these contracts, so it is enough that their bytecode is recognised.
     if (kind === "genuine" || kind === "unproven")
       return { ...ledger, addresses, contracts: contractsAt(addresses, provider) };
   }
-  throw new SwarmkeepError(`${anchor} is not the trust anchor of a move that this mesh has given up`, {
+  throw new SwarmkeepError(`${anchor} is not the trust anchor of a move that this mesh has abandoned`, {
     kind: "usage",
     code: "not-abandoned",
     advice: "Give `nextAnchor` of that move's proposal.",
@@ -174,8 +177,9 @@ export async function abandonedPlace(ledger: MeshLedger, anchor: string): Promis
 }
 
 /**
- * Refuses to deploy a companion while an anchor before release 4 names a false successor, which its constructor would
- * follow. @throws SwarmkeepError `false-successor`
+ * Refuses to deploy an add-on (companion) contract while an anchor older than release 4 names an invalid successor. The
+ * new contract's constructor would follow that successor.
+ * @throws SwarmkeepError `false-successor`
  */
 export async function expectNoFalseSuccessor(ledger: MeshLedger): Promise<void> {
   const { anchor, obstacle } = ledger.places.next ?? {};
@@ -183,19 +187,22 @@ export async function expectNoFalseSuccessor(ledger: MeshLedger): Promise<void> 
   throw new SwarmkeepError(`a new contract could follow the named successor ${anchor}, but ${obstacle.reason}`, {
     kind: "refused",
     code: "false-successor",
-    advice: "Withdraw the naming with `swarmkeep mesh migrate --abandon` first.",
+    advice: "Withdraw the designation of that successor with `swarmkeep mesh migrate --abandon` first.",
     details: { anchor },
   });
 }
 
-/** Returns the lines that tell an operator who replaces the group keys about a naming that outlasts them. */
+/** Returns warning lines if an invalid successor is named, since replacing the group keys does not undo the naming. */
 export async function namingNotes({ places, endpoint }: MeshLedger): Promise<string[]> {
   const found = await falseNaming(places, endpoint.provider);
   return found === undefined ? [] : [`Warning: ${found.message}.`, found.advice];
 }
 
-/** Refuses to write records that a running move may no longer copy. @throws SwarmkeepError `mesh-moving` */
-export function expectSettled({ places }: Pick<MeshLedger, "places">): void {
+/**
+ * Refuses ledger writes during a move, because new records might not be copied to the successor.
+ * @throws SwarmkeepError `mesh-moving`
+ */
+export function assertNotMoving({ places }: Pick<MeshLedger, "places">): void {
   if (places.next?.isUnderWay !== true) return;
   const { anchor } = places.next;
   throw new SwarmkeepError(`the mesh is moving to other contracts, with the trust anchor ${anchor}`, {
@@ -208,13 +215,19 @@ export function expectSettled({ places }: Pick<MeshLedger, "places">): void {
 }
 
 /**
- * @param action completes "contracts cannot"
- * @param meanwhile a sentence with what these contracts offer instead
+ * Checks that the mesh's contract release supports the feature `needed`.
+ * @param action completes "contracts cannot" in the error message
+ * @param meanwhile a sentence that describes the alternative on older contracts
  * @throws SwarmkeepError `contracts-too-old`
  */
-export async function expectRemedies(ledger: MeshLedger, action: string, meanwhile: string): Promise<void> {
+export async function expectRemedies(
+  ledger: MeshLedger,
+  action: string,
+  meanwhile: string,
+  needed: "hasRemedies" | "changesRoot" = "hasRemedies",
+): Promise<void> {
   const release = await ledger.release();
-  if (RELEASES[release].hasRemedies) return;
+  if (RELEASES[release][needed]) return;
   throw new SwarmkeepError(`the mesh has contracts of release ${release}, which cannot ${action}`, {
     kind: "refused",
     code: "contracts-too-old",
@@ -223,49 +236,13 @@ export async function expectRemedies(ledger: MeshLedger, action: string, meanwhi
   });
 }
 
-/** Compares all endpoints that respond. */
-async function expectAgreement(mesh: MeshFile, first: Endpoint, places: Places): Promise<void> {
-  await Promise.all(
-    mesh.rpc.map(async (url) => {
-      const other = new Endpoint({ url, chainId: mesh.chainId });
-      try {
-        const found = await placesOf(mesh.anchor, other.provider, mesh);
-        if (JSON.stringify(found.all) === JSON.stringify(places.all)) return;
-        const message = `the endpoints ${first.label} and ${other.label} return different contracts for the anchor ${mesh.anchor}`;
-        throw new LedgerError("endpoints-disagree", message, { endpoints: [first.label, other.label] });
-      } catch (error) {
-        if (!isPassing(error) || (error as LedgerError).code === "endpoints-disagree") throw error;
-      } finally {
-        other.close();
-      }
-    }),
-  );
-}
-
-/** Returns the first endpoint that serves the chain; fails with the last one's error if none does. */
-export async function firstEndpoint(urls: readonly string[], chainId: bigint): Promise<Endpoint> {
-  let last: unknown = new LedgerError("refused", "no ledger endpoint was given");
-  for (const url of urls) {
-    const endpoint = new Endpoint({ url, chainId });
-    try {
-      await endpoint.send("eth_blockNumber");
-      return endpoint;
-    } catch (error) {
-      endpoint.close();
-      if (!isPassing(error)) throw error;
-      last = error;
-    }
-  }
-  throw last;
-}
-
-/** An account that several processes use, with the folder of the lock by which they take turns. */
+/** An account that several processes use. `turns` is the folder of the lock that serialises their transactions. */
 export interface SharedAccount {
   readonly wallet: Account;
   readonly turns: string;
 }
 
-/** Runs `work` with a sender for one account, which a string gives by its private key, and closes it afterwards. */
+/** Runs `work` with a transaction sender, and closes the sender afterwards. A string `account` is a private key. */
 export async function withSender<T>(
   endpoint: Endpoint,
   account: string | Account | SharedAccount,
@@ -284,14 +261,21 @@ export async function withSender<T>(
   }
 }
 
-/** States of a validator in the order of the registry's numbers. */
+/** Validator states, indexed by their enum value in the registry contract. */
 export const VALIDATOR_STATES = ["none", "admitted", "active", "exiting", "exited"] as const;
 
 /** Returns the time of the newest block, or of the given one, in seconds since 1970. */
 export async function blockTime(endpoint: Endpoint, block: number | "latest" = "latest"): Promise<number> {
   const tag = block === "latest" ? block : hexNumber(block);
-  const answer = (await endpoint.send("eth_getBlockByNumber", [tag, false])) as { timestamp?: unknown } | null;
-  if (typeof answer?.timestamp === "string") return Number(answer.timestamp);
+  const { timestamp } = v.fieldsOf(await endpoint.send("eth_getBlockByNumber", [tag, false]));
+  if (typeof timestamp === "string") return Number(timestamp);
   if (block !== "latest") await expectNotPruned(endpoint, block, "it returns no such block");
   throw new LedgerError("bad-answer", `${endpoint.label} returned no block ${block}`);
+}
+
+/** Returns how often the root key was replaced. */
+export async function rootNumber(ledger: MeshLedger): Promise<number> {
+  return RELEASES[await ledger.release()].changesRoot
+    ? Number((await ledger.contracts.anchor.currentRoot()).number)
+    : 0;
 }

@@ -3,28 +3,29 @@ import { ZeroAddress } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import type { MeshLedger } from "./ledger.js";
-import { readMeshState } from "./mesh/mesh-state.js";
+import { readMeshState } from "./mesh-state.js";
 
 export interface Offer {
   readonly tlsPin: Uint8Array;
   readonly endpoint: string;
-  /** Who runs it: the operator of a validator, and the registrar of a gateway's fleet. */
+  /** The party that runs the machine: a validator's operator, or the registrar of a gateway's fleet. */
   readonly operator: string;
-  /** In wei; only of validators. */
+  /** Stake in wei. Set only for validators. */
   readonly stake?: bigint;
-  /** Only of gateways. */
+  /** Device index. Set only for gateways. */
   readonly device?: bigint;
 }
 
 /**
- * Returns each machine once.
- * @param fleetId only gateways of this fleet; of all fleets if not given
+ * Returns the offers of validators and gateways, one for each TLS pin.
+ * @param fleetId restricts gateways to this fleet; by default all fleets are included
  */
 export async function readOffers(ledger: MeshLedger, fleetId?: number): Promise<readonly Offer[]> {
   const offers = new Map<string, Offer>();
   for (const offer of [...(await validatorOffers(ledger)), ...(await gatewayOffers(ledger, fleetId))]) {
     const pin = toHex0x(offer.tlsPin);
-    // A registrar can offer any pin. Outside its own fleet, that must not change the offer of the pin's owner.
+    // A registrar can list any pin, even another party's. So a gateway's offer overrides an earlier one with the same
+    // pin only if the caller has asked for that gateway's fleet.
     if (fleetId !== undefined || !offers.has(pin)) offers.set(pin, { ...offers.get(pin), ...offer });
   }
   return [...offers.values()];

@@ -1,14 +1,15 @@
-/** File with the token that contains a key, and the key's name, which detects another key in its place. */
-import { JsonFields } from "../../base/encoding/json-fields.js";
+/**
+ * The file that records which PKCS#11 token holds a key. It also stores the key's identity, so that a substituted key
+ * is detected.
+ */
+import * as v from "../../base/encoding/schema.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import type { TokenPlace } from "../../base/runtime/pkcs11.js";
-import { parseJsonObject } from "../../base/statements/json.js";
-import { decodeText } from "../../base/statements/text.js";
+import type { TokenKeyLocation } from "../../base/runtime/pkcs11.js";
 
 const FORMAT = "swarmkeep-token/1";
 
 export interface TokenFile {
-  readonly place: TokenPlace;
+  readonly place: TokenKeyLocation;
   /** Name of the key: an address, or a hash derived from it. */
   readonly name: string;
 }
@@ -17,17 +18,20 @@ export function formatTokenFile({ place, name }: TokenFile): string {
   return `${JSON.stringify({ format: FORMAT, ...place, name }, undefined, 2)}\n`;
 }
 
-/** @throws SwarmkeepError `folder-damaged`, naming the path */
+const TEXT = v.text("a text", (text) => text !== "" && text.length < 4_096);
+const TOKEN = v.object({ format: v.literal(FORMAT), module: TEXT, token: TEXT, key: TEXT, name: TEXT });
+
+/**
+ * Parses the file's content.
+ * @throws SwarmkeepError `folder-damaged`, naming the path
+ */
 export function parseTokenFile(content: Uint8Array, path: string): TokenFile {
-  // Operators edit `module` after the vendor's library has moved.
-  const object = parseJsonObject(decodeText(content), (problem) => damaged(path, problem));
-  const fields = new JsonFields(object, ({ name, wanted, line }) => damaged(path, `${line}${name} must be ${wanted}`));
-  const textOf = (name: string): string => fields.text(name, "a text", (text) => text !== "" && text.length < 4_096);
-  if (fields.value("format") !== FORMAT) throw fields.invalid("format", JSON.stringify(FORMAT));
-  return { place: { module: textOf("module"), token: textOf("token"), key: textOf("key") }, name: textOf("name") };
+  // Errors name the field and line, because operators edit `module` by hand when the vendor's library moves.
+  const { module, token, key, name } = v.readEdited(TOKEN, content, (problem) => damaged(path, problem));
+  return { place: { module, token, key }, name };
 }
 
-function damaged(path: string, problem: string): SwarmkeepError {
+export function damaged(path: string, problem: string): SwarmkeepError {
   return new SwarmkeepError(`${path} cannot be read: ${problem}`, {
     kind: "environment",
     code: "folder-damaged",

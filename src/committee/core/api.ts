@@ -1,6 +1,6 @@
 /**
- * Paths and bodies of the committee's routes (docs/protocol.md, section 9): deterministic CBOR with strict decoders.
- * Messages between members are in `member-messages.ts`.
+ * Paths and bodies of the committee's routes (docs/protocol/http.md, section 9): deterministic CBOR with strict
+ * decoders. Messages between members are in `member-messages.ts`.
  */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, entry, list, map, text, tuple, uint, uint64 } from "../../base/encoding/reader.js";
@@ -8,24 +8,24 @@ import { malformed } from "../../base/encoding/refusal.js";
 import { type ContractStatement, STATEMENTS, isApprovable } from "../../base/statements/eip712.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 
-/** Paths of the committee's routes. Each other part has its own in `core/paths.ts`. */
+/** Paths of the committee's routes. Other components, such as the CA, list theirs in their own `core/paths.ts`. */
 export const PATH = {
   status: "/v1/status",
   statement: "/v1/statement",
   frostSign: "/v1/frost/sign",
-  /** Between members (`member-messages.ts`). */
+  /** Member-to-member routes; see `member-messages.ts`. */
   vote: "/v1/vote",
   votes: "/v1/votes",
   frostCommit: "/v1/frost/commit",
-  /** `frost-batch.ts`. */
+  /** One-round FROST; see `frost-batch.ts`. */
   frostBatch: "/v1/frost/batch",
-  /** `repair.ts`. */
+  /** Share repair; see `repair.ts`. */
   repairCommit: "/v1/repair/commit",
   repairPart: "/v1/repair/part",
   repairSum: "/v1/repair/sum",
-  /** `instance-lease.ts`. */
+  /** Claims or queries an instance lease; see `instance-lease.ts`. */
   instanceLease: "/v1/presence",
-  /** Of candidates (`probe.ts`). */
+  /** Routes on which candidates answer probes; see `probe.ts`. */
   probeEcho: "/v1/probe/echo",
   probeWork: "/v1/probe/work",
 } as const;
@@ -35,16 +35,16 @@ const seat = uint(MAXIMUM_COMMITTEE);
 
 /** State of a validator and of its view of the ledger. */
 export interface Status {
-  /** Its clock, seconds since 1970. */
+  /** The validator's clock, in seconds since 1970. */
   readonly time: number;
   readonly finalisedBlock: number;
-  /** Time of that block. */
+  /** Timestamp of `finalisedBlock`. */
   readonly blockTime: number;
   readonly certificatePeriodSeconds: number;
-  /** 0 before the first. */
+  /** Generation of the group keys; 0 until the first keys exist. */
   readonly generation: number;
   readonly epoch: number;
-  /** 0 if it has none. */
+  /** The validator's seat; 0 if it is not a member. */
   readonly seat: number;
   /** Number of the newest head, 0 before the first. */
   readonly headNumber: number;
@@ -61,7 +61,7 @@ const STATUS_FIELDS = [
   "headNumber",
 ] as const;
 
-const readStatus = tuple<Status>({
+export const readStatus = tuple<Status>({
   time: uint(),
   finalisedBlock: uint(),
   blockTime: uint(),
@@ -72,11 +72,15 @@ const readStatus = tuple<Status>({
   headNumber: uint(),
 });
 
-export function encodeStatus(status: Status): Uint8Array {
-  return encodeCbor(STATUS_FIELDS.map((name) => status[name]));
+export function statusItems(status: Status): number[] {
+  return STATUS_FIELDS.map((name) => status[name]);
 }
 
-/** @throws Refusal `malformed`, like every decoder here */
+export function encodeStatus(status: Status): Uint8Array {
+  return encodeCbor(statusItems(status));
+}
+
+/** Decodes a CBOR-encoded `Status`. @throws Refusal `malformed`, like every decoder here */
 export function decodeStatus(encoded: Uint8Array): Status {
   return readStatus(decodeCbor(encoded, "status", SMALL), "status");
 }
@@ -148,7 +152,7 @@ export interface ShareAnswer {
   readonly seat: number;
   /** 32 bytes. */
   readonly share: Uint8Array;
-  /** As in `PartialAnswer`, over the share. */
+  /** The member's TLS-key signature over the share; see `PartialAnswer.evidence`. */
   readonly evidence: Uint8Array;
 }
 

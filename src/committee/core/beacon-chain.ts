@@ -1,7 +1,7 @@
 /**
- * Verifies the chain of beacons without the ledger (docs/protocol.md, section 13.2). Each beacon is the hash of the
- * unique signature by the swarm's key over the previous beacon and a block, so a valid chain is the only possible one
- * for these blocks.
+ * Verifies the chain of beacons without the ledger (docs/protocol/committee.md, section 13.2). Each beacon is the hash
+ * of the unique signature by the swarm's key over the previous beacon and a block, so a valid chain is the only
+ * possible one for these blocks.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -10,28 +10,27 @@ import type { Bls } from "../../base/crypto/bls.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { g2ForLedger } from "../../base/crypto/points.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
-import { JsonFields } from "../../base/encoding/json-fields.js";
+import * as v from "../../base/encoding/schema.js";
 import { domainSeparator, statementDigest } from "../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import { parseJsonObject } from "../../base/statements/json.js";
 
 /** One beacon, with the signed fields. */
 export interface BeaconLink {
-  /** Epoch of the committee that it selects. */
+  /** The epoch whose committee this beacon selects. */
   readonly epoch: bigint;
   /** The previous beacon; the mesh id for the first. 32 bytes. */
   readonly previous: Uint8Array;
-  /** Block of the freeze. */
+  /** The block in which the candidates' weights were frozen for the draw. */
   readonly blockNumber: bigint;
-  /** Of that block, 32 bytes. */
+  /** The PREVRANDAO value of block `blockNumber`, 32 bytes. */
   readonly prevrandao: Uint8Array;
-  /** The swarm's signature, 96 bytes. */
+  /** The committee's signature, 96 bytes. */
   readonly signature: Uint8Array;
   /** keccak256 of the signature in EIP-2537 encoding. */
   readonly value: Uint8Array;
   /**
-   * Address of the Rotation contract that accepted it, 20 bytes; by default that of the chain. It changes when a mesh
-   * moves.
+   * Address of the Rotation contract that accepted this beacon, 20 bytes. Defaults to `BeaconChain.rotation`. The
+   * address changes when a mesh moves.
    */
   readonly rotation?: Uint8Array | undefined;
 }
@@ -48,7 +47,7 @@ export interface BeaconChain {
   readonly meshId: Uint8Array;
   /** Address of the Rotation contract, 20 bytes. */
   readonly rotation: Uint8Array;
-  /** Ascending. */
+  /** The group keys, in ascending order of epoch. */
   readonly keys: readonly KeyPeriod[];
   readonly links: readonly BeaconLink[];
 }
@@ -56,7 +55,10 @@ export interface BeaconChain {
 /** Enough for eleven years with an epoch of one hour. */
 const MAXIMUM_LINKS = 100_000;
 
-/** @throws SwarmkeepError `beacon-broken`, naming the epoch and the error */
+/**
+ * Verifies each beacon's signature, and its link to the previous beacon.
+ * @throws SwarmkeepError `beacon-broken`, naming the epoch and the error
+ */
 export function verifyBeaconChain(chain: BeaconChain, bls: Pick<Bls, "verify">): void {
   const { chainId, meshId, rotation, keys, links } = chain;
   let at: Uint8Array | undefined;
@@ -65,7 +67,7 @@ export function verifyBeaconChain(chain: BeaconChain, bls: Pick<Bls, "verify">):
   for (const link of links) {
     const { epoch, blockNumber, prevrandao, signature, value, rotation: verifyingContract = rotation } = link;
     if (at === undefined || !equalBytes(at, verifyingContract)) {
-      // The chain of each contract begins with the mesh id.
+      // Each Rotation contract starts a new beacon chain, seeded with the mesh id.
       [at, previous] = [verifyingContract, meshId];
       separator = domainSeparator({ chainId, meshId, verifyingContract });
     }
@@ -137,40 +139,41 @@ export function formatBeaconChain({ chainId, meshId, rotation, keys, links }: Be
   return `${JSON.stringify(value, undefined, 2)}\n`;
 }
 
-/** @throws SwarmkeepError `beacon-file-damaged`, naming the field */
-export function parseBeaconChain(text: string): BeaconChain {
-  const file = new JsonFields(parseJsonObject(text, damaged), ({ name, wanted }) =>
-    damaged(`its field ${name} must be ${wanted}`),
-  );
-  file.oneOf("format", [1]);
-  return {
-    chainId: integer(file, "chainId"),
-    meshId: bytes(file, "meshId", 32),
-    rotation: bytes(file, "rotation", 20),
-    keys: file.objects("keys", MAXIMUM_LINKS).map((key) => ({
-      fromEpoch: integer(key, "fromEpoch"),
-      blsKey: bytes(key, "blsKey", 48),
-    })),
-    links: file.objects("beacons", MAXIMUM_LINKS).map((link) => ({
-      epoch: integer(link, "epoch"),
-      previous: bytes(link, "previous", 32),
-      blockNumber: integer(link, "blockNumber"),
-      prevrandao: bytes(link, "prevrandao", 32),
-      signature: bytes(link, "signature", 96),
-      value: bytes(link, "value", 32),
-      ...(link.value("rotation") === undefined ? {} : { rotation: bytes(link, "rotation", 20) }),
-    })),
-  };
-}
+const UINT64 = v.pipe(
+  v.text("an integer of 64 bits in decimal text", (text) => /^[0-9]{1,20}$/.test(text) && BigInt(text) < 1n << 64n),
+  v.transform((text) => BigInt(text)),
+);
 
-function integer(fields: JsonFields, name: string): bigint {
-  const fits = (text: string): boolean => /^[0-9]{1,20}$/.test(text) && BigInt(text) < 1n << 64n;
-  return BigInt(fields.text(name, "an integer of 64 bits in decimal text", fits));
-}
-
-function bytes(fields: JsonFields, name: string, length: number): Uint8Array {
+function bytes(length: number): v.Schema<Uint8Array> {
   const wanted = `0x and ${2 * length} hexadecimal digits in lower case`;
-  return fromHex0x(fields.text(name, wanted, new RegExp(`^0x[0-9a-f]{${2 * length}}$`)));
+  return v.pipe(v.text(wanted, new RegExp(`^0x[0-9a-f]{${2 * length}}$`)), v.transform(fromHex0x));
+}
+
+const LINK = v.object({
+  epoch: UINT64,
+  previous: bytes(32),
+  blockNumber: UINT64,
+  prevrandao: bytes(32),
+  signature: bytes(96),
+  value: bytes(32),
+  rotation: v.optional(bytes(20)),
+});
+const CHAIN = v.object({
+  format: v.literal(1),
+  chainId: UINT64,
+  meshId: bytes(32),
+  rotation: bytes(20),
+  keys: v.list(v.object({ fromEpoch: UINT64, blsKey: bytes(48) }), MAXIMUM_LINKS),
+  beacons: v.list(LINK, MAXIMUM_LINKS),
+});
+
+/**
+ * Parses a file that `formatBeaconChain` has written.
+ * @throws SwarmkeepError `beacon-file-damaged`, naming the field
+ */
+export function parseBeaconChain(text: string): BeaconChain {
+  const { chainId, meshId, rotation, keys, beacons } = v.readEdited(CHAIN, text, damaged);
+  return { chainId, meshId, rotation, keys, links: beacons };
 }
 
 function damaged(problem: string, cause?: unknown): SwarmkeepError {

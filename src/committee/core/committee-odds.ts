@@ -1,6 +1,6 @@
 /**
- * Seats of an attacker with a share of the weight in a drawn committee: exact probabilities of f + 1 seats, which can
- * halt the mesh, and of t seats, which control it (docs/threat-model.md).
+ * The seats that an attacker with a fraction of the total weight wins in a draw: exact probabilities of f + 1 seats,
+ * which can halt the mesh, and of t seats, which control it (docs/threat-model.md).
  *
  * - `open`: any account may stake under several identities, so many candidates share the weight and a seat is one draw
  *   with probability p: binomial. This is the limit of the hypergeometric distribution for a large swarm.
@@ -41,14 +41,16 @@ export type Admission = { readonly mode: "open" } | { readonly mode: "permission
 
 /** Probabilities in one epoch. */
 export interface CommitteeOdds {
-  /** Of f + 1 seats or more: the others are fewer than t, so the attacker can prevent all signatures. */
+  /** Probability that the attacker wins at least f + 1 seats. Fewer than t remain, so it can prevent all signatures. */
   readonly halt: number;
-  /** Of t seats or more: the attacker signs alone. */
+  /** Probability that the attacker wins at least t seats, and can sign alone. */
   readonly capture: number;
 }
 
 /**
- * @param share of the attacker in the weight, 0 to 1. In permissioned mode it is rounded to whole candidates
+ * Returns the probabilities that an attacker halts or captures one committee of n seats.
+ * @param share the attacker's fraction of the total weight, 0 to 1. In permissioned mode it is rounded to whole
+ *   candidates
  * @throws RangeError for an invalid share, number of candidates or committee size
  */
 export function committeeOdds(n: number, share: number, admission: Admission): CommitteeOdds {

@@ -1,6 +1,6 @@
 /**
  * Explains why a candidate was or was not drawn into a committee: replays a draw from the ledger's data, in numbers and
- * as text (docs/protocol.md, section 13.4).
+ * as text (docs/protocol/committee.md, section 13.4).
  */
 import { CLASSES } from "../../base/statements/classes.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -9,10 +9,10 @@ import { WEIGHT } from "../../base/statements/sortition.js";
 import { type DrawStep, permutation } from "./sortition.js";
 import { type Weight, type WeightInputs, candidateWeight } from "../../base/statements/weight.js";
 
-/** A candidate at the last computation of its weight before the freeze. */
+/** A candidate's state when its weight was last computed before the weights were frozen for the draw. */
 export interface DrawCandidate {
   readonly account: string;
-  /** Inputs of its weight; undefined if it never had one. */
+  /** Inputs of the candidate's weight; undefined if no weight was ever computed. */
   readonly weighedBy: WeightInputs | undefined;
   /** Why its weight is zero: not active, jailed, too little stake. */
   readonly barred: string | undefined;
@@ -23,9 +23,9 @@ export interface DrawInputs {
   /** 32 bytes. */
   readonly beacon: Uint8Array;
   readonly seats: number;
-  /** By rank, as frozen. */
+  /** The frozen weights, indexed by the candidate's number in the registry (its rank). */
   readonly weights: readonly number[];
-  /** By rank. */
+  /** The candidates, indexed like `weights`. */
   readonly candidates: readonly DrawCandidate[];
   /** Accounts that took office; undefined until then. */
   readonly committee: readonly string[] | undefined;

@@ -1,13 +1,17 @@
-/** Seats for candidates that another part excludes, such as those without a required attestation (docs/protocol.md, section 22.8). */
+/**
+ * Rules for candidates that another module declares ineligible, for example because a required attestation is missing
+ * (docs/protocol/attestation.md, section 22.8).
+ */
 import { quorumOf } from "../../base/statements/quorum.js";
 
-/** Returns whether all parts let a candidate take a seat. */
+/** Returns whether every module of the daemon allows a candidate to take a seat. */
 export type IsEligible = (account: string) => boolean;
 
 /**
- * Whether this validator takes a step in a handover. It declines a seat unless it is eligible. It neither deals to a committee
- * nor activates it if more than f members accepted one without being eligible: with f dishonest members they would have the keys.
- * @param next seats of the next committee, and the accounts in those that are taken
+ * Returns whether this validator may perform a handover step. It declines a seat if it is ineligible itself. It neither
+ * deals to nor activates a committee with more than f ineligible members, because these and f dishonest members
+ * together would control the keys.
+ * @param next the next committee's seat count and seated accounts
  */
 export function mayTakeStep(
   step: string,

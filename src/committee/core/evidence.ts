@@ -1,6 +1,6 @@
 /**
  * Evidence: every part of a swarm signature is sent with a signature over it by the sender's TLS key, which identifies
- * the sender of an invalid or contradicting part (docs/protocol.md, section 2.1).
+ * the sender of an invalid or contradicting part (docs/protocol/statements.md, section 2.1).
  */
 import { p256 } from "@noble/curves/nist.js";
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -55,7 +55,10 @@ export function evidenceDigest(separator: Uint8Array, digest: Uint8Array, part: 
 /** Bytes of the SubjectPublicKeyInfo of a P-256 key; the last 64 are the point's coordinates (RFC 5480). */
 const SPKI_LENGTH = 91;
 
-/** @param spki of the sender's TLS key, DER, whose hash is the registered pin */
+/**
+ * Verifies the signature that a member has made over its part with its TLS key.
+ * @param spki of the sender's TLS key, DER, whose hash is the registered pin
+ */
 export function verifyEvidence(
   spki: Uint8Array,
   message: Uint8Array,

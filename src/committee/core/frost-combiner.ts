@@ -1,7 +1,8 @@
 /**
  * The combiner of FROST (RFC 9591): two rounds with t members, repeated if necessary. A member that sends invalid
  * commitments, does not respond in the second round or sends an invalid share is identified and excluded, and the
- * others continue within the same request, so that up to f of them only cost rounds (docs/protocol.md, section 7).
+ * others continue within the same request, so that up to f of them only cost rounds (docs/protocol/certificates.md,
+ * section 7).
  *
  * It does no input or output, and can be used by any combiner: a device for its own certificate, or a validator for a
  * list, for its own certificate, or for an EST client. Several messages can be signed together; each has a separate
@@ -44,11 +45,14 @@ export interface FrostRounds<Member extends { readonly seat: number }, Part> {
 export interface FrostSignatures<Member, Part> {
   /** 64 bytes each, in the order of the messages, verified under the group key. */
   readonly signatures: readonly Uint8Array[];
-  /** Of the members that signed. */
+  /** The round-one responses of the members that signed. */
   readonly parts: Gathered<Member, Part>["parts"];
 }
 
-/** @throws GatherError once too few members are left, with the failures of the others; the signal's reason */
+/**
+ * Runs both FROST rounds until all messages are signed.
+ * @throws GatherError once too few members are left, with the failures of the others; the signal's reason
+ */
 export async function combineFrost<Member extends { readonly seat: number }, Part>(
   rounds: FrostRounds<Member, Part>,
 ): Promise<FrostSignatures<Member, Part>> {

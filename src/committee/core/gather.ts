@@ -4,7 +4,7 @@
  * or output: `ask` contacts a member and verifies its response.
  */
 export interface GatherOptions<Member, Part> {
-  /** Members in the order of requests. */
+  /** The members, in the order in which they are contacted. */
   readonly members: readonly Member[];
   /** Number of valid parts required. */
   readonly needed: number;
@@ -71,8 +71,8 @@ const DEFAULT_SPARE = 1;
 const DEFAULT_PATIENCE_MILLISECONDS = 1_500;
 
 /**
- * Once too few members are left, no more are contacted, and pending requests have another `patienceMilliseconds`: an
- * error is reliable only if more than f members report it, which needs more than the first refusal.
+ * Collects `needed` valid parts. Once success is impossible, no further members are contacted, but pending requests get
+ * another `patienceMilliseconds`: callers can trust an error only if more than f members report it.
  * @throws GatherError, or the abort reason of `signal`
  */
 export function gather<Member, Part>(options: GatherOptions<Member, Part>): Promise<Gathered<Member, Part>> {
@@ -94,7 +94,7 @@ export function gather<Member, Part>(options: GatherOptions<Member, Part>): Prom
       settled = true;
       for (const timer of timers) clearTimeout(timer);
       signal?.removeEventListener("abort", onAbort);
-      // Creating the error for cancelled requests is slow, and usually none is left to cancel.
+      // Abort only if requests are pending, because creating the abort error is slow.
       if (asked > 0) stop.abort();
       act();
     };

@@ -1,8 +1,8 @@
 /**
- * Instance leases (docs/protocol.md, section 9.1), by which a validator detects that another process signs for it, from
- * a copy of its data folder, or that its folder is old. It sends the other members increasing numbers, signed with the
- * registered TLS key, each with a new nonce. Members store the newest lease, and return it to a sender whose number is
- * not newer. No input or output.
+ * Messages for instance leases (docs/protocol/http.md, section 9.1). Leases let a validator detect that a copy of its
+ * data folder is running elsewhere, or that its own folder is outdated. The validator sends the other members
+ * increasing numbers, each with a fresh nonce and signed with its registered TLS key. Members store the newest lease,
+ * and return it to any sender whose number is not newer. This file performs no I/O.
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../base/encoding/cose.js";
@@ -15,9 +15,9 @@ export const NONCE_LENGTH = 16;
 const SPKI_LENGTH = 91;
 
 export interface Lease {
-  /** The validator's, 20 bytes. */
+  /** The validator's account, 20 bytes. */
   readonly account: Uint8Array;
-  /** The highest number in its folder. */
+  /** The highest lease number stored in the validator's data folder. */
   readonly number: number;
   /** Random, 16 bytes: distinguishes two processes with the same number. */
   readonly nonce: Uint8Array;
@@ -64,20 +64,26 @@ export function decodeLease(encoded: Uint8Array, separator: Uint8Array): SignedL
 
 /** A lease that a member received earlier. */
 export interface ShownLease {
-  /** As received. */
+  /** The signed lease, exactly as received. */
   readonly encoded: Uint8Array;
-  /** SubjectPublicKeyInfo of the TLS key that signed it, DER: the registry may have another one in the meantime. */
+  /** SubjectPublicKeyInfo (DER) of the TLS key that signed the lease. The registered key may have changed since. */
   readonly tlsKey: Uint8Array;
 }
 
 const readAnswer = nullable(tuple<ShownLease>({ encoded: bytes(1, LIMITS.maximumLength), tlsKey: bytes(SPKI_LENGTH) }));
 
-/** @param known the newest lease of the sending validator, if it is newer than the received one; otherwise null */
+/**
+ * Encodes a member's answer to a lease.
+ * @param known the newest lease of the sending validator, if it is newer than the received one; otherwise null
+ */
 export function encodeLeaseAnswer(known: ShownLease | null): Uint8Array {
   return encodeCbor(known === null ? null : [known.encoded, known.tlsKey]);
 }
 
-/** @throws Refusal `malformed` */
+/**
+ * Decodes a member's answer: a newer lease that it knows, or null.
+ * @throws Refusal `malformed`
+ */
 export function decodeLeaseAnswer(encoded: Uint8Array): ShownLease | null {
   return readAnswer(decodeCbor(encoded, "presenceAnswer", { ...LIMITS, maximumLength: 1_024 }), "presenceAnswer");
 }

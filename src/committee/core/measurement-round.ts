@@ -1,7 +1,8 @@
 /**
- * A round of measurements (docs/protocol.md, section 15.4): a member's report, and its next step to complete the round
- * of an epoch. Commit, reveal and settle are those of `contracts/Measurement.sol`; credit and allot follow after a
- * settled round. No input or output: the caller passes in the state of the ledger, and sends the due transactions.
+ * Logic of an epoch's measurement round (docs/protocol/committee.md, section 15.4): a member's report, and the next
+ * step that is due. Members commit to their reports, reveal them, and settle the round in `contracts/Measurement.sol`.
+ * Then they credit reputation and allot rewards. This file performs no I/O: the caller supplies the ledger's state and
+ * sends the transactions.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
@@ -11,16 +12,16 @@ import { bytesToNumberBE, concatBytes, toBytes } from "../../base/crypto/bytes.j
 import { CLASSES, packClasses } from "../../base/statements/classes.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 
-/** Candidates measured in a round: `sampled` of them in order from number `first`, a multiple of 64. */
+/** The candidates measured in a round: `sampled` consecutive candidates, starting at `first`, a multiple of 64. */
 export interface Sample {
   readonly first: number;
   readonly sampled: number;
 }
 
 /**
- * Selects the sample like the contract: one of the words that store classes.
+ * Selects the sample as the contract does: one group of up to 64 candidates, whose scores share a storage word.
  * @param candidates number of registered candidates
- * @param verificationRoot of the committee in office, 32 bytes: unknown before the committee has its shares
+ * @param verificationRoot the current committee's, 32 bytes; unpredictable until the committee has its shares
  */
 export function sampleOf(candidates: number, verificationRoot: Uint8Array, epoch: bigint): Sample {
   if (candidates === 0) return { first: 0, sampled: 0 };
@@ -39,9 +40,9 @@ export function ranksOf({ first, sampled }: Sample): number[] {
 export interface Report {
   readonly epoch: number;
   readonly sample: Sample;
-  /** Classes of the sample's candidates, in order. */
+  /** Quality class (0 to 15) of each sampled candidate, in order. */
   readonly qualities: readonly number[];
-  /** Classes of the seats, from seat 1 on. */
+  /** Participation class (0 to 15) of each seat, starting at seat 1. */
   readonly participation: readonly number[];
   /** Random, 32 bytes. */
   readonly salt: Uint8Array;
@@ -68,12 +69,12 @@ export function encodeReport({ epoch, sample, qualities, participation, salt }: 
   return encodeCbor([epoch, [sample.first, sample.sampled], [...qualities], [...participation], salt]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `Report`. @throws Refusal `malformed` */
 export function decodeReport(encoded: Uint8Array): Report {
   return readReport(decodeCbor(encoded, "report", LIMITS), "report");
 }
 
-/** Length of a complete round in phases, with a reserve: commit, reveal, settle, credit, and as much again. */
+/** Phases allowed for a complete round (commit, reveal, settle, credit), including a safety margin. */
 const PHASES_FOR_A_ROUND = 6;
 
 /**
@@ -108,16 +109,19 @@ export interface RoundFacts {
   readonly sample: Sample;
   readonly commitments: ReadonlySet<number>;
   readonly reports: ReadonlySet<number>;
-  /** Undefined until it is settled; then, whether there were enough reports. */
+  /** Whether enough reports were revealed; undefined until the round is settled. */
   readonly isMeasured: boolean | undefined;
   readonly isCredited: boolean;
-  /** Also true if there is nothing to pay. */
+  /** Whether the rewards were allotted. Also true if there is nothing to pay. */
   readonly isPaid: boolean;
 }
 
 export type RoundPhase = "none" | "commit" | "reveal" | "settle" | "settled";
 
-/** @param seats number of seats of the committee */
+/**
+ * Returns the phase of a measurement round at `now`.
+ * @param seats number of seats of the committee
+ */
 export function roundPhase(round: RoundFacts | undefined, seats: number, now: number): RoundPhase {
   if (round === undefined) return "none";
   if (round.isMeasured !== undefined) return "settled";
@@ -128,7 +132,7 @@ export function roundPhase(round: RoundFacts | undefined, seats: number, now: nu
 
 export type RoundStep = "commit" | "reveal" | "settle" | "credit" | "allot";
 
-/** Actions of this member for its own seat, while it is in office. */
+/** This member's own state in a round, while it is in office. */
 export interface OwnPart {
   readonly seat: number;
   /** Ledger time at which it plans to commit. */
@@ -171,9 +175,9 @@ export function dueStep({ round, seats, now, own }: RoundView): RoundStep | unde
 }
 
 /**
- * Returns whether a report on one sample is also valid for another one: the same, or with new candidates at its end,
- * which nobody has measured yet. Candidates admitted before the first commitment may change the sample; a report on a
- * different one is not revealed.
+ * Returns whether a report on `reported` can be revealed in a round that measures `asked`. Candidates admitted before
+ * the first commitment can change the sample. The report stays valid if they were only appended, since nobody has
+ * measured them yet.
  */
 function isReportOn(reported: Sample, asked: Sample): boolean {
   return reported.first === asked.first && reported.sampled <= asked.sampled;

@@ -1,6 +1,6 @@
 /**
- * Messages between members of a committee (docs/protocol.md, section 9): votes, requests for Ed25519 signatures, and
- * complete signatures. Deterministic CBOR with strict decoders, like `api.ts`.
+ * Messages between members of a committee (docs/protocol/http.md, section 9): votes, requests for Ed25519 signatures,
+ * and complete signatures. Deterministic CBOR with strict decoders, like `api.ts`.
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, list, nullable, oneOf, tuple, uint } from "../../base/encoding/reader.js";
@@ -8,7 +8,7 @@ import { malformed } from "../../base/encoding/refusal.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import type { PartialAnswer } from "./api.js";
 
-/** Bytes of a message. The longest has an ACME order with 100 names. */
+/** Maximum message size in bytes. The largest message contains an ACME order with 100 names. */
 export const MAXIMUM_MEMBER_MESSAGE = 28_736;
 const LIMITS: CborLimits = { maximumLength: MAXIMUM_MEMBER_MESSAGE, maximumDepth: 4 };
 const seat = uint(MAXIMUM_COMMITTEE);
@@ -27,7 +27,10 @@ export type VoteKind = (typeof VOTE_KIND)[keyof typeof VOTE_KIND];
 /** A member's vote on an ordered statement. */
 export interface Vote extends PartialAnswer {
   readonly kind: VoteKind;
-  /** The tick; of an activation, ceremony * 2^20 + attempt; of a beacon, the epoch; of a succession, the ceremony. */
+  /**
+   * Identifies the statement within its kind: ceremony * 2^20 + attempt for an activation, the epoch for a beacon, the
+   * ceremony for a succession, and otherwise the tick.
+   */
   readonly number: number;
 }
 
@@ -57,7 +60,7 @@ export function decodeVote(encoded: Uint8Array): Vote {
   return readVote(decodeCbor(encoded, "vote", LIMITS), "vote");
 }
 
-/** Votes in one request: one of each kind. */
+/** Maximum votes in one request, enough for one of each kind. */
 export const MAXIMUM_VOTES = 6;
 
 export function encodeVotes(votes: readonly Vote[]): Uint8Array {
@@ -103,17 +106,20 @@ export const FROST_KIND = {
   est: 6,
   acme: 7,
   revocation: 8,
+  rootHistory: 9,
+  firstAuthority: 10,
+  renewal: 11,
 } as const;
 export type FrostKind = (typeof FROST_KIND)[keyof typeof FROST_KIND];
 
 /** Request between members for a commitment to an Ed25519 signature on a message that both have built. */
 export interface FrostCommitRequest {
   readonly kind: FrostKind;
-  /** Number of the head or list; generation of the authority; 0 for others. */
+  /** The number of the head or CRL, or the key generation for a CA certificate; otherwise 0. */
   readonly number: number;
   /** Seat of the requesting member. */
   readonly seat: number;
-  /** Data for the message in addition to the ledger. */
+  /** Input that signers need, besides the ledger, to build the message. */
   readonly request: Uint8Array | undefined;
 }
 
@@ -134,7 +140,7 @@ export function decodeFrostCommitRequest(encoded: Uint8Array): FrostCommitReques
   return { ...rest, kind: kind as FrostKind, request: request ?? undefined };
 }
 
-/** Request of a member for its own certificate. All other fields are those of the registry. */
+/** A member's request for its own certificate. The remaining certificate fields come from the validator registry. */
 export interface MemberRequest {
   readonly account: Uint8Array;
   readonly period: number;
@@ -163,7 +169,14 @@ export function decodeMemberRequest(encoded: Uint8Array): MemberRequest {
 }
 
 /** Kinds whose complete signatures members send to each other. */
-export const SHARED_RESULTS = [FROST_KIND.head, FROST_KIND.crl, FROST_KIND.deltaCrl, FROST_KIND.authority] as const;
+export const SHARED_RESULTS = [
+  FROST_KIND.head,
+  FROST_KIND.crl,
+  FROST_KIND.deltaCrl,
+  FROST_KIND.authority,
+  FROST_KIND.rootHistory,
+  FROST_KIND.firstAuthority,
+] as const;
 
 /** A complete Ed25519 signature, sent between members. */
 export interface FrostResult {

@@ -1,6 +1,6 @@
 /**
- * The version of Swarmkeep that a validator reports with its status. It is a header, since released clients refuse a
- * status with another field.
+ * The Swarmkeep version that a validator reports with its status. It is sent as an HTTP header, because older clients
+ * reject a status body with an extra field.
  */
 const HEADER = "swarmkeep-version";
 /** Three numbers and an optional suffix, without any character that a terminal interprets. */

@@ -1,13 +1,13 @@
 /**
- * Tracks whether members perform their duties (docs/protocol.md, section 15.3), as a class from 0 to 15 for each seat.
- * There are several kinds: votes on decided statements, responses to signing requests, the duties of a ceremony on the
- * ledger, probes, and verdicts on evidence. All kinds have the same weight, however often they occur. Memory is bounded:
- * late votes are distinguished from repeated ones only for the last statements.
+ * Tracks whether members perform their duties (docs/protocol/committee.md, section 15.3), as a class from 0 to 15 for
+ * each seat. There are several kinds: votes on decided statements, responses to signing requests, the duties of a
+ * ceremony on the ledger, probes, and verdicts on evidence. All kinds have the same weight, however often they occur.
+ * Memory is bounded: late votes are distinguished from repeated ones only for the last statements.
  */
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { CLASSES } from "../../base/statements/classes.js";
 
-/** Number of statements for which votes are stored, the capacity of a vote book. */
+/** Number of statements whose votes are remembered. Matches the capacity of `VoteStore`. */
 const REMEMBERED_STATEMENTS = 64;
 
 export type Duty = "vote" | "signature" | "ceremony" | "probe" | "verdict";
@@ -23,7 +23,7 @@ export class Participation {
   /** Seats that voted, by statement. */
   readonly #votes = new BoundedMap<string, { readonly seats: Set<number>; isDecided: boolean }>(REMEMBERED_STATEMENTS);
 
-  /** @param seats of the other members. */
+  /** @param seats the other members' seats */
   constructor(seats: readonly number[]) {
     this.#seats = seats;
   }
@@ -62,7 +62,7 @@ export class Participation {
   }
 
   /**
-   * Returns the share of its duties that a seat performed, with the same weight for each kind: 0 to 15; 0 for a seat
+   * Returns the fraction of its duties that a seat performed, with the same weight for each kind: 0 to 15; 0 for a seat
    * without duties.
    */
   classOf(seat: number): number {

@@ -1,7 +1,7 @@
 /**
- * Probes of candidates by members in office (docs/protocol.md, section 15.1), and the verification of responses. An
- * echo measures the distance of the candidate; the work measures its speed in filling memory and signing with its
- * registered key. All of it is bound to the candidate's account and to the connection, so that it cannot be
+ * Probes of candidates by members in office (docs/protocol/committee.md, section 15.1), and the verification of
+ * responses. An echo measures the distance of the candidate; the work measures its speed in filling memory and signing
+ * with its registered key. All of it is bound to the candidate's account and to the connection, so that it cannot be
  * precomputed, copied from another candidate, or forwarded by a machine in the middle. No input or output; the caller
  * computes scrypt (`work`).
  */
@@ -33,7 +33,7 @@ export function encodeProbe({ epoch, challenge }: Probe): Uint8Array {
   return encodeCbor([epoch, challenge]);
 }
 
-/** @throws Refusal `malformed`, like every decoder here */
+/** Decodes a CBOR-encoded `Probe`. @throws Refusal `malformed`, like every decoder here */
 export function decodeProbe(encoded: Uint8Array): Probe {
   return readProbe(decodeCbor(encoded, "probe", LIMITS), "probe");
 }
@@ -69,9 +69,9 @@ export function decodeProbeAnswer(encoded: Uint8Array): ProbeAnswer {
   return readAnswer(decodeCbor(encoded, "probeAnswer", LIMITS), "probeAnswer");
 }
 
-/** Input of a response: the same bytes at both ends of one connection, and different for every other. */
+/** The data to which a probe response is bound. Both ends of a connection derive it, and no other connection can. */
 export interface ProbeSubject {
-  /** The candidate's, 20 bytes. */
+  /** The candidate's account, 20 bytes. */
   readonly account: Uint8Array;
   readonly challenge: Uint8Array;
   /** Channel binding (RFC 9266), 32 bytes. */

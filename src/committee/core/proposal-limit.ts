@@ -1,13 +1,22 @@
-/** The limit of proposals for a key that members deal without a ceremony (docs/protocol.md, sections 26.2 and 27.3). */
+/**
+ * Limits how often a member may start ("propose") the generation or resharing of a key whose dealings do not go through
+ * the ledger: the keys for anonymous credentials and for the P-256 issuer (docs/protocol/anonymous-credentials.md,
+ * section 26.2; docs/protocol/issuer.md, section 27.3).
+ */
 import { refused } from "../../base/statements/errors.js";
 
 /**
- * Proposals of one seat for one key in one term. A correct member needs one more than there are dishonest dealers, and others after
- * restarts. None is deleted to make room: its proposer could still publish it.
+ * Maximum proposals by one seat for one key in one term. An honest member needs one proposal, plus one for each
+ * dishonest dealer, and more after restarts. Old proposals are never evicted, because their proposer could still
+ * publish them.
  */
 export const MAXIMUM_PROPOSALS = 32;
 
-/** @param purpose completes "key 3 ..." @throws SwarmkeepError `too-many-proposals` */
+/**
+ * Rejects another proposal from a seat that has reached the limit.
+ * @param purpose completes "key 3 ..."
+ * @throws SwarmkeepError `too-many-proposals`
+ */
 export function expectRoomForProposal(stored: number, proposer: number, number: number, purpose: string): void {
   if (stored < MAXIMUM_PROPOSALS) return;
   throw refused(

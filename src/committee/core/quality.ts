@@ -1,8 +1,8 @@
 /**
- * Computes the quality of candidates, class 0 to 15, from a member's measurements (docs/protocol.md, section 15.2).
- * Classes are coarse, so that honest members who measure at other times and from other places mostly agree: one class
- * better requires half the time, or a higher availability. The time for the work is compared with the median of all
- * candidates at the same moment, so that a slow prober, or a moment in which all are slow, lowers no class.
+ * Computes the quality of candidates, class 0 to 15, from a member's measurements (docs/protocol/committee.md, section
+ * 15.2). Classes are coarse, so that honest members who measure at other times and from other places mostly agree: one
+ * class better requires half the time, or a higher availability. The time for the work is compared with the median of
+ * all candidates at the same moment, so that a slow prober, or a moment in which all are slow, lowers no class.
  */
 import { CLASSES } from "../../base/statements/classes.js";
 
@@ -12,7 +12,7 @@ export interface Measures {
   readonly answered: number;
   /** Round trips. */
   readonly latencies: readonly number[];
-  /** Times for the work, including the round trip. */
+  /** Times for the probe's computing task ("work"), including the round trip. */
   readonly works: readonly number[];
 }
 
@@ -34,7 +34,10 @@ function points(value: number, best: number): number {
   return Math.max(0, POINTS - Math.ceil(Math.log2(value / best)));
 }
 
-/** @param usualWork median of the work of all candidates, milliseconds */
+/**
+ * Returns one candidate's quality class.
+ * @param usualWork median of the work of all candidates, milliseconds
+ */
 export function qualityOf({ asked, answered, latencies, works }: Measures, usualWork: number): number {
   const latency = lowerMedian(latencies);
   const work = lowerMedian(works);

@@ -1,7 +1,7 @@
 /**
- * Messages of share repair (docs/protocol.md, section 4.9): a member of the committee in office without a share,
- * because it was late or lost it, gets its own from t others. The computations are in `src/base/crypto/repair.ts`. No input or
- * output.
+ * Messages of share repair (docs/protocol/committee.md, section 4.9): a member of the committee in office without a
+ * share, because it was late or lost it, gets its own from t others. The computations are in
+ * `src/base/crypto/repair.ts`. No input or output.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -12,8 +12,10 @@ import type { PartCommitments, RepairPlan } from "../../base/crypto/repair.js";
 import type { SharePair } from "../../base/crypto/sealing.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 
-/** Order of the late member: the same bytes for all helpers, and between them. */
-export interface RepairOrder extends RepairPlan {
+/**
+ * A request by the member that lacks its share (the "late" member). All helpers receive and forward identical bytes.
+ */
+export interface RepairRequest extends RepairPlan {
   /** The ceremony that put the committee into office. */
   readonly ceremony: number;
   /** Random, 16 bytes. */
@@ -23,33 +25,33 @@ export interface RepairOrder extends RepairPlan {
 /** Limit of a request in bytes: the commitments of all helpers to all parts. */
 export const MAXIMUM_REPAIR_BYTES = 65_536;
 
-const ORDER: CborLimits = { maximumLength: 512, maximumDepth: 3 };
+const REQUEST_LIMITS: CborLimits = { maximumLength: 512, maximumDepth: 3 };
 const SUMMED: CborLimits = { maximumLength: MAXIMUM_REPAIR_BYTES, maximumDepth: 6 };
 const seat = uint(MAXIMUM_COMMITTEE);
 
-const readOrder = tuple<RepairOrder>({
+const readRequest = tuple<RepairRequest>({
   ceremony: uint(),
   late: seat,
   helpers: list(seat, 1, MAXIMUM_COMMITTEE),
   nonce: bytes(16),
 });
 
-function orderFields({ ceremony, late, helpers, nonce }: RepairOrder) {
+function requestFields({ ceremony, late, helpers, nonce }: RepairRequest) {
   return [ceremony, late, [...helpers], nonce];
 }
 
-export function encodeRepairOrder(order: RepairOrder): Uint8Array {
-  return encodeCbor(orderFields(order));
+export function encodeRepairRequest(order: RepairRequest): Uint8Array {
+  return encodeCbor(requestFields(order));
 }
 
-/** @throws Refusal `malformed`, like every decoder here */
-export function decodeRepairOrder(encoded: Uint8Array): RepairOrder {
-  return readOrder(decodeCbor(encoded, "repairOrder", ORDER), "repairOrder");
+/** Decodes a CBOR-encoded `RepairRequest`. @throws Refusal `malformed`, like every decoder here */
+export function decodeRepairRequest(encoded: Uint8Array): RepairRequest {
+  return readRequest(decodeCbor(encoded, "repairOrder", REQUEST_LIMITS), "repairOrder");
 }
 
-/** Returns the identifier of an order, which covers all of its fields. */
-export function repairId(order: RepairOrder): string {
-  return bytesToHex(sha256(encodeRepairOrder(order)));
+/** Returns a request's identifier, a hash of all its fields. */
+export function repairId(order: RepairRequest): string {
+  return bytesToHex(sha256(encodeRepairRequest(order)));
 }
 
 const readCommitments = tuple<PartCommitments>({
@@ -71,18 +73,18 @@ export function decodePartCommitments(encoded: Uint8Array): PartCommitments {
 
 /** Requests a helper's sum. */
 export interface SumRequest {
-  readonly order: RepairOrder;
+  readonly order: RepairRequest;
   /** Commitments of each helper, in their order. */
   readonly commitments: readonly PartCommitments[];
 }
 
 const readSumRequest = tuple<SumRequest>({
-  order: readOrder,
+  order: readRequest,
   commitments: list(readCommitments, 1, MAXIMUM_COMMITTEE),
 });
 
 export function encodeSumRequest({ order, commitments }: SumRequest): Uint8Array {
-  return encodeCbor([orderFields(order), commitments.map(commitmentFields)]);
+  return encodeCbor([requestFields(order), commitments.map(commitmentFields)]);
 }
 
 export function decodeSumRequest(encoded: Uint8Array): SumRequest {
@@ -91,11 +93,14 @@ export function decodeSumRequest(encoded: Uint8Array): SumRequest {
 
 const readPair = tuple<SharePair>({ g1: bytes(32), ed25519: bytes(32) });
 
-/** Encodes a part, or a sum of parts: secret, for the requesting member only. */
+/**
+ * Encodes one piece of a helper's contribution to the lost share, or a sum of such pieces. The result is secret, and
+ * only for the member that has requested it.
+ */
 export function encodeSharePair({ g1, ed25519 }: SharePair): Uint8Array {
   return encodeCbor([g1, ed25519]);
 }
 
 export function decodeSharePair(encoded: Uint8Array): SharePair {
-  return readPair(decodeCbor(encoded, "sharePair", ORDER), "sharePair");
+  return readPair(decodeCbor(encoded, "sharePair", REQUEST_LIMITS), "sharePair");
 }

@@ -1,23 +1,26 @@
 /**
  * Signing sessions of FROST (RFC 9591): between the two rounds, a signer keeps the secret nonces of its commitments,
  * only in memory. A session can be used once, so that no nonce is used twice; after a restart all are lost, which only
- * costs the client a new first round (docs/protocol.md, section 7).
+ * costs the client a new first round (docs/protocol/certificates.md, section 7).
  */
 export interface Session<Nonces> {
   /** The bytes to sign, built by this member in the first round. */
   readonly message: Uint8Array;
   readonly nonces: Nonces;
-  /** Stores the record that must be on disk before the share is sent, if the first round has not. */
+  /**
+   * Records on disk what is being signed, such as a certificate's serial, before the signature share is sent. Set only
+   * if FROST's first round has not done so.
+   */
   readonly claim?: (() => Promise<void>) | undefined;
 }
 
-export interface SessionBookOptions<Nonces> {
+export interface SessionStoreOptions<Nonces> {
   /** 16 random bytes. */
   readonly randomId: () => Uint8Array;
   readonly nowMilliseconds: () => number;
   /** Overwrites unused nonces. */
   readonly wipe: (nonces: Nonces) => void;
-  /** Maximum number of open sessions; the oldest one of the owner with most is dropped first. */
+  /** Maximum number of open sessions. Beyond it, the owner with the most sessions loses its oldest session. */
   readonly capacity?: number;
   /** Maximum number of open sessions of one owner; the oldest is dropped first. */
   readonly capacityOfEach?: number;
@@ -28,15 +31,15 @@ const DEFAULT_CAPACITY = 16_384;
 const DEFAULT_CAPACITY_OF_EACH = 8;
 const DEFAULT_LIFETIME_MILLISECONDS = 30_000;
 
-export class SessionBook<Nonces> {
-  readonly #options: SessionBookOptions<Nonces>;
+export class SessionStore<Nonces> {
+  readonly #options: SessionStoreOptions<Nonces>;
   readonly #sessions = new Map<string, Session<Nonces> & { readonly until: number; readonly asker: string }>();
   /** Ids of open sessions by owner, the oldest first. */
   readonly #askers = new Map<string, Set<string>>();
   /** Owners by their number of open sessions, from 1. */
   readonly #byCount: Set<string>[] = [];
 
-  constructor(options: SessionBookOptions<Nonces>) {
+  constructor(options: SessionStoreOptions<Nonces>) {
     this.#options = options;
   }
 
@@ -59,7 +62,7 @@ export class SessionBook<Nonces> {
     return id;
   }
 
-  /** The owner with most sessions; of several, the one that has had this many for longest. */
+  /** Returns the owner with the most sessions. On a tie, returns the owner that reached that count first. */
   #busiest(): string | undefined {
     const [busiest] = this.#byCount.findLast((askers) => askers.size > 0) ?? [];
     return busiest;

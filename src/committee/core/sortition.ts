@@ -1,5 +1,5 @@
 /**
- * The weighted draw, computed off the ledger from its public weights (docs/protocol.md, section 13; equals
+ * The weighted draw, computed off the ledger from its public weights (docs/protocol/committee.md, section 13; equals
  * `contracts/libraries/Sortition.sol` and `SumTree.sol`). A beacon and the weights at the freeze determine one
  * permutation of the candidates: member k is drawn among those without members 0 to k - 1, each with the probability of
  * its weight over the sum of the remaining weights.
@@ -77,8 +77,8 @@ export function drawMembers(weights: readonly number[], beacon: Uint8Array, from
 }
 
 /**
- * A binary indexed tree (Fenwick 1994): returns the same results as the ledger's tree, whose radix follows from the
- * price of a word.
+ * A binary indexed tree (Fenwick 1994). It returns the same results as the contract's tree, whose different shape only
+ * saves gas.
  */
 class PrefixSums {
   sum = 0;

@@ -1,6 +1,6 @@
 /**
- * Successions: the keys of one generation sign those of the next (docs/protocol.md, section 5). A verifier that knows
- * the keys of any generation can follow the chain offline, without the root CA.
+ * Successions: the keys of one generation sign those of the next (docs/protocol/certificates.md, section 5). A verifier
+ * that knows the keys of any generation can follow the chain offline, without the root CA.
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { blsKeyHash } from "../../base/crypto/points.js";
@@ -67,7 +67,10 @@ export interface GenerationTrust {
   readonly former?: FormerKeys | undefined;
 }
 
-/** @throws Refusal `generation-old` or `generation-unknown` */
+/**
+ * Checks that an object's key generation is exactly the trusted one.
+ * @throws Refusal `generation-old` or `generation-unknown`
+ */
 export function checkGeneration(found: number, trusted: number): void {
   if (found < trusted) {
     throw new Refusal(
@@ -84,8 +87,8 @@ export function checkGeneration(found: number, trusted: number): void {
 }
 
 /**
- * The keys that verify a certificate of generation `found`: the newest ones, or the previous ones during the handover
- * time.
+ * The keys that verify a certificate of generation `found`: the newest ones, or the previous ones for
+ * `HANDOVER_SECONDS` after a re-key.
  * @param now seconds since 1970; undefined if `trust` contains the previous keys only while they are accepted
  * @throws Refusal `generation-old` or `generation-unknown`
  */

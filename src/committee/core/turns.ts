@@ -2,8 +2,8 @@
 export const TURN_SECONDS = 3;
 
 /**
- * Returns the place of a seat in the order in which the members of a committee post or collect object `number`: 0 for
- * the first one. The others only act if it is not done by then.
+ * Returns a seat's position in the order in which members try to post or collect object `number`; 0 goes first. A later
+ * member acts only if the work is still undone when its turn comes.
  */
 export function placeInTurn(seat: number, number: number, seats: number): number {
   return (seat + number) % seats;

@@ -1,19 +1,21 @@
 /**
  * Collects partial signatures over ordered statements (activation, DRL heads, checkpoints, committee lists) until t of
- * them form the swarm signature (docs/protocol.md, sections 2 and 3.7). These statements are functions of the finalised
- * chain: every honest member builds the same bytes, and signs them once. No input or output, bounded memory.
+ * them form the swarm signature (docs/protocol/statements.md, section 2; docs/protocol/ledger.md, section 3.7). These
+ * statements are functions of the finalised chain: every honest member builds the same bytes, and signs them once.
+ * There is no I/O, and memory is bounded.
  *
- * Only votes on statements that this member has built itself are accepted, so that nobody can fill the book: the sender
- * of an early vote tries again.
+ * Votes are accepted only for statements that this member has built itself, so that nobody can flood the store. The
+ * sender of an early vote retries.
  *
- * The swarm signature is verified instead of its parts, which takes a fifth of the time with 5 of 7 members. Only if it
- * is invalid, or a seat has two partials, they are verified one by one; from then on each is, when it arrives. So an
- * invalid partial signature neither blocks its seat nor the statement, and costs one verification.
+ * Normally only the combined signature is verified, which takes a fifth of the time with 5 of 7 members. If it is
+ * invalid, or a seat sends two different partials, the stored partials are verified individually, as is every later
+ * partial for that statement. So an invalid partial blocks neither its seat nor the statement, and costs one
+ * verification.
  */
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 
-export interface VoteBookOptions {
+export interface VoteStoreOptions {
   /** Number of shares for a signature. */
   readonly threshold: number;
   /** Seats that may vote. */
@@ -38,18 +40,18 @@ interface Ballot {
   readonly partials: Map<number, Uint8Array>;
   /** Seats whose partial signature was verified. */
   readonly verified: Set<number>;
-  /** Whether there was an invalid partial signature. */
+  /** Set after an invalid or conflicting partial signature. Each later partial is then verified on arrival. */
   isDoubted: boolean;
   signature: Uint8Array | undefined;
 }
 
 const DEFAULT_CAPACITY = 64;
 
-export class VoteBook {
-  readonly #options: VoteBookOptions;
+export class VoteStore {
+  readonly #options: VoteStoreOptions;
   readonly #ballots: BoundedMap<string, Ballot>;
 
-  constructor(options: VoteBookOptions) {
+  constructor(options: VoteStoreOptions) {
     this.#options = options;
     this.#ballots = new BoundedMap(options.capacity ?? DEFAULT_CAPACITY);
   }

@@ -15,12 +15,14 @@ import { OwnRepair } from "./office/repair.js";
 import { RotationRunner } from "./office/rotation.js";
 import { CommitteeTerm } from "./office/term.js";
 import type { TermHooks } from "./office/office.js";
-import { LeaseBook } from "./signing/lease-book.js";
-import { openJournal } from "../../base/runtime/journal.js";
+import { LeaseStore } from "./signing/lease-store.js";
+import { type Journal, openJournal } from "../../base/runtime/journal.js";
 import type { IsEligible } from "../core/eligibility.js";
 import { MeshRecords } from "../../base/ledger/mesh-records.js";
 
-/** The journal of votes is pruned by whole segments; the remembered votes take a fifth of one. */
+/**
+ * Segment size of the vote journal, which is pruned by whole segments. The retained votes fill a fifth of a segment.
+ */
 export const VOTE_SEGMENT_BYTES = 256 << 10;
 
 /** The other modules of the daemon, which may be opened later. */
@@ -32,6 +34,7 @@ export interface CommitteeParts {
 export interface CommitteeModule extends DaemonModule {
   readonly term: CommitteeTerm;
   readonly instanceLease: InstanceLease;
+  readonly votes: Pick<Journal, "failure">;
   readonly calls: CeremonyRunner["calls"];
 }
 
@@ -49,7 +52,7 @@ export async function openCommittee(
   const record = await VoteRecord.open(votes);
   const instanceLease = new InstanceLease({
     ...common,
-    book: await LeaseBook.open(folder.file("presence.cbor")),
+    store: await LeaseStore.open(folder.file("presence.cbor")),
     separator: context.separators.anchor,
     signatures: checks.device,
   });
@@ -83,7 +86,7 @@ export async function openCommittee(
     instanceLease.close();
     ceremony.close();
   });
-  // Before the step above: the term uses these parts.
+  // Shutdown steps run in reverse order, so the term ends before the components that it uses are closed.
   atEnd(() => {
     term.leave();
     signingStatus.signer?.wipe();
@@ -93,6 +96,7 @@ export async function openCommittee(
     term,
     instanceLease,
     calls,
+    votes,
     routes: memberRoutes(member, { instanceLease, repairs, approvals, activating }),
     async onFinalised(finalised) {
       await ceremony.advance(finalised);

@@ -1,7 +1,7 @@
 /**
  * Domains of all signatures in one mesh: its id, its chain, and a domain for each contract. Statements that devices and
  * members verify keep the domains of the mesh's first contracts; a statement that only one contract accepts has that
- * contract's domain (docs/protocol.md, section 3.9).
+ * contract's domain (docs/protocol/ledger.md, section 3.9).
  */
 import { ZeroAddress } from "ethers";
 
@@ -29,8 +29,9 @@ export interface MeshContext {
 }
 
 /**
- * @param addresses of the first place; `places` if the mesh has moved or may move
- * @param attestations the log of attestation records; without one, no contract accepts its statements
+ * @param addresses the mesh's original contracts
+ * @param places all its sets of contracts; needed if the mesh has moved or may move
+ * @param attestations address of the attestation log; without it, no contract accepts attestation statements
  */
 export function meshContext(
   meshId: Uint8Array,

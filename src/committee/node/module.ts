@@ -13,6 +13,7 @@ import type { DataFolder } from "../../base/runtime/data-folder.js";
 import type { Logger } from "../../base/runtime/log.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import type { Metrics } from "../../base/runtime/metrics.js";
+import type { Witnessed } from "../../base/runtime/witnessed-time.js";
 import type { CommitteeTerm } from "./office/term.js";
 import type { MeshContext } from "./mesh-context.js";
 import type { CalledRoute, CallerOptions } from "./network/caller.js";
@@ -33,32 +34,34 @@ export interface DaemonModule {
 
 export interface ValidatorModule extends DaemonModule {
   readonly termHooks?: TermHooks;
-  /** Returns whether this part lets a candidate take a seat. */
+  /** Returns whether this module allows a candidate to take a seat. */
   isEligible?(account: string): boolean;
-  /** Returns the records of a batch of the attestation log, for the port of health and metrics. */
+  /** Returns the attestation records behind one entry (`batch`) of the attestation log, which the side port serves. */
   logBatch?(batch: number): Promise<Uint8Array | undefined>;
 }
 
-/** A daemon as its modules find it, before it has reached the ledger. */
+/** The services that a daemon offers its modules before the ledger is connected. */
 export interface DaemonHost<Connected extends LedgerHost = LedgerHost> {
   readonly folder: DataFolder;
   readonly identity: TlsIdentity;
-  /** `host:port` of its port. */
+  /** The `host:port` on which the daemon listens. */
   readonly listen: string;
   readonly mesh: MeshFile;
   readonly projection: Projection;
   readonly clock: Clock;
+  /** The witnessed time, which keeps a jump of the system clock from erasing data early. */
+  readonly witnessed: Witnessed;
   readonly log: Logger;
-  /** Registers a step for the shutdown, also that after a failed start. Steps run in reverse order. */
+  /** Registers a shutdown step, which also runs after a failed start. Steps run in reverse order. */
   readonly atEnd: (step: () => Promise<void> | void) => void;
   /**
-   * Resolves when the ledger has answered. The first call connects.
-   * @param onWait called if it does not answer at once; only that of the first call
+   * Resolves once the ledger has responded. Only the first call opens the connection.
+   * @param onWait called if the ledger does not respond immediately; ignored after the first call
    */
   readonly connect: (onWait?: () => void) => Promise<Connected>;
 }
 
-/** Available once the ledger has answered. */
+/** The services that modules can use once the ledger is connected. */
 export interface LedgerHost {
   readonly context: MeshContext;
   readonly source: LedgerSource;
@@ -66,7 +69,7 @@ export interface LedgerHost {
   readonly nowSeconds: () => number;
 }
 
-/** A validator's further means. */
+/** The additional services that a validator offers its modules. */
 export interface MemberHost extends LedgerHost {
   readonly keys: ValidatorKeys;
   readonly account: string;
@@ -77,7 +80,10 @@ export interface MemberHost extends LedgerHost {
   readonly checks: SignatureChecks;
   readonly bls: Bls;
   readonly metrics: Metrics;
-  /** Limits requests that cost a transaction or a manual signature. @throws SwarmkeepError `too-many-requests` */
+  /**
+   * Limits requests that cost a transaction or a signature that an operator has to approve.
+   * @throws SwarmkeepError `too-many-requests`
+   */
   readonly limited: (exchange: Exchange) => void;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The committee's daemon side as other parts may use it. They import no other file of this folder
- * (test/architecture.test.ts), so that all names that are missing here can change without them.
+ * The daemon-side committee API for other modules. They may import no other file in this folder (enforced by
+ * test/architecture.test.ts), so anything not exported here is private.
  */
 export { Turns } from "./chain/turns.js";
 export type { MeshContext } from "./mesh-context.js";
@@ -29,18 +29,20 @@ export {
   signerCheck,
 } from "./network/registrar-message.js";
 export { type Committee, officeName, seatOf } from "./office/committee.js";
-export { formerKeys, successionsOf } from "./office/generations.js";
+export { type CommitteeTrust, committeeTrust, successionsOf } from "./office/generations.js";
 export { notInOffice } from "./office/not-in-office.js";
 export type { InOfficeParts, TermHooks } from "./office/office.js";
 export { rotationPhase } from "./office/rotation.js";
 export type { CommitteeTerm } from "./office/term.js";
 export type { FinalisedBlock, SigningStatus } from "./signing-status.js";
 export {
-  type FrostOrder,
+  type FrostTopicRequest,
   type FrostSigning,
   type FrostTopic,
   type FrostTopicAnswer,
   type FrostTopics,
+  collectSignature,
+  judgeOwnRequest,
   signByCommittee,
   topicOf,
 } from "./signing/frost-signing.js";

@@ -5,6 +5,7 @@
 import type { Office, Projection } from "../../base/ledger/projection.js";
 import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
+import { type OwnCondition, conditionOf } from "../core/condition.js";
 import type { Committee } from "./office/committee.js";
 import { notInOffice } from "./office/not-in-office.js";
 import type { Signer } from "./signing/signer.js";
@@ -29,14 +30,21 @@ export class SigningStatus {
   /** Term of the committee on the ledger; the projection may be a step ahead. */
   office: Office | undefined;
   signer: Signer | undefined;
-  /** Which revocations the chain has lost (`lost-revocations.ts`); undefined if it lacks none. */
+  /**
+   * Describes revocations that have disappeared from the chain (`lost-revocations.ts`); undefined if there are none.
+   */
   loss: () => string | undefined = () => undefined;
   /** Why another instance may be the active signer (`instance-lease.ts`); undefined if this one is. */
   doubts: () => string | undefined = () => "it has not checked yet whether another process runs for this validator";
   /** Whether another process is known to have signed for this validator while the committee was in office. */
   isDisputed = false;
-  /** Which process to stop if two run from copies of one data folder (`instance-lease.ts`). */
+  /** A warning that says which process to stop if two run from copies of one data folder (`instance-lease.ts`). */
   copyWarning: string | undefined;
+  /** Returns the state that this validator reports; `health/member-watch.ts` takes over once the ledger has answered. */
+  condition: () => OwnCondition = () => ({
+    ...conditionOf("ledger", this.silence ?? "the ledger has not been read yet"),
+    isAble: false,
+  });
   #silence: string | undefined = "the ledger has not been read yet";
   #ignoresLoss = false;
 
@@ -53,7 +61,10 @@ export class SigningStatus {
     this.#silence = reason;
   }
 
-  /** Lets the synchronous part of `work` sign although the chain has lost revocations: only for repeating them. */
+  /**
+   * Allows the synchronous part of `work` to sign even though the chain has lost revocations. Use it only to resubmit
+   * those revocations.
+   */
   despiteLoss<T>(work: () => T): T {
     this.#ignoresLoss = true;
     try {
@@ -63,24 +74,33 @@ export class SigningStatus {
     }
   }
 
-  /** @throws SwarmkeepError `not-in-office`, `ledger-away` or `place-in-doubt` */
+  /**
+   * Returns the current committee and this member's signer, after checking that this process may sign.
+   * @throws SwarmkeepError `not-in-office`, `ledger-away` or `place-in-doubt`
+   */
   inOffice(): InOffice {
     const { committee, signer, projection } = this;
     const finalised = this.expectLedger();
     if (committee === undefined || signer === undefined) throw notInOffice();
-    this.expectPlace();
+    this.assertActiveInstance();
     return { committee, signer, projection, finalised };
   }
 
-  /** @throws SwarmkeepError `ledger-away` while the view of the ledger is not good enough to sign */
+  /**
+   * Returns the last finalised block.
+   * @throws SwarmkeepError `ledger-away` while the view of the ledger is not good enough to sign
+   */
   expectLedger(): FinalisedBlock {
     const { silence, finalised } = this;
     if (silence === undefined && finalised !== undefined) return finalised;
     throw silent("ledger-away", silence ?? "the ledger has not been read yet");
   }
 
-  /** @throws SwarmkeepError `place-in-doubt` while another process may be the active signer of this validator */
-  expectPlace(): void {
+  /**
+   * Checks that this process holds the instance lease.
+   * @throws SwarmkeepError `place-in-doubt` while another process may be the active signer of this validator
+   */
+  assertActiveInstance(): void {
     const doubt = this.doubts();
     if (doubt !== undefined) throw silent("place-in-doubt", doubt);
   }

@@ -15,8 +15,8 @@ export async function encryptFile(record: KeyRecord, content: Uint8Array): Promi
 }
 
 /**
- * Decrypts a file of age, also one in its text form.
- * @throws SwarmkeepError `age-missing`, `age-recipient`, `age-file`, and those of `decryptFileKey`
+ * Decrypts an age file, also one in its text form.
+ * @throws SwarmkeepError `age-missing`, `age-recipient`, `age-file`, and errors from `decryptFileKey`
  */
 export async function decryptFile(access: KeyAccess, record: KeyRecord, file: Uint8Array): Promise<Uint8Array> {
   const { Decrypter, armor } = await loadAge();

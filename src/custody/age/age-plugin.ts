@@ -1,4 +1,7 @@
-/** The two state machines of age's plugins (C2SP, age-plugin): `identity-v1` decrypts the keys of files, `recipient-v1` encrypts them. */
+/**
+ * The two state machines of age's plugins (C2SP, age-plugin): `identity-v1` decrypts the keys of files, `recipient-v1`
+ * encrypts them.
+ */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { KeyAccess } from "../client/custody-keys.js";
@@ -21,8 +24,8 @@ import { learnKeys } from "../client/restoring/learning.js";
 
 export interface AgePluginOptions extends PluginStreams {
   /**
-   * Opens the client's folder, which `close` closes.
-   * @param askSecret asks the person in front of age; undefined if nobody answers
+   * Opens the custody client's folder.
+   * @param askSecret prompts the user through age, and returns undefined if there is no answer
    */
   open(askSecret: (question: string) => Promise<string | undefined>): Promise<KeyAccess & { close(): void }>;
 }
@@ -32,14 +35,17 @@ interface NamedKey {
   readonly record: KeyRecord;
 }
 
-/** Serves age until it has all file keys. @throws SwarmkeepError `age-protocol` */
+/**
+ * Runs `identity-v1`: decrypts the file keys that age sends, with the custodians' help.
+ * @throws SwarmkeepError `age-protocol`
+ */
 export async function unwrapForAge(options: AgePluginOptions): Promise<void> {
   const age = new PluginChannel(options);
   const commands = await age.commands();
   const keyIds = await readAll(age, commands, "identity", decodeAgeIdentity);
   const wrapped = await wrappedKeys(age, commands);
   if (keyIds !== undefined && wrapped.size > 0) {
-    // A message instead of an error, with which age would not try its other identities.
+    // Report failures as `msg`, because after an `error` age would not try its other identities.
     const note = (error: unknown): Promise<void> => age.report(["msg"], error);
     await withKeys(age, options, keyIds, async (access, all) => {
       const keys = new Set<NamedKey>();
@@ -63,7 +69,11 @@ export async function unwrapForAge(options: AgePluginOptions): Promise<void> {
   age.end();
 }
 
-/** Encrypts the keys of files to all recipients and identities, or to none. @throws SwarmkeepError `age-protocol` */
+/**
+ * Runs `recipient-v1`: encrypts each file key to every recipient and identity that age names. If one of them is
+ * invalid, nothing is encrypted.
+ * @throws SwarmkeepError `age-protocol`
+ */
 export async function wrapForAge(options: AgePluginOptions): Promise<void> {
   const age = new PluginChannel(options);
   const commands = await age.commands();
@@ -89,7 +99,9 @@ export async function wrapForAge(options: AgePluginOptions): Promise<void> {
   age.end();
 }
 
-/** Reads the values of `add-identity` or `add-recipient`; undefined once invalid ones are reported. */
+/**
+ * Parses the `add-identity` or `add-recipient` commands. If any is invalid, reports it to age and returns undefined.
+ */
 async function readAll<T>(
   age: PluginChannel,
   commands: readonly Stanza[],
@@ -108,7 +120,7 @@ async function readAll<T>(
   return values.length === given.length ? values : undefined;
 }
 
-/** The encrypted keys of each file, without files whose malformed stanzas were reported. */
+/** Returns each file's wrapped keys. Files with malformed stanzas are reported to age and left out. */
 async function wrappedKeys(age: PluginChannel, commands: readonly Stanza[]): Promise<Map<string, WrappedFileKey[]>> {
   const files = new Map<string, Stanza[]>();
   for (const { words, body } of commands) {
@@ -137,7 +149,10 @@ async function wrappedKeys(age: PluginChannel, commands: readonly Stanza[]): Pro
   return wrapped;
 }
 
-/** Opens the folder for work with its X25519 keys. A restored folder first gets the keys of identities from its custodians. */
+/**
+ * Opens the folder and passes its X25519 keys to `work`. Requested keys that the folder lacks, for example after a
+ * restore from a backup, are first fetched from custodians.
+ */
 async function withKeys(
   age: PluginChannel,
   { open }: AgePluginOptions,
@@ -160,7 +175,10 @@ async function withKeys(
   }
 }
 
-/** The keys that an identity names; without an id, all. @throws SwarmkeepError `age-key` */
+/**
+ * Returns the key whose id an age identity contains, or all X25519 keys if it contains no id.
+ * @throws SwarmkeepError `age-key`
+ */
 function keysOf({ folder }: KeyAccess, all: readonly NamedKey[], id: Uint8Array | undefined): readonly NamedKey[] {
   const named = id === undefined ? all : all.filter(({ record }) => equalBytes(record.plan.keyId, id)).slice(0, 1);
   if (named.length > 0) return named;
@@ -171,7 +189,10 @@ function keysOf({ folder }: KeyAccess, all: readonly NamedKey[], id: Uint8Array 
   });
 }
 
-/** @throws SwarmkeepError `age-which-key`, `key-deleted`, `version-inherited` */
+/**
+ * Returns the public key to which files for an age identity are encrypted. The identity must select exactly one key.
+ * @throws SwarmkeepError `age-which-key`, `key-deleted`, `version-inherited`
+ */
 async function recipientOf(access: KeyAccess, keys: readonly NamedKey[]): Promise<Uint8Array> {
   const [key] = keys;
   if (key === undefined || keys.length > 1) {

@@ -1,4 +1,4 @@
-/** File keys of age that are encrypted to an X25519 custody key. */
+/** The age file keys that are encrypted to an X25519 custody key. */
 import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
 
 import { x25519 } from "@noble/curves/ed25519.js";
@@ -19,8 +19,8 @@ const SSH_INFO = "age-encryption.org/v1/ssh-ed25519";
 const TAG_BYTES = 16;
 
 /**
- * The key of a file, 16 bytes; undefined if none of the stanzas is for this custody key.
- * @throws SwarmkeepError `age-recipients`, and those of `decryptWithShares`
+ * Decrypts an age file's 16-byte file key. Returns undefined if none of the header's stanzas is for this custody key.
+ * @throws SwarmkeepError `age-recipients`, and errors from `decryptWithShares`
  */
 export async function decryptFileKey(
   { custodians, folder }: KeyAccess,
@@ -28,7 +28,8 @@ export async function decryptFileKey(
   wrapped: readonly WrappedFileKey[],
   signal?: AbortSignal,
 ): Promise<Uint8Array | undefined> {
-  // Such a stanza names its recipient. Only an imported key has a public key of SSH.
+  // An `ssh-ed25519` stanza identifies its recipient by a tag. Only an imported key has a published SSH public key to
+  // match.
   const sshKey = sshPublicKey(record.keys.ed25519);
   const ownTag = sha256(sshKey).subarray(0, 4);
   const recipient = x25519PublicKey(record);
@@ -75,8 +76,8 @@ function wrappingKey(secret: Uint8Array, ephemeralKey: Uint8Array, recipient: Ui
 }
 
 /**
- * The secret times a scalar that is derived from the SSH key, as age's package `agessh` has it. Undefined for a point of small order, which a
- * wrong part of a custodian can yield.
+ * Multiplies the shared secret by a scalar derived from the SSH key, as age's `agessh` package does. Returns undefined
+ * for a low-order point, which a custodian's wrong result can produce.
  */
 function tweaked(secret: Uint8Array, sshKey: Uint8Array): Uint8Array | undefined {
   const tweak = new Uint8Array(hkdfSync("sha256", new Uint8Array(), sshKey, SSH_INFO, 32));
@@ -87,7 +88,10 @@ function tweaked(secret: Uint8Array, sshKey: Uint8Array): Uint8Array | undefined
   }
 }
 
-/** ChaCha20-Poly1305 with a nonce of zeros: every key is used once. */
+/**
+ * Decrypts a wrapped file key with ChaCha20-Poly1305. The all-zero nonce is safe, because each wrapping key is used
+ * once.
+ */
 function opened(key: Uint8Array, sealed: Uint8Array): Uint8Array | undefined {
   const decipher = createDecipheriv("chacha20-poly1305", key, new Uint8Array(12), { authTagLength: TAG_BYTES });
   decipher.setAuthTag(sealed.subarray(-TAG_BYTES));

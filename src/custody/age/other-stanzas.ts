@@ -1,6 +1,7 @@
 /**
- * Stanzas that a key has failed to open. A standard stanza does not name its recipient, so each one before the key's own costs an
- * operation; with this list it does so once, however often the file is decrypted. The list may be lost at any time.
+ * Caches the age stanzas that a key failed to open. Standard stanzas do not identify their recipient, so trying one
+ * costs an operation at the custodians. With the cache, that cost is paid once per stanza. Losing the cache is
+ * harmless.
  */
 import { join } from "node:path";
 
@@ -16,7 +17,7 @@ const KEPT = 4_096;
 export class OtherStanzas {
   readonly #path: string;
   readonly #recipient: Uint8Array;
-  /** The oldest first. */
+  /** Digests of the failed stanzas, oldest first. */
   readonly #digests: Set<string>;
 
   private constructor(path: string, recipient: Uint8Array, digests: Set<string>) {
@@ -25,7 +26,10 @@ export class OtherStanzas {
     this.#digests = digests;
   }
 
-  /** @param folder of the client @param recipient the key's public key */
+  /**
+   * @param folder the client's folder
+   * @param recipient the custody key's public key
+   */
   static async open(folder: string, recipient: Uint8Array): Promise<OtherStanzas> {
     const path = join(folder, FILE);
     const content = await readIfPresent(path).catch(() => undefined);
@@ -36,13 +40,13 @@ export class OtherStanzas {
     return this.#digests.has(this.#digestOf(stanza));
   }
 
-  /** Never fails: the folder may be read-only. */
+  /** Records a failed stanza. Write errors are ignored, since the folder may be read-only. */
   async add(stanza: WrappedFileKey): Promise<void> {
     this.#digests.add(this.#digestOf(stanza));
     await writeAtomically(this.#path, `${[...this.#digests].slice(-KEPT).join("\n")}\n`).catch(() => undefined);
   }
 
-  /** Covers the whole stanza, so that a changed copy of a file cannot put the original on the list. */
+  /** Hashes the whole stanza, so that a tampered copy of a file cannot get the original's stanza skipped. */
   #digestOf({ ephemeralKey, sealed, sshTag = new Uint8Array() }: WrappedFileKey): string {
     return bytesToHex(sha256(concatBytes(this.#recipient, ephemeralKey, sealed, sshTag)));
   }

@@ -4,7 +4,7 @@ import { BODY_COLUMNS, type Stanza, encodeStanza, fromBase64 } from "../core/age
 
 /** Limit of all input from age, for headers with thousands of recipients. */
 const MAXIMUM_INPUT_BYTES = 1 << 20;
-/** The longest known line has a post-quantum key of 1,500 characters. */
+/** Maximum line length. The longest known line, with a post-quantum key, has about 1,500 characters. */
 const MAXIMUM_LINE = 8_192;
 
 export interface PluginStreams {
@@ -12,7 +12,7 @@ export interface PluginStreams {
   write(text: string): void;
 }
 
-/** Its methods throw SwarmkeepError `age-protocol`. */
+/** The connection to age. Its methods throw SwarmkeepError `age-protocol`. */
 export class PluginChannel {
   readonly #stanzas: AsyncGenerator<Stanza, undefined>;
   readonly #write: (text: string) => void;
@@ -22,25 +22,25 @@ export class PluginChannel {
     this.#write = write;
   }
 
-  /** Returns all commands of the first phase. */
+  /** Reads the protocol's first phase, in which age sends commands until `done`. */
   async commands(): Promise<Stanza[]> {
     const all: Stanza[] = [];
     for (let one = await this.#next(); one.words[0] !== "done"; one = await this.#next()) all.push(one);
     return all;
   }
 
-  /** Sends a command of the second phase, and returns the response. */
+  /** Sends a command to age in the protocol's second phase, which the plugin drives, and returns age's response. */
   send(words: readonly string[], body: Uint8Array | string): Promise<Stanza> {
     this.#write(encodeStanza({ words, body: typeof body === "string" ? new TextEncoder().encode(body) : body }));
     return this.#next();
   }
 
-  /** @param words `error` and its subject, which ends age; or `msg`, which does not */
+  /** Reports a problem to age. @param words `error` and its subject, which aborts age, or `msg`, which does not */
   async report(words: readonly string[], error: unknown): Promise<void> {
     await this.send(words, explain(error));
   }
 
-  /** Asks the person in front of age; undefined if nobody answers. */
+  /** Prompts the user for a secret through age. Returns undefined if there is no answer. */
   async askSecret(question: string): Promise<string | undefined> {
     const { words, body } = await this.send(["request-secret"], question);
     return words[0] === "ok" ? new TextDecoder().decode(body) : undefined;

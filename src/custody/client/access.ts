@@ -7,17 +7,21 @@ import type { KeyAccess } from "./custody-keys.js";
 import { DirectoryClient } from "./directory-client.js";
 import { storeSuccessors } from "./following.js";
 import { openKeys } from "./key-folder.js";
-import { TrustBook } from "./trust-book.js";
+import { ReputationStore } from "./reputation-store.js";
 import { DirectoryCopies } from "./directory-copies.js";
 
 export interface OpenAccess extends KeyAccess {
-  /** Ends connections at once, and resolves when everything is saved. */
+  /**
+   * Closes the connections immediately, and resolves once the client's observations of the custodians' reliability are
+   * saved.
+   */
   close(): Promise<void>;
 }
 
 /**
- * @param limits those of a daemon; a single command has none
- * @throws SwarmkeepError as `openKeys`
+ * Opens a custody client's folder, and connects it to custodians and the ledger.
+ * @param limits a daemon's daily limit on transaction fees; one-off commands pass none
+ * @throws SwarmkeepError from `openKeys`
  */
 export async function openAccess(
   path: string,
@@ -26,7 +30,7 @@ export async function openAccess(
 ): Promise<OpenAccess> {
   const folder = await openKeys(path, passphrase);
   const { identity, ledger, directories } = folder;
-  const trust = new TrustBook(folder.trust, identity.pin);
+  const trust = new ReputationStore(folder.trust, identity.pin);
   const custodians = new CustodianClient(identity, trust, undefined, folder.settings);
   const close = (): Promise<void> => {
     custodians.close();
@@ -49,7 +53,7 @@ export async function openAccess(
   };
 }
 
-/** Returns the copies of directories at the custodians of a folder's keys. */
+/** Gives access to the copies of the ledger's key directory that are stored at the custodians of the folder's keys. */
 export function copiesAt({ folder, custodians }: Pick<KeyAccess, "folder" | "custodians">): DirectoryCopies {
   return new DirectoryCopies({
     plans: async () => (await folder.all()).flatMap(({ record }) => record?.plan ?? []),
@@ -57,10 +61,13 @@ export function copiesAt({ folder, custodians }: Pick<KeyAccess, "folder" | "cus
   });
 }
 
-/** Has the folder compare records with the ledger, and take later ones from custodians. */
+/**
+ * Installs the hooks with which the folder checks key records against the ledger and fetches newer ones from
+ * custodians.
+ */
 export function connected<T extends KeyAccess>(access: T): T {
   const { folder, custodians, directory } = access;
-  // In the background. Fails while another process changes the folder: the next operation tries again.
+  // Store the newer record in the background. If another process holds the folder's lock, the next operation retries.
   custodians.onSuccessor = (known, next) => void storeSuccessors(folder, known, next).catch(() => undefined);
   folder.successorOf = async (known) => {
     const next = await currentVersion(access, known);

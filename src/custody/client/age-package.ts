@@ -1,6 +1,6 @@
 /**
- * The package `age-encryption`, which has the format of age's files. It is an optional peer dependency: most people have age itself, and
- * `age-plugin-swarmkeep` needs no package.
+ * The package `age-encryption`, which has the format of age's files. It is an optional peer dependency: most people
+ * have age itself, and `age-plugin-swarmkeep` needs no package.
  */
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 
@@ -28,14 +28,17 @@ interface PackageStanza {
   readonly body: Uint8Array;
 }
 
-/** @throws SwarmkeepError `age-missing` */
+/**
+ * Imports the optional package `age-encryption`.
+ * @throws SwarmkeepError `age-missing`
+ */
 export async function loadAge(): Promise<AgeEncryption> {
-  // A variable, since the compiler would require the package for a constant.
+  // Import through a variable: with a literal name, the compiler would require the optional package.
   const name = PACKAGE.split("@")[0] as string;
   try {
     return (await import(name)) as AgeEncryption;
   } catch (cause) {
-    throw new SwarmkeepError("files of age need the package age-encryption, which is not installed", {
+    throw new SwarmkeepError("age files need the package age-encryption, which is not installed", {
       kind: "environment",
       code: "age-missing",
       advice: `Run: npm install ${PACKAGE}; or use the program age.`,
@@ -45,7 +48,9 @@ export async function loadAge(): Promise<AgeEncryption> {
 }
 
 /**
- * @param mark type of an empty stanza in the header, by which the file can be recognised. Readers of age skip unknown stanzas.
+ * Returns an object that encrypts files to an age recipient.
+ * @param mark type of an empty stanza in the header, by which the file can be recognised. Readers of age skip unknown
+ *   stanzas.
  * @throws SwarmkeepError `age-missing`, `bad-age-recipient`
  */
 export async function ageEncrypter(recipient: string, mark?: string): Promise<AgeEncrypter> {
@@ -55,8 +60,8 @@ export async function ageEncrypter(recipient: string, mark?: string): Promise<Ag
     if (mark !== undefined) encrypter.addRecipient({ wrapFileKey: () => [{ args: [mark], body: new Uint8Array() }] });
     return encrypter;
   } catch {
-    // The beginning only, and no cause: it may be a secret key that was given by mistake.
-    throw new SwarmkeepError(`${JSON.stringify(recipient.slice(0, 15))}... is not a recipient of age`, {
+    // Quote only a prefix and omit the cause, because the user may have passed a secret key by mistake.
+    throw new SwarmkeepError(`${JSON.stringify(recipient.slice(0, 15))}... is not an age recipient`, {
       kind: "usage",
       code: "bad-age-recipient",
       advice: "Give the line age1... that `age-keygen -y` prints; keys of SSH and of plugins are not supported.",

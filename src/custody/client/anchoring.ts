@@ -1,4 +1,7 @@
-/** Puts positions of custodians' logs on the ledger, once in each epoch of the swarm and only for keys that were used since. */
+/**
+ * Anchors custodians' audit logs: writes each log's length and latest hash to the ledger, so that the log cannot be
+ * rewritten unnoticed. A key is anchored at most once per epoch, and only if its logs have grown.
+ */
 import { MAXIMUM_CHANGES } from "../core/directory.js";
 import type { AuditHead } from "../core/audit.js";
 import type { KeyRecord } from "../core/record.js";
@@ -7,12 +10,15 @@ import { type AuditFinding, auditKey } from "./audit.js";
 import { type KeyAccess, isCustomerOf } from "./custody-keys.js";
 
 export interface Anchoring {
-  /** Names of the keys whose positions were put on the ledger. */
+  /** Names of the keys whose logs were anchored. */
   readonly anchored: readonly string[];
   readonly findings: readonly (AuditFinding & { readonly key: string })[];
 }
 
-/** @throws SwarmkeepError `no-directory` */
+/**
+ * Checks that the client has a mesh, on whose ledger audit logs can be anchored.
+ * @throws SwarmkeepError `no-directory`
+ */
 export function expectLedger({ directory }: KeyAccess): void {
   if (directory !== undefined) return;
   throw new SwarmkeepError("this client has no ledger for the state of the logs", {
@@ -23,9 +29,9 @@ export function expectLedger({ directory }: KeyAccess): void {
 }
 
 /**
- * Audits keys that this client has created, and anchors their logs. Positions that contradict the ledger or earlier audits are not
- * anchored: the previous one of that custodian stays.
- * @throws those of `DirectoryClient.anchor` and `auditKey`
+ * Audits the named keys that this client owns, and anchors their logs. If a log contradicts the ledger or an earlier
+ * audit, that custodian's previously verified length and hash are anchored instead.
+ * @throws errors from `DirectoryClient.anchor` and `auditKey`
  */
 export async function anchorLogs(access: KeyAccess, names: readonly string[]): Promise<Anchoring> {
   const { folder, directory } = access;

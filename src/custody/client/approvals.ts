@@ -1,4 +1,4 @@
-/** Operations that users of a key ask others to approve (docs/protocol.md, section 21.10). */
+/** Operations that users of a key ask others to approve (docs/protocol/custody.md, section 21.10). */
 import { createHash } from "node:crypto";
 
 import { concatBytes, equalBytes } from "../../base/crypto/bytes.js";
@@ -13,10 +13,10 @@ import type { KeyAccess } from "./custody-keys.js";
 
 /** Namespaces of signatures by `ssh-keygen -Y sign` and git. */
 const NAMESPACES = ["file", "git", "email"];
-/** The header of a file of age, which has up to thousands of recipients. */
+/** Size limit of an age header, which can name thousands of recipients. */
 const HEADER_BYTES = 1 << 20;
 
-/** What users ask for at any of the key's custodians. @throws SwarmkeepError `custody-silent` */
+/** Lists the operations that await approval at any of the key's custodians. @throws SwarmkeepError `custody-silent` */
 export async function requestedOperations(access: KeyAccess, record: KeyRecord): Promise<readonly OperationRequest[]> {
   return inform(access, record, null);
 }
@@ -30,7 +30,10 @@ export async function approveOperation(access: KeyAccess, record: KeyRecord, sub
   await inform(access, record, { record: subject.record, action, user, digest });
 }
 
-/** Returns the merged answers: a custodian knows only the requests that came to it. */
+/**
+ * Sends the approval, if any, to all custodians, and returns their open requests. The lists are merged because each
+ * custodian knows only the requests that it received.
+ */
 async function inform(
   { custodians }: KeyAccess,
   record: KeyRecord,
@@ -45,7 +48,7 @@ async function inform(
     (sum, one, i) => sum + (answers[i]?.status === "fulfilled" ? one.shares : 0),
     0,
   );
-  // A deletion takes no signers.
+  // A deletion needs only the threshold, not the larger number of shares that an ECDSA signature needs.
   const needed = subject === null || subject.action === "delete" ? plan.threshold : signersOf(plan);
   if (shares < needed) {
     const reason = answers.find((one) => one.status === "rejected")?.reason as Error;
@@ -70,7 +73,7 @@ async function inform(
   return merged;
 }
 
-/** Digests under which custodians know the signature or the decryption of a file. */
+/** Returns the digests by which custodians would identify a request to sign or decrypt this file. */
 export function digestsOf({ plan }: KeyRecord, content: Uint8Array): readonly Uint8Array[] {
   if (plan.kind === "x25519") return senderKeys(content).map((key) => sha256(peerPoint(key)));
   if (plan.kind !== "ed25519" && !isEcdsa(plan.kind)) return [sha256(content)];
@@ -81,7 +84,7 @@ export function digestsOf({ plan }: KeyRecord, content: Uint8Array): readonly Ui
   return [content, ...signed].map(sha256);
 }
 
-/** Keys in the header of a file of age, also of its text form. */
+/** Extracts the sender's ephemeral keys from the header of an age file, binary or armored. */
 function senderKeys(file: Uint8Array): Uint8Array[] {
   const text = Buffer.from(file.subarray(0, HEADER_BYTES)).toString("latin1");
   const [, armored] = /^-----BEGIN AGE ENCRYPTED FILE-----\r?\n([A-Za-z0-9+/=\r\n]*)/.exec(text) ?? [];
@@ -92,7 +95,11 @@ function senderKeys(file: Uint8Array): Uint8Array[] {
   });
 }
 
-/** The requests with one of the digests, without the approver's own unless it is the only one. @throws SwarmkeepError `approval-unknown` */
+/**
+ * Returns the requests that match one of the digests. The approver's own requests are included only if nobody else's
+ * match.
+ * @throws SwarmkeepError `approval-unknown`
+ */
 export function requestsFor(
   requests: readonly OperationRequest[],
   digests: readonly Uint8Array[],
@@ -101,10 +108,10 @@ export function requestsFor(
   const found = requests.filter(({ digest }) => digests.some((one) => equalBytes(one, digest)));
   const others = found.filter(({ user }) => !equalBytes(user, approver));
   if (found.length > 0) return others.length > 0 ? others : found;
-  throw new SwarmkeepError("no user asks for an operation with this content", {
+  throw new SwarmkeepError("no user has requested an operation with this content", {
     kind: "usage",
     code: "approval-unknown",
-    advice: "Run `swarmkeep keys approve` without a file to see what users ask for.",
+    advice: "Run `swarmkeep keys approve` without a file to list the pending requests.",
   });
 }
 

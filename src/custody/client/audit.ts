@@ -1,6 +1,7 @@
 /**
- * Collects the logs of a key's custodians and checks them (docs/protocol.md, section 21.9). The newest positions that custodians have
- * signed are kept in the client's folder, so that none of them can change its log between two audits unnoticed.
+ * Collects and verifies the audit logs of a key's custodians (docs/protocol/custody.md, section 21.9). A log's position
+ * is its length and latest hash, and a head is a position that the custodian has signed. The client stores the newest
+ * heads, so that no custodian can rewrite its log between two audits unnoticed.
  */
 import { join } from "node:path";
 
@@ -20,7 +21,7 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import type { KeyAccess } from "./custody-keys.js";
 
 const FOLDER = "audits";
-/** Custodians that a key has had since the first audit. */
+/** Limit on stored log heads: one for each custodian that the key has had since the first audit. */
 const MAXIMUM_HEADS = 1_024;
 
 export interface AuditFinding extends Finding<LogProblem | MergeProblem | "unreachable"> {
@@ -28,16 +29,19 @@ export interface AuditFinding extends Finding<LogProblem | MergeProblem | "unrea
 }
 
 export interface KeyAudit {
-  /** The oldest first. */
+  /** The events from all custodians' logs, merged, oldest first. */
   readonly events: readonly (Omit<AuditedEvent, "custodians"> & { readonly custodians: readonly Custodian[] })[];
   readonly findings: readonly AuditFinding[];
-  /** The newest position of each custodian whose log was sound then. */
+  /** For each custodian, the latest signed log position that passed an audit. */
   readonly heads: readonly AuditHead[];
-  /** What the ledger has of the logs. */
+  /** The log positions that are recorded on the ledger. */
   readonly anchor: AnchoredPositions | undefined;
 }
 
-/** A custodian or a ledger that cannot be reached or read is a finding. @throws those of files */
+/**
+ * Audits a key. An unreachable or unreadable custodian or ledger is reported as a finding, not thrown.
+ * @throws file system errors
+ */
 export async function auditKey({ folder, custodians, directory }: KeyAccess, record: KeyRecord): Promise<KeyAudit> {
   const { plan } = record;
   const { keyId } = plan;

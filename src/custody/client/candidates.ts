@@ -1,4 +1,4 @@
-/** Candidates for the shares of a new key: from a file, or from the offers on the ledger. */
+/** Lists candidate custodians for a new key, from a file or from the offers on the ledger. */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 
@@ -9,15 +9,16 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { decodeText } from "../../base/statements/text.js";
 import { withLedger } from "../../committee/client/ledger.js";
-import { groupFacts } from "../../committee/client/mesh/certification.js";
+import { groupFacts } from "../../operator/mesh/certification.js";
 import { type Offer, readOffers } from "../../committee/client/offers.js";
 import { type OfferedCustodian, parseTarget } from "./new-key.js";
 
-/** More would take minutes to ask. */
+/** Limit on the number of candidate custodians, since querying more would take minutes. */
 const MAXIMUM_CANDIDATES = 256;
 
 /**
- * Reads lines with a custodian as `pin@host:port`, and optionally the name of its operator. Lines that begin with `#` are comments.
+ * Reads lines with a custodian as `pin@host:port`, and optionally the name of its operator. Lines that begin with `#`
+ * are comments.
  * @throws SwarmkeepError `bad-candidate` with the line
  */
 export function parseCandidates(content: Uint8Array, file: string): readonly OfferedCustodian[] {
@@ -25,7 +26,7 @@ export function parseCandidates(content: Uint8Array, file: string): readonly Off
   for (const [i, line] of decodeText(content)
     .split(/\r\n|\r|\n/)
     .entries()) {
-    // Spreadsheets add quotation marks and separators.
+    // Tolerate the quotation marks and separators of a file that a spreadsheet has exported.
     const [custodian = "", ...operator] = line
       .replaceAll('"', "")
       .split(/[\s,;]+/)
@@ -50,8 +51,9 @@ export function parseCandidates(content: Uint8Array, file: string): readonly Off
 }
 
 /**
- * Reads the offers of a mesh. Of more than 256 candidates, each client gets others.
- * @param client pin of the client. @param policies digests of the appraisal policies by which machines have to be accepted
+ * Reads the custodians that are on offer in a mesh. If there are more than 256, each client gets a different subset.
+ * @param client the client's TLS pin
+ * @param policies digests of the appraisal policies under which a machine counts as attested
  */
 export async function offeredCandidates(
   mesh: MeshFile,
@@ -85,7 +87,9 @@ function offered(
     endpoint,
     operator,
     ...(stake === undefined ? {} : { stake }),
-    // A registrar that offers another's machine can have it replaced, but only within the shares that the choice permits one operator.
+    // Record the gateway's device index, so that revoking the device gets this custodian replaced. A registrar could
+    // offer somebody else's machine under its own device and then revoke that. The damage is limited to the shares that
+    // one operator may hold.
     ...(device !== undefined && { device: Number(device) }),
     ...(trust !== undefined &&
       device !== undefined && {
@@ -103,7 +107,10 @@ export interface AcceptedRecords {
   readonly nowSeconds: number;
 }
 
-/** Whether the swarm has signed that this machine satisfies an accepted policy, and the record is still valid. */
+/**
+ * Whether an attestation record is valid, is about this device, and has a positive verdict under an accepted appraisal
+ * policy.
+ */
 export function isAccepted(record: Uint8Array, { trust, device, accepted, nowSeconds }: AcceptedRecords): boolean {
   try {
     const { index, reason, policy } = verifyAttestationRecord(record, trust, nowSeconds, blstBls);

@@ -1,4 +1,8 @@
-/** Brings a client's record, the custodians' shares and the ledger's entry of a key together again (docs/protocol.md, section 21.8). */
+/**
+ * Reconciles three views of a key that can drift apart: the client's record, the custodians' shares and the entry in
+ * the ledger's key directory (docs/protocol/custody.md, section 21.8). A version is "listed" if that entry names it. A
+ * key version is complete once every one of its custodians has signed a receipt for its shares.
+ */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { followsListed, shortRecord } from "../core/directory.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
@@ -6,7 +10,7 @@ import { type CompleteRecord, isCompleteVersion } from "../core/succession.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { DirectoryClient } from "./directory-client.js";
-import { type Successor, toldOf } from "./following.js";
+import { type Successor, custodiansToNotify } from "./following.js";
 import type { KeyFolder } from "./key-folder.js";
 
 export interface Access {
@@ -16,8 +20,8 @@ export interface Access {
 }
 
 /**
- * Complete versions of a key that its custodians have.
- * @param version asks each for the next step from there, instead of its newest version
+ * Fetches key versions from the custodians, and returns those with valid storage receipts from all their custodians.
+ * @param version if given, each custodian returns the next record on the way from this version instead of its newest
  */
 export async function versionsAt(
   { custodians }: Access,
@@ -33,23 +37,26 @@ export async function versionsAt(
     .filter((one) => isCompleteVersion(one, known, nativeSignatures));
 }
 
-/** The version to use in place of an outdated one: its successor, or the listed one if that is a rival. @throws LedgerError */
+/**
+ * Returns the replacement for an outdated record: its successor, or else a competing version that the ledger lists.
+ * @throws LedgerError
+ */
 export async function currentVersion(access: Access, known: KeyRecord): Promise<Successor | undefined> {
   const next = await access.custodians.successor(known);
   const reader = access.directory?.reader;
   if (next !== undefined || reader === undefined) return next;
   const listed = await reader.entryOf(known);
   if (listed === undefined || equalBytes(listed.digest, recordDigest(known))) return undefined;
-  // The ledger may lag behind the client, but never leads it back.
+  // The ledger may lag behind the client. Never roll back to an older version because of it.
   if ((listed.version ?? 0) < known.plan.version) return undefined;
   const found = (await versionsAt(access, known)).find(({ record }) => equalBytes(recordDigest(record), listed.digest));
   return found && { ...found, steps: [] };
 }
 
 /**
- * The version with which the customer goes on, if that is not the known one. A listed version is not replaced by one that cannot be listed
- * after it, or that has terms which the customer has not set.
- * @param ifLost accepts those too if custodians have erased the known version
+ * Returns the version that the customer should switch to, or undefined to keep `known`. A newer version is ignored if
+ * the ledger would not accept it after the listed one, or if it has settings that the customer did not choose.
+ * @param ifLost accept a version that would be ignored, if custodians have erased the shares of `known`
  * @throws LedgerError
  */
 export async function versionToFollow(
@@ -67,15 +74,17 @@ export async function versionToFollow(
 }
 
 /**
- * Whether the ledger has gone beyond a record whose shares custodians still have. They learn of a listed version only once its block is
- * final, and never if the client that listed it is lost before. @throws LedgerError
+ * Whether the ledger lists a version at least as new as this record, while custodians still hold the record's shares.
+ * They erase those only when the client tells them to, after the listing is final, and never if the client is lost
+ * before then.
+ * @throws LedgerError
  */
 export async function precedesListed(access: Access, record: KeyRecord): Promise<boolean> {
   const listed = await access.directory?.reader.entryOf(record);
   return (listed?.version ?? 0) >= record.plan.version && isHeld(access, record);
 }
 
-/** Whether custodians with a threshold of its shares still have a version. */
+/** Whether custodians still hold at least a threshold of this version's shares. */
 async function isHeld({ custodians }: Access, record: KeyRecord): Promise<boolean> {
   const { plan } = record;
   const digest = recordDigest(record);
@@ -90,13 +99,19 @@ async function isHeld({ custodians }: Access, record: KeyRecord): Promise<boolea
   return held.reduce((sum, shares) => sum + shares, 0) >= plan.threshold;
 }
 
-/** Whether the customer's record is later than the listed one, and has terms that the customer has set. @throws LedgerError */
+/**
+ * Whether this client should list the record: it owns the key, and the record is newer than the ledger's and keeps the
+ * customer's settings.
+ * @throws LedgerError
+ */
 export async function isToList(access: Access, record: KeyRecord): Promise<boolean> {
   const reader = isOwn(access, record) ? access.directory?.reader : undefined;
   return reader !== undefined && (await reader.listingOf(record)) === "other" && reader.accepts(record);
 }
 
-/** Notes that a key's record has yet to be listed, with the receipts that its custodians have. */
+/**
+ * Marks a key's record as still to be listed on the ledger, and saves the custodians' receipts that listing requires.
+ */
 export async function noteUnlisted(access: Access, name: string): Promise<void> {
   const stored = await access.folder.read(name);
   const { record, unfinished } = stored;
@@ -105,7 +120,7 @@ export async function noteUnlisted(access: Access, name: string): Promise<void> 
   const found = (await versionsAt(access, record)).find((one) => equalBytes(recordDigest(one.record), digest));
   if (found === undefined) return;
   const earlier = (await access.directory?.reader.records.of(record.plan.keyId)) ?? [];
-  const custodians = toldOf(
+  const custodians = custodiansToNotify(
     record,
     earlier.findLast((one) => one.plan.version < record.plan.version),
   );

@@ -1,4 +1,7 @@
-/** Requests, approves and cancels changes and deletions of keys at their custodians (docs/protocol.md, section 21.1). */
+/**
+ * Requests, approves and cancels changes and deletions of keys at their custodians (docs/protocol/custody.md, section
+ * 21.1).
+ */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { changeDigest, missingApprovals } from "../core/approval.js";
 import { remedyOf } from "../core/ceremony.js";
@@ -14,17 +17,20 @@ interface Asking {
 
 /** A change that approvers have requested. */
 export interface PendingChange {
-  /** The next version with the change. */
+  /** The plan of the next key version, with the change applied. */
   readonly plan: KeyPlan;
   readonly digest: Uint8Array;
   readonly approvers: readonly Uint8Array[];
-  /** Approvals that it lacks. */
+  /** Number of approvals still needed. */
   readonly missing: number;
-  /** End of its delay once none is missing, in seconds since 1970. */
+  /** When the cancellation delay ends, in seconds since 1970. Meaningful only once `missing` is 0. */
   readonly due: number;
 }
 
-/** Reports of any custodian of a key, with the most approvals that one has. Custodians that do not answer are left out. */
+/**
+ * Lists the changes that are pending at any reachable custodian. If custodians disagree about a change, the report with
+ * the most approvals is used.
+ */
 export async function pendingChanges({ custodians }: Asking, record: KeyRecord): Promise<readonly PendingChange[]> {
   const { plan: before } = record;
   const next = { version: before.version + 1, previous: recordDigest(record) };
@@ -50,12 +56,13 @@ export async function pendingChanges({ custodians }: Asking, record: KeyRecord):
 }
 
 /**
- * Requests or approves a change. Custodians that lose all their shares need not answer, since they may be lost.
- * @returns when all accept it at the earliest, in seconds since 1970; 0 if they do now
+ * Requests or approves a change. Custodians that the change removes need not answer, since they may be gone for good.
+ * @returns the earliest time at which all custodians accept the change, in seconds since 1970; 0 if they do now
  * @throws SwarmkeepError `custody-approver`, `custody-silent`
  */
 export async function requestChange({ custodians }: Asking, plan: KeyPlan, before: KeyRecord): Promise<number> {
-  // They accept the record of another customer only if they have seen its approvals.
+  // On a change of customer, notify departing custodians too: they accept the new record only if they saw the
+  // approvals.
   const isHandover = !equalBytes(plan.customer, before.plan.customer);
   const leaving = before.plan.custodians.filter(({ pin }) => isHandover && positionOf(plan, pin) === undefined);
   await Promise.allSettled(leaving.map((target) => custodians.change(target, plan.keyId, plan)));
@@ -64,8 +71,8 @@ export async function requestChange({ custodians }: Asking, plan: KeyPlan, befor
 }
 
 /**
- * Cancels all requested changes; every user and approver of the key can. One custodian that stays is sufficient, since all of them have to
- * accept a change.
+ * Cancels all requested changes, which any user or approver of the key may do. Reaching one remaining custodian is
+ * enough, because a change needs all of them.
  * @throws SwarmkeepError `custody-own-removal`; `custody-silent` if no custodian responded
  */
 export async function cancelChange({ custodians }: Asking, { plan }: KeyRecord): Promise<void> {
@@ -77,11 +84,12 @@ export async function cancelChange({ custodians }: Asking, { plan }: KeyRecord):
 }
 
 /**
- * Requests the deletion of a key after the delay of its policy, or cancels the request. Custodians may be lost: it is sufficient that
- * the others can neither use the key any more, nor, after a cancellation, destroy it.
- * @param onMissing gets the endpoints of custodians that have not confirmed a sufficient request
- * @returns when the last custodian deletes it, in seconds since 1970; 0 once cancelled
- * @throws SwarmkeepError `custody-unapproved` until approvers have approved it; `custody-silent` naming the custodians that did not respond
+ * Schedules a key's deletion after the policy's delay, or cancels it. Not every custodian has to confirm: a deletion
+ * succeeds once the unconfirmed shares are too few to use the key, and a cancellation once enough shares survive.
+ * @param onMissing called on success with the endpoints of custodians that did not confirm
+ * @returns when the last custodian deletes its shares, in seconds since 1970; 0 once cancelled
+ * @throws SwarmkeepError `custody-unapproved` until approvers have approved; `custody-silent` naming the custodians
+ *   that did not respond
  */
 export async function deleteKey(
   { custodians }: Asking,
@@ -103,7 +111,11 @@ export async function deleteKey(
   return time;
 }
 
-/** Shares whose deletion ends a key: enough that the others reveal nothing, and more than liars have. */
+/**
+ * Number of shares whose deletion must be confirmed for a key to count as destroyed. It leaves fewer shares than the
+ * threshold. It is also at least the threshold, so that a tolerated minority of dishonest custodians cannot fake a
+ * deletion.
+ */
 export function sharesThatEnd(plan: KeyPlan): number {
   return Math.max(plan.threshold, shareCount(plan) - plan.threshold + 1);
 }
@@ -116,12 +128,12 @@ export function notCustomer(what: string): SwarmkeepError {
   });
 }
 
-/** Refusals that are answers to a request, and not failures of a custodian. */
+/** Error codes that reject the request itself, and do not indicate a faulty custodian. */
 const ANSWERS = new Set(["custody-unapproved", "custody-approver", "custody-customer", "custody-own-removal"]);
 
 /**
- * Returns the latest time that the custodians answer.
- * @throws SwarmkeepError `custody-silent` naming the custodians that did not respond, unless the others are enough
+ * Sends a request to all custodians, and returns the latest of the timestamps in their replies.
+ * @throws SwarmkeepError `custody-silent` naming the custodians that did not respond, unless enough others did
  */
 async function requestFromAll(
   all: readonly Custodian[],

@@ -1,6 +1,7 @@
 /**
- * Chooses the custodians of a new key among candidates: asks each for its trust beacon, measures latency and bandwidth, and applies the
- * rules of `chooseCustodians`. The inputs are kept, so that `keys explain` can replay the choice.
+ * Chooses the custodians of a new key among candidates: asks each for its trust beacon (a signed status report),
+ * measures latency and bandwidth, and applies the rules of `chooseCustodians`. The inputs are kept, so that `keys
+ * explain` can replay the choice.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -34,21 +35,23 @@ import {
   newKeyOf,
   parseTarget,
 } from "./new-key.js";
-import type { TrustBook } from "./trust-book.js";
+import type { ReputationStore } from "./reputation-store.js";
 import { expectUnweighted, weighed } from "./weighing.js";
 import { learnKeys } from "./restoring/learning.js";
 
-/** Candidates that are asked at the same time. */
+/** Number of candidates that are queried concurrently. */
 const AT_ONCE = 16;
-/** Bytes whose transfer is timed. */
+/** Size of the download that measures a candidate's bandwidth. */
 const SAMPLE_BYTES = 65_536;
-/** The sum of the weights of all parties with a stake, and of all that are attested. */
+/** Total initial trust weight of each of two groups: candidates with a stake, and attested candidates. */
 const GROUP_WEIGHT = 1_000_000;
 
 /**
- * Has `deal` make a key with its custodians: those in the settings, or the best candidates. A chosen custodian that is silent or cheats
- * while shares are dealt is replaced by the next candidate. The caller has the folder's lock.
- * @throws SwarmkeepError `no-candidates`, `custodians-few`, and those of `learnKeys`, `newKeyOf`, `deal` and the ledger
+ * Calls `deal` to create a key with the custodians named in the settings, or with the best candidates. If an
+ * automatically chosen custodian is silent or cheats, retries with the next candidate. The caller must hold the
+ * folder's lock.
+ * @throws SwarmkeepError `no-candidates`, `custodians-few`, and errors from `learnKeys`, `newKeyOf`, `deal` and the
+ *   ledger
  */
 export async function withCustodians(
   access: KeyAccess,
@@ -81,7 +84,10 @@ export async function withCustodians(
   }
 }
 
-/** The new key with its custodians. @param failed why candidates are left out, by pin */
+/**
+ * Resolves the settings into a key description with concrete custodians.
+ * @param failed candidates to exclude: the reason, by pin
+ */
 export async function newKeyFor(
   access: KeyAccess,
   name: string,
@@ -105,7 +111,11 @@ export async function newKeyFor(
   return { ...key, custodians: await weighed(access, name, { ...key, shares, begun }) };
 }
 
-/** A repeated import keeps the custodians that were chosen, and their shares. @throws SwarmkeepError `key-exists` unless it asks for as many */
+/**
+ * Checks that a repeated import asks for as many custodians and shares as the existing key has, since it keeps that
+ * key's custodians.
+ * @throws SwarmkeepError `key-exists`
+ */
 function expectSameCounts(name: string, plan: KeyPlan, { custodians, shares }: KeySettings): void {
   const count = typeof custodians === "number" ? custodians : undefined;
   const options = [
@@ -115,18 +125,24 @@ function expectSameCounts(name: string, plan: KeyPlan, { custodians, shares }: K
   if (options.length > 0) throw otherSettings(name, options);
 }
 
-/** All candidates as the client judges them now, the best first; the verdict of usable ones is `behind`. @throws SwarmkeepError `no-candidates`, and those of the ledger */
+/**
+ * Ranks all candidates, best first, without choosing any. Usable candidates therefore get the verdict `behind`, which
+ * means usable but not chosen.
+ * @throws SwarmkeepError `no-candidates`, and ledger errors
+ */
 export async function judgeCandidates(
   access: KeyAccess,
   { candidates, policies = [] }: Pick<KeySettings, "candidates" | "policies">,
 ): Promise<readonly Judged[]> {
-  const trust = access.custodians.trust as TrustBook;
+  const trust = access.custodians.trust as ReputationStore;
   const surveyed = await survey(access.custodians, trust, candidates ?? (await onLedger(access, policies)));
   const inputs = { count: 0, threshold: 0, candidates: surveyed, trust: await trust.inputs() };
   return chooseCustodians(inputs).candidates;
 }
 
-/** Returns the custodians, and a mandate by which they repair the key, once the inputs of the choice are on the disk. */
+/**
+ * Chooses custodians, standby custodians and the refresh interval, and saves the inputs of the choice before returning.
+ */
 async function choose(
   access: KeyAccess,
   name: string,
@@ -144,13 +160,13 @@ async function choose(
     refresh,
   });
   const { record, pending } = (await folder.find(name)) ?? {};
-  // An import is repeated to try the key again. For other keys `createKey` refuses the name.
+  // The key exists: a repeated import only tests it again. In any other case `createKey` rejects the name.
   if (record !== undefined) return asIn(record.plan);
-  // All custodians have stored a key whose creation was interrupted: it is completed with them.
+  // If all custodians stored their shares before a creation was interrupted, resume with the same custodians.
   const begun = pending?.receipts === undefined ? undefined : pending.record.plan;
   if (begun?.custodians.length === count && begun.threshold === threshold) return asIn(begun);
 
-  const trust = access.custodians.trust as TrustBook;
+  const trust = access.custodians.trust as ReputationStore;
   const reserved = new Set(settings.standby?.map((text) => bytesToHex(parseTarget(text).pin)));
   const offers = (settings.candidates ?? (await onLedger(access, policies))).filter(
     ({ pin }) => !reserved.has(bytesToHex(pin)),
@@ -184,10 +200,10 @@ async function onLedger({ folder }: KeyAccess, policies: readonly Uint8Array[]):
   });
 }
 
-/** Asks all candidates, and adds what they say and how they answer to the trust book. */
+/** Queries all candidates, and records their reports, latency and bandwidth in the reputation store. */
 async function survey(
   client: CustodianClient,
-  trust: TrustBook,
+  trust: ReputationStore,
   offers: readonly OfferedCustodian[],
 ): Promise<readonly Candidate[]> {
   const reports = new Map<string, readonly Observation[]>();
@@ -204,26 +220,27 @@ async function survey(
       reports.set(pin, beacon.observations);
       if (beacon.attestation !== null && offer.isAttestedBy?.(beacon.attestation, nowSeconds)) attested.add(pin);
       const { version, load, region } = beacon;
-      const problem = isCustomer ? undefined : "it keeps no keys for this client";
+      const problem = isCustomer ? undefined : "it does not accept this client as a customer";
       return { ...known, version, load, region: region === "" ? undefined : region, ...measured, problem };
     } catch (error) {
       if (!(error instanceof Error)) throw error;
       return { ...known, problem: error.message };
     }
   });
-  // A file of candidates says nothing about stakes.
+  // Seeds are the initial trust weights of staked or attested candidates. A list from a file has no stakes, so keep the
+  // stored seeds if there are no new ones.
   const seeds = seedsOf(offers, attested);
   await trust.learn(seeds.size === 0 ? { reports } : { reports, seeds });
   return candidates;
 }
 
 /**
- * On the connection of an earlier request.
- * @param number of the first beacon. Prevents: a beacon of another time, which somebody else serves
+ * Measures latency and bandwidth over the connection that an earlier request opened.
+ * @param number sequence number of the first beacon. Later beacons must have higher numbers, which prevents replays.
  */
 async function measure(
   client: CustodianClient,
-  trust: TrustBook,
+  trust: ReputationStore,
   { pin, endpoint }: OfferedCustodian,
   number: number,
 ): Promise<{ readonly latency: number; readonly bandwidth: number }> {
@@ -243,7 +260,10 @@ async function measure(
   return { latency: Math.round(latency), bandwidth };
 }
 
-/** Parties with a stake weigh in proportion to it, attested ones all the same, and both groups the same. */
+/**
+ * Computes initial trust weights. Staked candidates split one `GROUP_WEIGHT` in proportion to their stakes, and
+ * attested candidates split another equally.
+ */
 function seedsOf(offers: readonly OfferedCustodian[], attested: ReadonlySet<string>): ReadonlyMap<string, number> {
   const total = offers.reduce((sum, { stake = 0n }) => sum + stake, 0n);
   const seeds = new Map<string, number>();

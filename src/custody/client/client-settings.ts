@@ -1,12 +1,16 @@
-/** How a client appears to custodians: as which user, and whether it coordinates its operations. They are in `client.json` of its folder. */
+/**
+ * Client settings, stored in `client.json`: the identity that the client presents to custodians, and whether the client
+ * or a custodian coordinates operations.
+ */
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 
 import { verifyMessage } from "ethers";
 
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { parsePem } from "../../base/encoding/pem.js";
+import * as v from "../../base/encoding/schema.js";
 import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
 import { accountUser, deviceUser, encodeGrant, expectValidGrant, grantText, invalidGrant } from "../core/users.js";
 import type { ClientCredentials } from "../../base/net/connection.js";
@@ -18,9 +22,9 @@ const FILE = "client.json";
 const MAXIMUM_FILE_BYTES = 16_384;
 
 export interface ClientSettings {
-  /** Folder with the TLS files of a device (`swarmkeep device run`), as which the client uses keys. */
+  /** To use keys as a device: the folder with the TLS files that `swarmkeep device run` writes. */
   readonly device?: string | undefined;
-  /** The grant of an account, as which it uses them. */
+  /** To use keys as an Ethereum account: that account's signed authorisation of this client. */
   readonly account?: AccountGrant | undefined;
   /** Who coordinates operations: `client` by default. */
   readonly coordinator?: "client" | "custodian" | undefined;
@@ -36,42 +40,50 @@ export interface AccountGrant {
 
 /** A client as custodians see it. */
 export interface ClientUser {
-  /** How policies name it, 32 bytes. */
+  /** The 32-byte id by which key policies name this user. */
   readonly id: Uint8Array;
-  /** For the handshake; the same object until a certificate is renewed. */
+  /** Returns the TLS client credentials. The same object is returned until the certificate is renewed. */
   credentials(): ClientCredentials;
-  /** Encoded, if it acts for an account. */
+  /** The encoded authorisation, if the client acts for an Ethereum account. */
   readonly grant?: Uint8Array;
 }
 
-/** @throws SwarmkeepError `client-damaged` */
+const HEX = v.text("0x and hexadecimal digits", /^0x([0-9a-f]{2})+$/i);
+const SETTINGS = v.looseObject({
+  device: v.optional(v.string()),
+  account: v.optional(v.looseObject({ address: HEX, until: v.count, signature: HEX })),
+  coordinator: v.optional(v.oneOf(["client", "custodian"])),
+});
+
+/**
+ * Reads `client.json`. Returns empty settings if there is no such file.
+ * @throws SwarmkeepError `client-damaged`
+ */
 export async function readClientSettings(folder: string): Promise<ClientSettings> {
   const path = join(folder, FILE);
   const content = await readIfPresent(path, MAXIMUM_FILE_BYTES);
   if (content === undefined) return {};
-  try {
-    const { device, account, coordinator } = JSON.parse(new TextDecoder().decode(content)) as ClientSettings;
-    if (device !== undefined) resolve(device);
-    if (account !== undefined) accountOf(account);
-    return { device, account, coordinator };
-  } catch (cause) {
-    throw new SwarmkeepError(`${path} cannot be read`, {
+  const damaged: v.Refuse = (problem) =>
+    new SwarmkeepError(`${path} cannot be read: ${problem}`, {
       kind: "environment",
       code: "client-damaged",
       advice: "Delete it, and run `swarmkeep keys identify` again if this client acts as a device or an account.",
       details: { path },
-      cause,
     });
-  }
+  return v.readJson(SETTINGS, content, damaged);
 }
 
-/** Changes some settings. The caller has the lock of the folder. */
+/** Changes some settings. The caller must hold the folder's lock. */
 export async function changeClientSettings(folder: string, changes: ClientSettings): Promise<void> {
   const settings = { ...(await readClientSettings(folder)), ...changes };
   await writeAtomically(join(folder, FILE), `${JSON.stringify(settings)}\n`);
 }
 
-/** @throws SwarmkeepError `device-files` */
+/**
+ * Returns the user id and TLS credentials that a client presents: its own, or those of the device or account in its
+ * settings.
+ * @throws SwarmkeepError `device-files`
+ */
 export function userOf({ key, certificate, pin }: TlsIdentity, { device, account }: ClientSettings = {}): ClientUser {
   if (device !== undefined) return deviceIn(device);
   const credentials = { key, chain: [certificate] };
@@ -82,7 +94,11 @@ function accountOf({ address, until, signature }: AccountGrant): Pick<ClientUser
   return { id: accountUser(fromHex0x(address)), grant: encodeGrant({ until, signature: fromHex0x(signature) }) };
 }
 
-/** Expects that custodians will accept a grant. @param client its pin. @throws SwarmkeepError `custody-grant` */
+/**
+ * Checks the expiry and signature of an Ethereum account's authorisation of this client, as custodians will.
+ * @param client the client's TLS pin
+ * @throws SwarmkeepError `custody-grant`
+ */
 export function expectGrantFor(
   client: Uint8Array,
   { address, until, signature }: AccountGrant,
@@ -93,12 +109,12 @@ export function expectGrantFor(
   try {
     if (fromHex0x(signature).length === 65) signer = verifyMessage(grantText(client, until), signature);
   } catch {
-    // Reported below.
+    // A malformed signature leaves `signer` undefined, which is reported below.
   }
   if (signer?.toLowerCase() !== address.toLowerCase()) throw invalidGrant(`is not signed by ${address}`);
 }
 
-/** Reads the files again whenever the certificate is renewed. */
+/** Returns the identity of the device whose TLS files are in `folder`. The files are read again after each renewal. */
 function deviceIn(folder: string): ClientUser {
   let current = readDevice(folder);
   return {
@@ -107,7 +123,8 @@ function deviceIn(folder: string): ClientUser {
       try {
         if (statSync(join(folder, "tls.crt")).mtimeMs !== current.changed) current = readDevice(folder);
       } catch {
-        // A new key is written before its certificate. Custodians refuse the previous one once it has expired.
+        // During a renewal the key is written before its certificate, so the files may not match yet. Keep the previous
+        // credentials: custodians reject them once they expire.
       }
       return current.credentials;
     },

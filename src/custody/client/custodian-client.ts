@@ -1,7 +1,11 @@
-/** Requests to custodians: operations with keys, and each of the requests that manage them. */
+/**
+ * Client for the custodians' API: operations with keys (sign, decrypt, derive) and key management requests. A key
+ * version is complete once every one of its custodians has signed a receipt for its shares.
+ */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
+import { uplink } from "../../base/net/link-speed.js";
 import { uint } from "../../base/encoding/reader.js";
 import { AUDIT_ANSWER_BYTES, KEPT_ENTRIES, decodeAuditAnswer, encodeAuditRequest } from "../core/audit.js";
 import type { ShownLog } from "../core/audit-check.js";
@@ -48,9 +52,9 @@ import { type ClientSettings, userOf } from "./client-settings.js";
 import { CustodianConnections, type CustodianRequest } from "./custodian-connections.js";
 import { type Successor, findSuccessor } from "./following.js";
 import { Operations } from "./operations.js";
-import { Ordering } from "./ordering.js";
+import { DelegatedOperations } from "./delegated-operations.js";
 import { PART_MILLISECONDS } from "./share-rounds.js";
-import type { TrustBook } from "./trust-book.js";
+import type { ReputationStore } from "./reputation-store.js";
 import { COPY_BYTES, type DirectoryCopy, decodeDirectoryCopy, encodeDirectoryCopy } from "../core/directory-copy.js";
 import {
   HOLDINGS_BYTES,
@@ -64,54 +68,62 @@ import {
 import { untilAborted } from "../../base/runtime/clock.js";
 import { FairQueue } from "../../base/runtime/work-queue.js";
 
-/** Dealing takes seconds of work where custodians hold many shares. */
+/**
+ * Timeout for one step of a key generation or resharing. It is long, because a custodian with many shares computes for
+ * seconds.
+ */
 const RUN_MILLISECONDS = 60_000;
 const RUN_ANSWER_BYTES = 100_000;
 /** Pages of subkeys that are read from one custodian, which has at most 10,000 keys. */
 const MAXIMUM_PAGES = 512;
-/** For all pages, so that no custodian can hold up a handover. */
+/** Timeout for reading all pages, so that a slow custodian cannot stall the transfer of a key to a new client. */
 const LIST_MILLISECONDS = 30_000;
-/** Errors of operations whose record may have a successor. */
+/** Error codes that suggest that custodians have moved on to a newer version of the key. */
 const OUTDATED = new Set(["custody-version", "custody-too-few"]);
-/** Limit of a request for which a custodian verifies several signatures and writes files. */
+/** Timeout for requests that make a custodian verify several signatures and write files. */
 const STORING = { timeoutMilliseconds: 10_000 } as const;
-/** Further operations wait in the client, where no time limit runs, instead of at the custodians. */
+/** Concurrency limit. Further operations queue in the client, because waiting at the custodians would time them out. */
 export const ECDSA_AT_ONCE = 8;
 const OTHERS_AT_ONCE = 32;
 
 export class CustodianClient {
-  /** How policies name this client. */
+  /** The id by which key policies name this client. */
   readonly user: Uint8Array;
-  /** Observations of custodians; without them, custodians are asked in the order of their plans. */
-  readonly trust: TrustBook | undefined;
-  /** Called when an operation has found the successor of a record. */
+  /** Ranks custodians by past behaviour. If undefined, they are asked in the order of the key's plan. */
+  readonly trust: ReputationStore | undefined;
+  /** Called when an operation discovers that the custodians have a newer version of the key than `known`. */
   onSuccessor: ((known: KeyRecord, next: Successor) => void) | undefined;
-  /** By the digest of the record that the caller has. */
+  /** Newer records that were discovered, keyed by the digest of the caller's outdated record. */
   readonly #successors = new Map<string, KeyRecord>();
-  /** A key whose custodians hang gives up its places to other keys. */
+  /** Operations that hang release their queue slots, so that one key's custodians cannot block other keys. */
   readonly #ecdsaQueue = new FairQueue(ECDSA_AT_ONCE, queueFull, undefined, PART_MILLISECONDS);
   readonly #otherQueue = new FairQueue(OTHERS_AT_ONCE, queueFull, undefined, PART_MILLISECONDS);
   readonly #connections: CustodianConnections;
   readonly #operations: Operations;
-  /** Undefined if this client coordinates its operations. */
-  readonly #ordering: Ordering | undefined;
+  /** Delegates operations to a coordinating custodian. Undefined if this client coordinates them itself. */
+  readonly #delegated: DelegatedOperations | undefined;
 
-  /** @param connect replaces the connection to a custodian, for tests. @throws SwarmkeepError as `userOf` */
+  /**
+   * Creates a client that connects to each custodian on first use.
+   * @param connect replaces the connection to a custodian, for tests.
+   * @throws SwarmkeepError from `userOf`
+   */
   constructor(
     identity: TlsIdentity,
-    trust?: TrustBook,
+    trust?: ReputationStore,
     connect?: (options: ClientOptions) => Client,
     settings: ClientSettings = {},
   ) {
     const user = userOf(identity, settings);
     this.#connections = new CustodianConnections(user, connect);
     this.#operations = new Operations(this.#connections, trust);
-    this.#ordering = settings.coordinator === "custodian" ? new Ordering(this.#connections, user) : undefined;
+    this.#delegated =
+      settings.coordinator === "custodian" ? new DelegatedOperations(this.#connections, user) : undefined;
     this.user = user.id;
     this.trust = trust;
   }
 
-  /** Ends all requests, also those in progress. */
+  /** Aborts all requests, including those in flight. */
   abort(): void {
     this.#connections.abort();
   }
@@ -120,10 +132,13 @@ export class CustodianClient {
     this.#connections.close();
   }
 
-  /** For the run of a plan. @param before the record whose shares are replaced */
+  /**
+   * Returns the transport for the key generation or resharing that `plan` describes.
+   * @param before the record whose shares are replaced
+   */
   coordination(plan: KeyPlan, before?: KeyRecord): Coordination {
     const encoded = encodePlan(plan);
-    // Custodians that are new to the key cannot know it.
+    // Attach the previous record for custodians that are new to the key, since they do not have it.
     const previousFor = ({ pin }: Target): Uint8Array | undefined =>
       before === undefined || positionOf(before.plan, pin) !== undefined ? undefined : encodeRecord(before);
     return {
@@ -132,9 +147,9 @@ export class CustodianClient {
         const target = plan.custodians[custodian] as Target;
         const attached = imported ?? previousFor(target);
         const body = encodeRunRequest({ plan: encoded, step, messages, ...(attached && { attached }) });
-        const signal = AbortSignal.timeout(RUN_MILLISECONDS);
+        const signal = uplink.timeout(RUN_MILLISECONDS);
         const limits = { timeoutMilliseconds: RUN_MILLISECONDS, maximumAnswerBytes: RUN_ANSWER_BYTES };
-        // Dealing overloads a custodian, so each step is repeated until it has time; its answer stays the same.
+        // Dealing can overload a custodian, so retry whenever it asks for that. Steps are idempotent.
         return this.#connections
           .postPatiently(target, CUSTODY_PATH.run, { body, signal, ...limits }, () => true)
           .catch((error: unknown) => {
@@ -144,23 +159,24 @@ export class CustodianClient {
     };
   }
 
-  /** Has a custodian erase shares that are older than the record's. */
+  /** Sends a custodian the receipts that prove a version complete, so that it erases the shares of older versions. */
   async finish(target: Target, record: KeyRecord, receipts: readonly Uint8Array[]): Promise<void> {
     const body = encodeFinishRequest({ record: encodeRecord(record), receipts });
     await this.#manage(target, CUSTODY_PATH.finish, { body, ...STORING });
   }
 
-  /** Returns the signature of a key over `message`, 64 bytes, verified. @throws SwarmkeepError as `signWithShares` */
+  /** Returns the signature of a key over `message`, 64 bytes, verified. @throws SwarmkeepError from `signWithShares` */
   sign(record: KeyRecord, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
     return this.#inTurn(record, signal, (newest) => {
       expectKind(newest.plan, "ed25519");
-      return (this.#ordering ?? this.#operations).sign(newest, message, signal);
+      return (this.#delegated ?? this.#operations).sign(newest, message, signal);
     });
   }
 
   /**
-   * Has `open` decrypt with the shared secret of an X25519 custody key and `publicKey`, and returns its result.
-   * @returns undefined if the data was encrypted to another key. @throws SwarmkeepError as `decryptWithShares`
+   * Computes the X25519 shared secret of a custody key and `publicKey`, and passes it to `open`.
+   * @returns the result of `open`; undefined if the data was encrypted to another key
+   * @throws SwarmkeepError from `decryptWithShares`
    */
   decrypt<T>(
     record: KeyRecord,
@@ -169,35 +185,42 @@ export class CustodianClient {
     signal?: AbortSignal,
   ): Promise<T | undefined> {
     return this.#inTurn(record, signal, (newest) => {
-      // Other users could not recognise a blinded key, and so not approve it.
-      const ordering = (newest.plan.policy.approvals ?? 0) === 0 ? this.#ordering : undefined;
+      // Delegation blinds the sender's key, and approvers could not recognise a blinded request. So keys that require
+      // approvals are always coordinated here.
+      const ordering = (newest.plan.policy.approvals ?? 0) === 0 ? this.#delegated : undefined;
       return (ordering ?? this.#operations).decrypt(newest, publicKey, open, signal);
     });
   }
 
-  /** Returns the signature of a `bls` key over `message`, 96 bytes, verified. @throws SwarmkeepError as `signBlsWithShares` */
+  /**
+   * Returns the signature of a `bls` key over `message`, 96 bytes, verified.
+   * @throws SwarmkeepError from `signBlsWithShares`
+   */
   signBls(record: KeyRecord, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
     return this.#inTurn(record, signal, (newest) => {
       expectKind(newest.plan, "bls");
-      return this.#ordering?.sign(newest, message, signal) ?? this.#operations.signBls(newest, message, signal);
+      return this.#delegated?.sign(newest, message, signal) ?? this.#operations.signBls(newest, message, signal);
     });
   }
 
-  /** Returns the signature of a `p256` or `secp256k1` key, verified. @throws SwarmkeepError as `signEcdsaWithShares` */
+  /**
+   * Returns the signature of a `p256` or `secp256k1` key, verified.
+   * @throws SwarmkeepError from `signEcdsaWithShares`
+   */
   signEcdsa(record: KeyRecord, input: EcdsaInput, signal?: AbortSignal): Promise<EcdsaSignature> {
     return this.#inTurn(record, signal, (newest) =>
-      (this.#ordering ?? this.#operations).signEcdsa(newest, input, signal),
+      (this.#delegated ?? this.#operations).signEcdsa(newest, input, signal),
     );
   }
 
-  /** Returns the output of a `prf` key for an input, 64 bytes. @throws SwarmkeepError as `evaluateWithShares` */
+  /** Returns the output of a `prf` key for an input, 64 bytes. @throws SwarmkeepError from `evaluateWithShares` */
   evaluate(record: KeyRecord, input: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
     return this.#inTurn(record, signal, (newest) =>
-      (this.#ordering ?? this.#operations).evaluate(newest, input, signal),
+      (this.#delegated ?? this.#operations).evaluate(newest, input, signal),
     );
   }
 
-  /** Lets an operation wait until few enough others are in progress. @throws SwarmkeepError `custody-queue` */
+  /** Runs an operation once the queue has a free slot. @throws SwarmkeepError `custody-queue` */
   async #inTurn<T>(
     known: KeyRecord,
     signal: AbortSignal | undefined,
@@ -228,13 +251,18 @@ export class CustodianClient {
     }
   }
 
-  /** A request about a key. Those for many keys or versions exceed the rate that a custodian permits, and wait within their time limit. */
+  /**
+   * Sends a management request. Bulk work can exceed a custodian's rate limit, so the request is retried until its
+   * timeout.
+   */
   #manage(target: Target, path: string, request: CustodianRequest): Promise<Uint8Array> {
-    const signal = AbortSignal.timeout(2 * (request.timeoutMilliseconds ?? PART_MILLISECONDS));
+    const signal = uplink.timeout(2 * (request.timeoutMilliseconds ?? PART_MILLISECONDS));
     return this.#connections.postPatiently(target, path, { ...request, signal });
   }
 
-  /** A custodian's trust beacon, with as many more bytes as asked for. */
+  /**
+   * Fetches a custodian's trust beacon (its signed status report), followed by `padding` bytes for measuring bandwidth.
+   */
   async beacon(target: Target, padding = 0): Promise<BeaconAnswer> {
     const request = { body: encodeBeaconRequest(padding), timeoutMilliseconds: PART_MILLISECONDS };
     return decodeBeaconAnswer(
@@ -259,7 +287,7 @@ export class CustodianClient {
   /** The subkeys that one custodian reports for a main key, unverified. */
   async subkeys(target: Target, keyId: Uint8Array): Promise<HeldSubkey[]> {
     const held: HeldSubkey[] = [];
-    const signal = AbortSignal.timeout(LIST_MILLISECONDS);
+    const signal = uplink.timeout(LIST_MILLISECONDS);
     for (let page = 0; page < MAXIMUM_PAGES; page++) {
       const body = encodeSubkeysRequest({ keyId, after: held.at(-1)?.record.plan.keyId ?? null });
       const request = { body, signal, maximumAnswerBytes: SUBKEYS_ANSWER_BYTES };
@@ -296,7 +324,7 @@ export class CustodianClient {
     return decodeDirectoryCopy(await this.#connections.post(target, CUSTODY_PATH.copy, request));
   }
 
-  /** The log of a key at one custodian, unverified. */
+  /** Fetches the audit log of a key at one custodian, unverified. */
   async audit(target: Target, keyId: Uint8Array): Promise<ShownLog> {
     const entries: Uint8Array[] = [];
     for (let start: number | undefined; ;) {
@@ -314,7 +342,7 @@ export class CustodianClient {
     }
   }
 
-  /** Approves an operation, or without one only reads what users of the key ask for. */
+  /** Approves `subject` unless it is null, and returns the operations that await approval. */
   async approve(
     target: Target,
     keyId: Uint8Array,
@@ -326,7 +354,9 @@ export class CustodianClient {
     return decodeOperationRequests(await this.#connections.postPatiently(target, CUSTODY_PATH.approve, request));
   }
 
-  /** Has a custodian delete its shares later, or keep them; gives the time of the deletion, 0 for none. */
+  /**
+   * Schedules or cancels the deletion of a custodian's shares. Returns the deletion time, or 0 if none is scheduled.
+   */
   async delete(target: Target, keyId: Uint8Array, cancel: boolean): Promise<number> {
     const answer = await this.#manage(target, CUSTODY_PATH.delete, {
       body: encodeDeleteRequest({ keyId, cancel }),
@@ -334,15 +364,15 @@ export class CustodianClient {
     return uint()(decodeCbor(answer, "deletion"), "deletion");
   }
 
-  /** Returns the newest record that custodians of a known one have completed; undefined if that is the known one. */
+  /** Asks the custodians of `known` for a newer complete version of the key. Returns undefined if there is none. */
   successor(known: KeyRecord): Promise<Successor | undefined> {
     return findSuccessor(known, this.newest.bind(this));
   }
 
   /**
-   * Asks a custodian for the newest record that it has of a key.
-   * @param known the complete record that the caller has, if it may not be a custodian any more; or its version, to get the next step from
-   * there
+   * Asks a custodian for its newest record of a key.
+   * @param known either the caller's complete record, which authorises a caller that may have been removed as a
+   *   custodian, or a version number, to get the next record on the way from that version
    */
   async newest(
     target: Target,
@@ -361,8 +391,8 @@ export class CustodianClient {
   }
 
   /**
-   * Requests a change of custodians or policy, or without a plan cancels all requested ones. Returns the time from which the custodian
-   * accepts it, 0 for now.
+   * Requests a change of custodians or policy, or cancels all requested changes if `plan` is undefined. Returns the
+   * time from which the custodian accepts the change, or 0 if it does now.
    */
   async change(target: Target, keyId: Uint8Array, plan: KeyPlan | undefined): Promise<number> {
     const body = encodeChangeRequest({ keyId, plan: plan === undefined ? null : encodePlan(plan) });
@@ -370,10 +400,10 @@ export class CustodianClient {
   }
 }
 
-/** Explains the refusal of a custodian whose release has no ECDSA keys, and so cannot read their plans. */
+/** Gives a clearer error when a custodian rejects an ECDSA plan as malformed because it runs an older version. */
 function withoutKind({ endpoint }: Target, { kind }: KeyPlan, error: unknown): unknown {
   if (!isEcdsa(kind) || !(error instanceof SwarmkeepError) || error.code !== "malformed") return error;
-  return new SwarmkeepError(`${endpoint} runs a release without keys of the kind ${kind}`, {
+  return new SwarmkeepError(`${endpoint} runs an older version without keys of the kind ${kind}`, {
     kind: "refused",
     code: "custody-kind-unknown",
     advice: "Have its operator update Swarmkeep, or name other custodians with --custodian.",

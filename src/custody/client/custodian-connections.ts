@@ -1,4 +1,4 @@
-/** Connections to custodians over TLS. Each custodian has to have the key of its pin, and the client authenticates by its own key. */
+/** Mutual TLS connections to custodians. Each custodian is authenticated by its pin, the hash of its TLS public key. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
@@ -7,17 +7,17 @@ import { parseEndpoint } from "../../base/net/endpoint.js";
 import { RemoteError } from "../../base/net/error-body.js";
 import { retry } from "../../base/runtime/retry.js";
 import type { Target } from "../core/mandate.js";
-import { encodeEnvelope } from "../core/order.js";
+import { encodeEnvelope } from "../core/delegated-request.js";
 import { CUSTODY_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { ClientUser } from "./client-settings.js";
 
 const TOO_MANY_REQUESTS = 429;
-/** Ten minutes if a custodian asks for a second each time. Ends a request without a signal of its own. */
+/** Retry limit, which bounds requests without an abort signal: ten minutes at a Retry-After of one second. */
 const PATIENT_ATTEMPTS = 600;
-/** Half a minute if a custodian asks for 2 s each time: longer than a validator is busy with a handover. */
+/** Retry limit for an overloaded custodian: 30 s at a Retry-After of 2 s, which outlasts a committee handover. */
 const OVERLOADED_ATTEMPTS = 15;
-/** A custodian connects to the other custodians of all its keys, whose endpoints its customers choose. */
+/** Limit on cached clients. Custodians use this class too, and customers decide how many peers they connect to. */
 export const MAXIMUM_CLIENTS = 256;
 
 export interface CustodianRequest {
@@ -31,20 +31,23 @@ export type Connections = Pick<CustodianConnections, "post" | "postPatiently">;
 
 export class CustodianConnections {
   readonly #connect: (options: ClientOptions) => Client;
-  /** Closing a client lets its requests in progress finish. */
+  /** Evicted clients are closed, which lets their in-flight requests finish. */
   readonly #clients = new BoundedMap<string, Client>(MAXIMUM_CLIENTS, (client) => client.close());
   readonly #end = new AbortController();
   readonly #user: ClientUser;
 
-  /** @param connect replaces the connection to a custodian, for tests */
+  /**
+   * Creates a client that connects to each custodian on first use.
+   * @param connect replaces the connection to a custodian, for tests
+   */
   constructor(user: ClientUser, connect: (options: ClientOptions) => Client = createClient) {
     this.#connect = connect;
     this.#user = user;
   }
 
-  /** Ends all requests, also those in progress. */
+  /** Aborts all requests, including those in flight. */
   abort(): void {
-    this.#end.abort(new Error("the client of custodians ends"));
+    this.#end.abort(new Error("the custody client is shutting down"));
   }
 
   close(): void {
@@ -53,9 +56,9 @@ export class CustodianConnections {
   }
 
   /**
-   * Repeats a request at the time that the custodian names. Many operations at once exceed the rate that it permits, and wait. An
-   * overloaded custodian refuses before it does anything, so a request of the second round can be repeated too.
-   * @param isWorthwhile selects the errors after which the request is repeated
+   * Posts a request, and retries after the delay that the custodian asks for. A rate-limited or overloaded custodian
+   * rejects before doing any work, so even single-use second-round requests are safe to retry.
+   * @param isWorthwhile selects the errors to retry
    */
   postPatiently(
     target: Target,
@@ -89,12 +92,15 @@ export class CustodianConnections {
     }
   }
 
-  /** Without a listener on the common signal for each request. */
+  /** Combines the request's signal with the shared one, without adding a listener to the latter for every request. */
   #signalOf({ signal }: CustodianRequest): AbortSignal {
     return AbortSignal.any([...(signal === undefined ? [] : [signal]), this.#end.signal]);
   }
 
-  /** Adds the grant of an account. An order has it already. */
+  /**
+   * If the client acts for an Ethereum account, wraps the request with that account's signed authorisation. Requests to
+   * a coordinating custodian already contain it.
+   */
   #inNameOfUser(path: string, body: Uint8Array): { readonly path: string; readonly body: Uint8Array } {
     const { grant } = this.#user;
     if (grant === undefined || path === CUSTODY_PATH.coordinate) return { path, body };
@@ -102,7 +108,7 @@ export class CustodianConnections {
   }
 }
 
-/** Whether a custodian has refused a request for the rate of this client. */
+/** Whether the custodian rejected a request because this client exceeded its rate limit. */
 export function isRateLimited({ status }: RemoteError): boolean {
   return status === TOO_MANY_REQUESTS;
 }
@@ -111,14 +117,15 @@ function isPassing(error: RemoteError, failed: number): boolean {
   return isRateLimited(error) || (error.code === "overloaded" && failed < OVERLOADED_ATTEMPTS);
 }
 
-/** Replaces errors of connections whose advice concerns validators. */
+/** Rewrites generic connection errors, whose advice is about validators, for custodians. */
 function refusalOf(endpoint: string, error: unknown): unknown {
   if (!(error instanceof SwarmkeepError)) return error;
   if (error.code === "wrong-key") {
     return new SwarmkeepError(`${endpoint} has a TLS key that does not match the pin`, {
       kind: "refused",
       code: "wrong-key",
-      advice: "Compare the custodian's pin and endpoint with what its operator reads in the output of `custodian run`.",
+      advice:
+        "Compare the custodian's pin and endpoint with those that its operator sees in the output of `custodian run`.",
       details: error.details,
       cause: error,
     });

@@ -1,6 +1,7 @@
 /**
- * Creates, reshares, uses and deletes custody keys. Every step that custodians rely on is on
- * disk before the next one, so that a command that was interrupted can be completed by the next.
+ * Creates, reshares, uses and deletes custody keys. Every step that custodians rely on is on disk before the next one,
+ * so that a command that was interrupted can be completed by the next. A key version is complete once every one of its
+ * custodians has signed a receipt for its shares.
  */
 import { randomBytes } from "node:crypto";
 
@@ -41,10 +42,10 @@ import { deleteGivenUp, isGivenUp } from "./given-up.js";
 import type { KeyFolder, StoredKey } from "./key-folder.js";
 import { type RecoveryFile, forgetAttempt, withRecovery, writeRecoveryFile } from "./recovery-files.js";
 import { idForName } from "./restoring/labels.js";
-import { settle } from "./settling.js";
+import { completePending } from "./pending-versions.js";
 import { expectUnweighted, weighed, weighingOf } from "./weighing.js";
 
-export { settle };
+export { completePending };
 
 export interface KeyAccess {
   readonly folder: KeyFolder;
@@ -54,30 +55,40 @@ export interface KeyAccess {
 }
 
 export interface NewKey {
-  /** Of a subkey; drawn for other keys. */
+  /** Set only for a subkey, whose id derives from its main key. Other keys get a fresh id. */
   readonly keyId?: Uint8Array;
   readonly kind: KeyKind;
   readonly threshold: number;
   readonly custodians: readonly Custodian[];
   readonly policy: KeyPolicy;
   readonly mandate?: Omit<Mandate, "isListed">;
-  /** Folders for the recovery files that the key gets if its policy has too few approvers; the client's folder by default. */
+  /**
+   * Folders for the recovery files that the key gets if its policy has too few approvers; the client's folder by
+   * default.
+   */
   readonly recoveryTo?: readonly string[];
   /** Age recipients to which these files are encrypted. */
   readonly recoveryRecipients?: readonly string[];
 }
 
-/** @throws SwarmkeepError `key-exists`, and those of `firstPlan`, `dealKey` and `storeKey` */
+/**
+ * Generates a new key at its custodians, and stores its record under `name`.
+ * @throws SwarmkeepError `key-exists`, and errors from `firstPlan`, `dealKey` and `storeKey`
+ */
 export async function createKey(access: KeyAccess, name: string, key: NewKey): Promise<KeyRecord> {
   const { record, pending } = (await existingKey(access, name)) ?? {};
   if (record !== undefined) throw keyExists(name);
   const { plan, files } = await firstPlan(access, name, key);
-  // The ledger may list a key that all custodians have stored. Another one is replaced: its public key was never printed.
-  if (pending?.receipts !== undefined && isSameKey(pending.record.plan, plan)) return settledRecord(access, name);
+  // Resume an interrupted creation if all custodians stored their shares, because the ledger may already list the key.
+  // Otherwise start afresh: the earlier public key was never shown to the user.
+  if (pending?.receipts !== undefined && isSameKey(pending.record.plan, plan)) return completedRecord(access, name);
   return carryOut(access, name, plan, undefined, { files });
 }
 
-/** Reads a key before a creation. The folder may be a backup from the middle of an earlier one, which was completed afterwards. */
+/**
+ * Reads what the folder stores under a name. A pending key is marked as finished if custodians prove it complete, since
+ * the folder may have been restored from a backup taken during the creation.
+ */
 export async function existingKey(access: KeyAccess, name: string): Promise<StoredKey | undefined> {
   const stored = await access.folder.find(name);
   const begun = stored?.record === undefined ? stored?.pending?.record : undefined;
@@ -98,9 +109,9 @@ export function keyExists(name: string): SwarmkeepError {
 }
 
 /**
- * The plan of version 1, and the recovery files among its approvers.
- * @param mayContinue whether the plan may have the approvers of an interrupted attempt, which the caller then completes
- * @throws SwarmkeepError as `checkPlan` and `withRecovery`
+ * Builds the plan of a key's first version, and the recovery files that serve as its additional approvers.
+ * @param mayContinue whether to reuse the approvers of an interrupted attempt, which the caller then completes
+ * @throws SwarmkeepError from `checkPlan` and `withRecovery`
  */
 export async function firstPlan(
   access: KeyAccess,
@@ -126,7 +137,7 @@ export async function firstPlan(
     ...shared,
     ...mandateOf(access, mandate),
   };
-  // Before files are written for it.
+  // Validate the plan before any recovery file is written.
   checkPlan({ ...plan, policy: { approvers: [], ...plan.policy } });
   const withFiles = async (kept?: readonly Uint8Array[]) => {
     const { policy, files } = await withRecovery(access.folder, name, plan.policy, {
@@ -160,28 +171,32 @@ export function isSameKey(begun: KeyPlan, plan: KeyPlan): boolean {
 export interface Rotation {
   /** Pins of custodians that lose their shares. */
   readonly without: readonly Uint8Array[];
-  /** New custodians, and others with another address or number of shares. */
+  /** Custodians to add, and existing custodians whose address or number of shares changes. */
   readonly custodians?: readonly Custodian[];
-  /** Shares in all, to be divided by trust. A key whose shares were divided so keeps their number when its custodians change. */
+  /**
+   * Total number of shares, to be distributed by trust score. If omitted, a key that was distributed this way keeps its
+   * total when its custodians change.
+   */
   readonly shares?: number | undefined;
-  /** Pin of the client that takes the place of the customer. */
+  /** TLS pin of the client that becomes the key's new owner. */
   readonly customer?: Uint8Array | undefined;
-  /** Default: the previous one. */
+  /** Defaults to the current threshold. */
   readonly threshold?: number | undefined;
-  /** Parts of the policy that change. The customer stays a user without being one of `users`. */
+  /** Policy fields to change. The customer remains a user even if `users` omits it. */
   readonly policy?: Partial<KeyPolicy>;
-  /** Parts of the mandate that change. */
+  /** Fields to change in the mandate, which lets custodians refresh and repair the key on their own. */
   readonly mandate?: Partial<Mandate> | undefined;
 }
 
 /**
- * Has all shares of a key replaced. The public key stays, and older shares are worthless afterwards. It starts from the version that
- * custodians have and lists the new one, whatever the folder and the ledger have missed.
- * @throws SwarmkeepError `custodian-unknown`, `custody-approval` until a change is approved and its delay has passed, and those of `checkPlan`,
- * `checkSuccessor`, `dealKey` and `storeKey`
+ * Reshares a key: the public key is unchanged, and older shares become useless. Starts from the custodians' current
+ * version and lists the result on the ledger, even if the folder or the ledger had fallen behind. This is what
+ * "rotation" means for a custody key.
+ * @throws SwarmkeepError `custodian-unknown`; `custody-approval` until a change is approved and its delay has passed;
+ *   errors from `checkPlan`, `checkSuccessor`, `dealKey` and `storeKey`
  */
 export async function rotateKey(access: KeyAccess, name: string, rotation: Rotation): Promise<KeyRecord> {
-  const settled = (await settledOrGivenUp(access, name)).record ?? (await settledRecord(access, name));
+  const settled = (await tryCompletePending(access, name)).record ?? (await completedRecord(access, name));
   const before = await followed(access, name, settled, { ifLost: true });
   const plan = nextPlan(access, before, await withWeights(access, name, before, rotation));
   if (needsApproval(plan, before.plan)) {
@@ -195,12 +210,15 @@ export async function rotateKey(access: KeyAccess, name: string, rotation: Rotat
   return beyondListed(access, name, await carryOut(access, name, plan, before));
 }
 
-/** Versions of a key that a custodian keeps, and so the most by which the ledger can be ahead of the newest complete one. */
+/**
+ * A custodian stores at most this many versions of a key, so the ledger cannot be further ahead of the last complete
+ * one.
+ */
 const MAXIMUM_AHEAD = 12;
 
 /**
- * Refreshes a key until its version is higher than the listed one. Another copy of the folder may have listed versions that it never
- * finished, and the directory accepts only a higher number.
+ * Refreshes a key until its version is higher than the listed one. Another copy of the client may have listed versions
+ * on the ledger without telling the custodians to switch to them, and the directory accepts only a higher number.
  */
 async function beyondListed(access: KeyAccess, name: string, record: KeyRecord): Promise<KeyRecord> {
   const reader = access.directory?.reader;
@@ -210,7 +228,10 @@ async function beyondListed(access: KeyAccess, name: string, record: KeyRecord):
   return beyondListed(access, name, await carryOut(access, name, nextPlan(access, record, { without: [] }), record));
 }
 
-/** Derives the numbers of shares anew if the rotation asks for that, or changes custodians whose numbers were derived. */
+/**
+ * Redistributes shares by trust score if the rotation asks for it, or if it changes the custodians of a key that was
+ * distributed that way.
+ */
 async function withWeights(access: KeyAccess, name: string, record: KeyRecord, rotation: Rotation): Promise<Rotation> {
   const { plan: before } = record;
   const { without, custodians: given = [], threshold = before.threshold } = rotation;
@@ -224,12 +245,13 @@ async function withWeights(access: KeyAccess, name: string, record: KeyRecord, r
 }
 
 /**
- * Gives up a version that some custodians have not stored: the previous version remains valid until all have.
- * @throws errors of `settle` if all have
+ * Tries to complete a pending version. A failure is ignored if some custodian has not stored that version, because the
+ * previous version then remains valid.
+ * @throws errors from `completePending` if all custodians have stored it
  */
-export async function settledOrGivenUp(access: KeyAccess, name: string): Promise<StoredKey> {
+export async function tryCompletePending(access: KeyAccess, name: string): Promise<StoredKey> {
   try {
-    return await settle(access, name);
+    return await completePending(access, name);
   } catch (error) {
     const stored = await access.folder.read(name);
     if (stored.pending?.receipts === undefined) return stored;
@@ -237,7 +259,7 @@ export async function settledOrGivenUp(access: KeyAccess, name: string): Promise
   }
 }
 
-/** The version that custodians have completed after a known one, if there is one. */
+/** Stores and returns the version that custodians completed after `known`. Returns `known` if there is none. */
 async function followed(
   access: KeyAccess,
   name: string,
@@ -247,7 +269,7 @@ async function followed(
   const next = await versionToFollow(access, known, options);
   if (next === undefined) return known;
   await storeSuccessor(access.folder, name, known, next);
-  return settledRecord(access, name);
+  return completedRecord(access, name);
 }
 
 /** Returns whether this client may replace the key's shares. */
@@ -255,15 +277,15 @@ export function isCustomerOf({ folder }: KeyAccess, { plan }: KeyRecord): boolea
   return equalBytes(plan.customer, folder.identity.pin);
 }
 
-/** The newest record that custodians have of a key in the folder. It is not stored. */
+/** Fetches a key's newest record from its custodians, without saving it in the folder. */
 export async function newestRecord({ folder, custodians }: KeyAccess, name: string): Promise<KeyRecord> {
   const known = await storedRecord(folder, name);
   return (await custodians.successor(known))?.record ?? known;
 }
 
 /**
- * Requests or approves a change as an approver that does not carry it out.
- * @throws SwarmkeepError `custodian-unknown`, and those of `checkPlan`, `checkSuccessor` and `requestChange`
+ * Requests or approves a change without executing it, for approvers other than the customer.
+ * @throws SwarmkeepError `custodian-unknown`, and errors from `checkPlan`, `checkSuccessor` and `requestChange`
  */
 export async function approveRotation(access: KeyAccess, before: KeyRecord, rotation: Rotation): Promise<KeyPlan> {
   const plan = nextPlan(access, before, rotation);
@@ -320,7 +342,7 @@ function nextPlan(
   return plan;
 }
 
-/** In the order of the previous plan, with new custodians at the end. */
+/** Returns the custodians after a rotation, in their previous order and with new custodians at the end. */
 function nextCustodians(
   before: KeyPlan,
   without: readonly Uint8Array[],
@@ -331,7 +353,10 @@ function nextCustodians(
   return [...changed, ...given.filter((one) => !changed.includes(one))];
 }
 
-/** Has custodians deal and store the shares of a plan. A new key has `files`, which get its record, and `deal` if it is imported. */
+/**
+ * Runs the key generation or resharing of a plan, and stores the result. For a new key, `files` are the recovery files
+ * to write the record into, and `deal` supplies the shares if the key is imported.
+ */
 export async function carryOut(
   access: KeyAccess,
   name: string,
@@ -342,42 +367,47 @@ export async function carryOut(
   const { folder, custodians } = access;
   const pending = await dealKey({ plan, previous }, custodians.coordination(plan, previous), deal);
   const begun = previous === undefined ? (await folder.find(name))?.pending : undefined;
-  // With receipts, the ledger may list it.
+  // Delete the shares of an abandoned attempt, unless it has receipts: the ledger may then already list it.
   if (begun !== undefined && begun.receipts === undefined) await deleteGivenUp(custodians, begun.record, plan, files);
   for (const file of files) await writeRecoveryFile({ ...file, record: pending.record });
   await folder.write(name, { record: previous, pending, unfinished: undefined });
-  return settledRecord(access, name);
+  return completedRecord(access, name);
 }
 
-/** Lists versions that custodians have completed by themselves, and has older shares erased. @throws SwarmkeepError `folder-locked`, and as `settle` */
+/**
+ * Lists on the ledger the versions that custodians created on their own, and tells custodians to erase older shares.
+ * @throws SwarmkeepError `folder-locked`, and errors from `completePending`
+ */
 export async function keepUp(access: KeyAccess): Promise<void> {
   const { folder, custodians, directory } = access;
   for (const { name, record, pending, unfinished } of await folder.all()) {
-    // Nobody else can write to the folder meanwhile, so only if there is something to do.
-    if (unfinished !== undefined || pending?.receipts !== undefined) await folder.alone(() => settle(access, name));
+    // The folder's lock blocks all other writers, so take it only if there is work to do.
+    if (unfinished !== undefined || pending?.receipts !== undefined)
+      await folder.alone(() => completePending(access, name));
     if (record?.plan.mandate === undefined || !isCustomerOf(access, record)) continue;
-    // A key that got its mandate before the client had a mesh is listed too.
+    // The mandate's `isListed` is false for keys created before the client had a mesh. If it has one now, list those
+    // keys too.
     if (!record.plan.mandate.isListed && directory === undefined) continue;
-    // Also while a custodian has yet to erase its shares: one that was replaced may never answer again.
+    // Look for a newer version even while an erasure is outstanding: a replaced custodian may never answer again.
     const isBehind = (await custodians.successor(record)) !== undefined;
     if (!isBehind && (pending !== undefined || unfinished !== undefined || !(await isToList(access, record)))) continue;
     await folder.alone(async () => {
       const newest = await followed(access, name, await storedRecord(folder, name), { ifLost: false });
       if (!(await isToList(access, newest))) return;
       await noteUnlisted(access, name);
-      await settle(access, name);
+      await completePending(access, name);
     });
   }
 }
 
-async function settledRecord(access: KeyAccess, name: string): Promise<KeyRecord> {
-  await settle(access, name);
+async function completedRecord(access: KeyAccess, name: string): Promise<KeyRecord> {
+  await completePending(access, name);
   return storedRecord(access.folder, name);
 }
 
 /**
  * The record with which a key is used now, compared with the ledger if the client has a mesh.
- * @throws SwarmkeepError `record-outdated`, and those of `storedRecord`
+ * @throws SwarmkeepError `record-outdated`, and errors from `storedRecord`
  */
 export async function usableRecord(folder: KeyFolder, name: string): Promise<KeyRecord> {
   const record = await storedRecord(folder, name);
@@ -396,7 +426,10 @@ export async function usableRecord(folder: KeyFolder, name: string): Promise<Key
   }
 }
 
-/** The newest record in the folder that all custodians have stored. @throws SwarmkeepError `key-unknown`, `key-unfinished` */
+/**
+ * The newest record in the folder that all custodians have stored.
+ * @throws SwarmkeepError `key-unknown`, `key-unfinished`
+ */
 export async function storedRecord(folder: KeyFolder, name: string): Promise<KeyRecord> {
   const { record } = await folder.read(name);
   if (record !== undefined) return record;
@@ -410,13 +443,13 @@ export async function storedRecord(folder: KeyFolder, name: string): Promise<Key
 
 /** State of a key at each of its custodians. */
 export interface CustodianReport extends Custodian {
-  /** `current`: it can sign. `outdated`: it has another version. */
+  /** `current`: the custodian holds this version's shares. `outdated`: it answers, but does not hold them. */
   readonly state: "current" | "outdated" | "unreachable";
-  /** Why it is unreachable, or what it has sent instead of its state. */
+  /** The error message, if the custodian is unreachable or sent an invalid answer. */
   readonly problem?: string;
-  /** When it deletes the key, in seconds since 1970; 0 for never. */
+  /** When the custodian will delete the key, in seconds since 1970; 0 if no deletion is scheduled. */
   readonly deletion: number;
-  /** Requested changes, the approvals that each lacks, and the end of its delay once it lacks none. */
+  /** Requested changes, each with its number of missing approvals and, once fully approved, the end of its delay. */
   readonly changes: readonly { readonly plan: KeyPlan; readonly missing: number; readonly due: number }[];
 }
 
@@ -437,7 +470,7 @@ export async function inspectKey({ custodians }: KeyAccess, record: KeyRecord): 
   };
   return Promise.all(
     record.plan.custodians.map((custodian) =>
-      // Also for an invalid answer, so that one custodian cannot hide what others report.
+      // Treat an invalid answer as unreachable too, so that one custodian cannot suppress the others' reports.
       inspect(custodian).catch((error: unknown): CustodianReport => ({
         ...custodian,
         state: "unreachable",

@@ -1,10 +1,11 @@
 /**
- * Keys that custodians are deleting or have deleted. Encrypting takes no share, so the client itself has to refuse it. In the client's folder:
+ * Tracks keys that custodians are deleting or have deleted. Encrypting needs no custodian, so the client itself must
+ * refuse to encrypt to such a key. Files in the client's folder:
  *
  * ```
- * deletions/<id>          empty: the key was being deleted, or gone, when custodians last answered
+ * deletions/<id>          marker: the key was being deleted, or gone, when custodians last answered
  * deleted/<name>.<id>/    the files that a deleted key had in the folder; none has a share
- * deleted/<id>            empty: the user has declared a key as gone that the folder never had
+ * deleted/<id>            marker: the user declared this key gone, and the folder never contained it
  * ```
  */
 import { readdir, rename, rm } from "node:fs/promises";
@@ -24,28 +25,38 @@ import type { KeyAccess } from "./custody-keys.js";
 import type { KeyFolder } from "./key-folder.js";
 import { namedSlots, slotsOfName, subkeysIn } from "./whole-key/names.js";
 
-/** `unknown`: too few custodians answer, or they do not answer to this client. */
+/** `unknown` means that too few custodians answered, or that this client is not authorised to ask. */
 export type DeletionState = "kept" | "deleting" | "deleted" | "unknown";
 
 const [NOTES, DELETED] = ["deletions", "deleted"];
-/** How long an answer of custodians counts for encrypting. A deletion can be cancelled for an hour at least. */
+/**
+ * How long encryption relies on a cached deletion state. This is safe because a deletion is delayed by at least an
+ * hour.
+ */
 const FRESH_MILLISECONDS = 10_000;
 const KEYS_AT_ONCE = 16;
 
-/** Asks the key's custodians, and notes the result in the folder. Without an answer, a noted deletion counts. */
+/**
+ * Asks custodians whether a key is being deleted, and records the result in the folder. If their answers are
+ * inconclusive, a previously recorded deletion still applies.
+ */
 export async function deletionState(access: KeyAccess, record: KeyRecord): Promise<DeletionState> {
   const { folder } = access;
   const isNoted = (await notedIds(folder)).has(idOf(record));
   const state = await reportedState(access, record);
-  // Custodians also report nothing to a device whose certificate they no longer accept.
+  // Custodians give a device with a rejected certificate the same empty answer as for a deleted key. So a client that
+  // acts as a device believes "deleted" only if it already had a deletion marker.
   const isDoubtful = state === "deleted" && !isNoted && folder.settings.device !== undefined;
   if (state === "unknown" || isDoubtful) return isNoted ? "deleting" : "unknown";
-  // A folder that cannot be written to still gets the answer.
+  // Ignore write errors, so that this also works with a read-only folder.
   if (isNoted === (state === "kept")) await noteDeletion(folder, record, !isNoted).catch(() => undefined);
   return state;
 }
 
-/** For a key that the folder lacks: it counts as `deleting` only if custodians with a threshold of its shares still have it. */
+/**
+ * Returns the deletion state of a key that is not in the folder. Stricter than `deletionState`: the key counts as
+ * `deleting` only if custodians still hold a threshold of its shares.
+ */
 export function provenState(access: KeyAccess, record: KeyRecord): Promise<DeletionState> {
   return reportedState(access, record, true);
 }
@@ -59,7 +70,7 @@ async function reportedState(access: KeyAccess, record: KeyRecord, needsProof = 
     const answers = plan.custodians.map(async (custodian) => {
       const { records, deletion } = await custodians.status(custodian, plan.keyId);
       shares[records.length === 0 ? "deleted" : deletion === 0 ? "kept" : "deleting"] += custodian.shares;
-      // Without waiting for a custodian that hangs.
+      // Stop as soon as the result is certain, so that a hanging custodian causes no delay.
       if (shares.kept >= plan.threshold) done(undefined);
     });
     void Promise.allSettled(answers).then(done);
@@ -68,12 +79,12 @@ async function reportedState(access: KeyAccess, record: KeyRecord, needsProof = 
   if (needsProof ? shares.kept + shares.deleting >= plan.threshold : shares.deleting > 0) return "deleting";
   const state = shares.deleted < sharesThatEnd(plan) ? "unknown" : "deleted";
   if (state === "unknown" && !needsProof) return state;
-  // Custodians that were replaced have no share either.
+  // The shares may be gone only because these custodians were replaced, so check for a newer version.
   const next = await custodians.successor(record);
   return next === undefined ? state : reportedState(access, next.record, needsProof);
 }
 
-/** Lets all programs that use the folder know of a deletion, or that it was cancelled. */
+/** Writes or removes a key's deletion marker, which all programs that share the folder read. */
 export async function noteDeletion(folder: KeyFolder, record: KeyRecord, isDeleted: boolean): Promise<void> {
   const path = join(folder.path, NOTES, idOf(record));
   if (!isDeleted) return rm(path, { force: true });
@@ -81,7 +92,7 @@ export async function noteDeletion(folder: KeyFolder, record: KeyRecord, isDelet
   await writeAtomically(path, "");
 }
 
-/** Returns whether the folder has noted a key's deletion. */
+/** Returns a predicate that tests whether the folder has a deletion marker for a key. */
 export async function notedDeletions(folder: KeyFolder): Promise<(record: KeyRecord) => boolean> {
   const noted = await notedIds(folder);
   return (record) => noted.has(idOf(record));
@@ -89,15 +100,15 @@ export async function notedDeletions(folder: KeyFolder): Promise<(record: KeyRec
 
 interface Answer {
   readonly state: Promise<DeletionState>;
-  /** By `performance.now()`. */
+  /** Expiry of this cache entry, on the `performance.now()` clock. */
   until: number;
   isUnknown: boolean;
 }
 
-/** The last answer about each key, by id. */
+/** Each client's cached deletion states, by key id. */
 const answers = new WeakMap<CustodianClient, Map<string, Answer>>();
 
-/** For everything that encrypts. @throws SwarmkeepError `key-deleted` if the key is deleted or being deleted */
+/** Must be called before encrypting to a key. @throws SwarmkeepError `key-deleted` if it is deleted or being deleted */
 export async function expectKept(access: KeyAccess, name: string, record: KeyRecord): Promise<"kept" | "unknown"> {
   const isNoted = (await notedIds(access.folder)).has(idOf(record));
   if (isNoted) answers.get(access.custodians)?.delete(idOf(record));
@@ -123,19 +134,19 @@ async function recentState(access: KeyAccess, record: KeyRecord): Promise<Deleti
     const state = deletionState(access, record).catch((): DeletionState => "unknown");
     const next: Answer = { state, until: Infinity, isUnknown: answer?.isUnknown ?? false };
     void state.then((result) => {
-      // A deletion is noted in the folder, where another program may cancel it.
+      // Do not cache a deletion: it has a marker in the folder, and another program may cancel it.
       next.until = result === "kept" || result === "unknown" ? performance.now() + FRESH_MILLISECONDS : 0;
       next.isUnknown = result === "unknown";
     });
     known.set(idOf(record), (answer = next));
   }
-  // While custodians are away, only the first encryption waits for them.
+  // While custodians are unreachable, only the first encryption waits for them.
   return answer.isUnknown ? "unknown" : answer.state;
 }
 
 /**
- * Moves deleted keys out of the folder, and returns the other entries.
- * @param asked `noted` asks custodians only about keys whose deletion is known here, for lists that programs read often
+ * Archives deleted keys, and returns the remaining entries.
+ * @param asked `noted` queries custodians only about keys with a deletion marker, which suits frequent callers
  */
 export async function presentKeys(access: KeyAccess, asked: "all" | "noted"): ReturnType<KeyFolder["all"]> {
   const { folder } = access;
@@ -146,7 +157,7 @@ export async function presentKeys(access: KeyAccess, asked: "all" | "noted"): Re
   });
   if (!isGone.includes(true)) return keys;
   for (const { name } of keys.filter((_, i) => isGone[i])) {
-    // Fails while a command changes the folder: the next list tries again.
+    // This fails while another command holds the lock. The next listing retries.
     await folder.alone(() => releaseName(access, name), 0).catch(() => undefined);
   }
   const left = new Set(await folder.names());
@@ -154,8 +165,8 @@ export async function presentKeys(access: KeyAccess, asked: "all" | "noted"): Re
 }
 
 /**
- * Moves the key with a name out of the folder, if it is deleted with all its subkeys. The caller has the folder's lock. A deleted subkey stays
- * as long as its main key, so that its number is not given again.
+ * Frees a name by moving its key to `deleted/`, if the key and all its subkeys are deleted. A deleted subkey stays as
+ * long as its main key, so that its version number is not reused. The caller must hold the folder's lock.
  */
 export async function releaseName(access: KeyAccess, name: string): Promise<void> {
   const { folder } = access;
@@ -164,13 +175,13 @@ export async function releaseName(access: KeyAccess, name: string): Promise<void
   const all = [{ name, record }, ...(await subkeysIn(folder, name))];
   for (const one of all) if ((await deletionState(access, one.record)) !== "deleted") return;
   const target = join(folder.path, DELETED, `${name}.${idOf(record)}`);
-  // Versions whose creation was interrupted were never used.
+  // Also archive subkeys whose creation was interrupted: they were never used.
   for (const slot of namedSlots(await folder.names(), name)) {
     const { record: finished, pending } = await folder.read(slot.name);
     if (finished !== undefined || pending === undefined) continue;
     if (slotOf(pending.record.plan.keyId, record.plan.keyId)) all.push({ name: slot.name, record: pending.record });
   }
-  // The main key last, and each record after its other files, so that an interrupted move is completed.
+  // Move the main key last, and each record after its other files, so that an interrupted move can be resumed.
   for (const one of all.toReversed()) {
     const recovery = (await entriesOf(folder.recovery)).filter(
       (file) => file.startsWith(one.name) && /^\.[0-9]+\.recovery(\.age)?$/.test(file.slice(one.name.length)),
@@ -184,13 +195,16 @@ export async function releaseName(access: KeyAccess, name: string): Promise<void
   }
 }
 
-/** Ends the wait for a key or version that the folder lacks. A search still adds it if its custodians return with its label. */
+/**
+ * Marks a key or version that is missing from the folder as gone, so that commands no longer wait for it. It is still
+ * restored if its custodians come back with its label (its encrypted name and record).
+ */
 export async function releaseId(folder: KeyFolder, keyId: Uint8Array): Promise<void> {
   await makeFolder(join(folder.path, DELETED));
   await writeAtomically(join(folder.path, DELETED, bytesToHex(keyId)), "");
 }
 
-/** Ids of the keys of `releaseName` and `releaseId`, in hexadecimal. */
+/** Returns the hexadecimal ids of the keys that `releaseName` and `releaseId` have marked as gone. */
 export async function releasedIds(folder: KeyFolder): Promise<ReadonlySet<string>> {
   return new Set((await entriesOf(join(folder.path, DELETED))).flatMap((entry) => /[0-9a-f]{32}$/.exec(entry) ?? []));
 }

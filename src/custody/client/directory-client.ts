@@ -1,4 +1,8 @@
-/** Has new versions of a customer's keys listed in the directory on the ledger (docs/protocol.md, section 21.6). */
+/**
+ * Publishes ("lists") new versions of a customer's keys in the key directory on the ledger. The customer and the
+ * committee both sign each update (docs/protocol/custody.md, section 21.6). A key version is complete once every one of
+ * its custodians has signed a receipt for its shares.
+ */
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
 import { Allowance } from "../../base/ledger/spending/allowance.js";
@@ -29,48 +33,55 @@ import { CUSTODY_PATH } from "../core/paths.js";
 import { type Clock, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
-import { firstEndpoint, withLedger, withSender } from "../../committee/client/ledger.js";
-import { askPatiently, gatherSwarmSignature, openValidators } from "../../committee/client/swarm-signature.js";
+import { withLedger, withSender } from "../../committee/client/ledger.js";
+import { askPatiently, gatherSwarmSignature, openValidators } from "../../ca/client/swarm-signature.js";
 import { DirectoryReader, type DirectoryState } from "./directory-reader.js";
 import type { DirectoryMesh } from "./key-folder.js";
 import { withDigest } from "./listed-records.js";
 import type { DirectoryCopies } from "./directory-copies.js";
+import { openCommandEndpoints } from "../../base/ledger/endpoints/group.js";
 
 export interface DirectoryOptions {
   readonly mesh: DirectoryMesh;
-  /** The customer's. */
+  /** The customer's TLS identity, which signs updates. */
   readonly identity: TlsIdentity;
-  /** Of the account that pays for updates: `0x` and 64 digits. */
+  /** Private key of the account that pays for updates: `0x` and 64 hexadecimal digits. */
   readonly privateKey: string;
-  /** For what was read from the ledger. */
+  /** Folder that caches data read from the ledger. */
   readonly folder: string;
-  /** How long a command waits until an update is final, in milliseconds. Default: enough for chains that finalise blocks at once. */
+  /**
+   * How long a command waits until an update is final, in milliseconds. Default: enough for chains that finalise blocks
+   * at once.
+   */
   readonly patience?: number;
   /** Versions that one call of `list` may put on the ledger. Default: 64. */
   readonly maximumUpdates?: number;
   /** Custodians that keep a copy of the directory. */
   readonly copies?: DirectoryCopies;
-  /** Limit of a daemon's fees in wei, and the folder in which they are counted. */
+  /** A daemon's daily fee limit in wei, and the folder that tracks its spending. */
   readonly spending?: { readonly folder: string; readonly dailyFees: bigint | undefined } | undefined;
-  /** Has the committee sign an encoded update. */
+  /** Obtains the committee's signature on an encoded update. */
   readonly signBySwarm?: (update: Uint8Array, digest: Uint8Array, path: string) => Promise<Uint8Array>;
 }
 
-/** A client's records of the versions before the one that it lists. */
+/** Earlier versions of a key, which link the ledger's entry to the version being listed. */
 export interface EarlierVersions {
-  /** The version that the directory is expected to have. */
+  /** The version that the ledger's key directory is expected to list at present. */
   readonly previous?: KeyRecord | undefined;
-  /** Versions after that one, the oldest first. */
+  /** The versions after `previous`, oldest first. */
   readonly steps?: readonly CompleteRecord[] | undefined;
-  /** Asks custodians for complete versions that follow one with this number. */
+  /** Fetches from custodians the complete versions that follow the given version number. */
   readonly after?: (version: number) => Promise<readonly CompleteRecord[]>;
 }
 
-/** Refusals of a gap by members that run an earlier version, or whose group key was replaced after the listed update. */
+/**
+ * Error codes with which members reject an update that skips versions, either because they run older software or
+ * because the group key was replaced since the listed update.
+ */
 const GAP_REFUSED = new Set(["malformed", "custody-change", "directory-record"]);
-/** Another program may update the directory of the same customer meanwhile. */
+/** Updates are retried because another program may change the same customer's directory concurrently. */
 const ATTEMPTS = 3;
-/** Each update costs gas, and custodians decide how many versions lie between the listed one and the newest. */
+/** Caps the gas that one call can spend, since custodians control how many intermediate versions need an update. */
 const MAXIMUM_UPDATES = 64;
 const PATIENCE = 15_000;
 const LOOK = 1_000;
@@ -80,7 +91,7 @@ export class DirectoryClient {
   readonly #options: DirectoryOptions;
   readonly #signBySwarm: NonNullable<DirectoryOptions["signBySwarm"]>;
   #waitsUntil: number | undefined;
-  /** The version of the directory that custodians have got last. */
+  /** The directory version that was last copied to the custodians. */
   #copied: number | undefined;
 
   constructor(options: DirectoryOptions) {
@@ -91,13 +102,13 @@ export class DirectoryClient {
   }
 
   /**
-   * Lists a record that all its custodians have stored; does nothing if it is listed. Versions between the listed one and this one are
-   * listed first if too few custodians of the listed one are left.
-   * @returns false if it cannot follow what the directory has
-   * @throws SwarmkeepError with the refusals of members, or `directory-behind`; LedgerError
+   * Lists a record that all its custodians have stored, unless it is already listed. Its custodians must hold a
+   * threshold of the listed version's shares; if they do not, intermediate versions are listed first.
+   * @returns false if the record is not a valid successor of the directory's entry
+   * @throws SwarmkeepError with the members' refusals, or `directory-behind`; LedgerError
    */
   async list(complete: CompleteRecord, earlier: EarlierVersions = {}): Promise<boolean> {
-    // Before it is sent: the next version is compared with it, whether this process survives or not.
+    // Save the record before sending it: the next version is compared with it, even if this process crashes.
     await this.reader.records.keep(complete.record);
     this.#options.copies?.note(complete.record.plan);
     const { maximumUpdates = MAXIMUM_UPDATES } = this.#options;
@@ -134,7 +145,7 @@ export class DirectoryClient {
     const listed = record === undefined ? await this.reader.shortRecordOf(plan.customer, entry) : shortRecord(record);
     if (listed === undefined || listed.version >= plan.version) return undefined;
     const follows = (one: CompleteRecord): boolean => followsListed(one.record, listed);
-    // The customer's signature must not be available for other terms than those that it has set.
+    // Accept only intermediate versions that keep the customer's settings, because the customer will sign them.
     const isStep = ({ record: one }: CompleteRecord): boolean =>
       one.plan.version < plan.version &&
       (record === undefined ? keepsListedTerms(one, listed) : isWithinMandate(one.plan, record.plan));
@@ -166,7 +177,10 @@ export class DirectoryClient {
     return complete;
   }
 
-  /** Puts positions of the logs of up to `MAXIMUM_CHANGES` keys on the ledger. @throws SwarmkeepError, LedgerError as `list` */
+  /**
+   * Writes the audit log positions (length and latest hash) of up to `MAXIMUM_CHANGES` keys to the ledger.
+   * @throws the same errors as `list`
+   */
   async anchor(logs: readonly Omit<AuditAnchor, "proof">[], epoch: number): Promise<void> {
     await this.#change(async (state) => {
       const version = state.version + 1;
@@ -185,7 +199,10 @@ export class DirectoryClient {
     await this.#storeCopies();
   }
 
-  /** A failure leaves older copies, which serve as long as nodes have the events after them. */
+  /**
+   * Copies the directory to the custodians. On failure their older copies stay usable, as long as ledger nodes still
+   * serve the later events.
+   */
   async #storeCopies(): Promise<void> {
     const { copies, identity } = this.#options;
     if (copies === undefined) return;
@@ -200,7 +217,7 @@ export class DirectoryClient {
     return Number(await withLedger(this.#options.mesh, ({ contracts }) => contracts.groupKeys.epoch()));
   }
 
-  /** Repeats a change with the newest state if another program was faster. */
+  /** Runs a directory change, and retries with fresh state if another program updated the directory first. */
   #change<T>(work: (state: DirectoryState) => Promise<T>): Promise<T> {
     const delayAfter = (error: unknown): number | undefined =>
       error instanceof LedgerError && error.details["error"] === "WrongUpdate" ? 0 : undefined;
@@ -209,8 +226,8 @@ export class DirectoryClient {
   }
 
   /**
-   * Whether a record is listed in a final block, possibly after some seconds: older shares can be erased then. A program waits once, since
-   * it keeps others from writing to the folder meanwhile.
+   * Waits briefly for the record to be listed in a final block, after which older shares may be erased. All calls share
+   * one deadline, because the caller holds the folder's lock while it waits.
    */
   async isFinal(record: KeyRecord): Promise<boolean> {
     const { mesh, patience = PATIENCE } = this.#options;
@@ -227,7 +244,10 @@ export class DirectoryClient {
     this.reader.close();
   }
 
-  /** @param encode the request for members, with the customer's signature */
+  /**
+   * Signs a change, obtains the committee's signature, and sends the transaction.
+   * @param encode builds the request to members from the customer's signature
+   */
   async #post(
     change: DirectoryChange,
     path: string,
@@ -241,7 +261,7 @@ export class DirectoryClient {
     const signature = signWithTlsKey(identity, digest);
     const update = encode({ directory, customerKey: compressedKey(identity), signature });
     const call = { to: keyDirectory, data: updateCall(change, await this.#signBySwarm(update, digest, path)) };
-    const endpoint = await firstEndpoint(mesh.rpc, chainId);
+    const endpoint = openCommandEndpoints(mesh);
     try {
       await withSender(
         endpoint,
@@ -255,10 +275,10 @@ export class DirectoryClient {
   }
 }
 
-/** Explains the refusal of validators whose release has no ECDSA keys, and so cannot read their records. */
+/** Gives a clearer error when validators reject an ECDSA record as malformed because they run an older version. */
 function withoutKind({ plan: { kind } }: KeyRecord, error: unknown): unknown {
   if (!isEcdsa(kind) || !(error instanceof SwarmkeepError) || error.code !== "malformed") return error;
-  return new SwarmkeepError(`validators in office run a release that cannot list keys of the kind ${kind}`, {
+  return new SwarmkeepError(`committee members run an older version that cannot list keys of the kind ${kind}`, {
     kind: "refused",
     code: "custody-kind-unknown",
     advice: "Run the command again after their operators have updated Swarmkeep, or use a client without a mesh.",
@@ -294,10 +314,10 @@ async function signBySwarm(
   );
 }
 
-/** Errors of members while another committee takes office, which also keeps them busy. */
+/** Transient error codes that members return during a committee handover. */
 const HANDOVER = new Set(["not-in-office", "too-few-parts", "no-committee", "overloaded"]);
 
-/** Repeats work for which the committee in office has to be found again: it may end in the middle. */
+/** Retries `work` if a committee handover interrupts it. `work` must look up the current committee on each attempt. */
 export function throughHandover<T>(work: () => Promise<T>, clock: Clock = systemClock): Promise<T> {
   const delayAfter = (error: unknown): number | undefined =>
     error instanceof SwarmkeepError && HANDOVER.has(error.code) ? LOOK : undefined;

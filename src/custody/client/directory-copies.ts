@@ -1,4 +1,6 @@
-/** Stores a customer's directory at the custodians of a client's keys, and fetches it from them (`directory-copy.ts`). */
+/**
+ * Stores a customer's directory at the custodians of a client's keys, and fetches it from them (`directory-copy.ts`).
+ */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { type DirectoryCopy, MAXIMUM_COPIED } from "../core/directory-copy.js";
@@ -25,7 +27,9 @@ export class DirectoryCopies {
     this.#current = plan;
   }
 
-  /** Custodians that are away, or run an earlier release, keep their older copy or none. */
+  /**
+   * Sends the entries to all custodians. Failures are ignored: a custodian may be unreachable or run an older version.
+   */
   async store(customer: Uint8Array, entries: readonly KeyEntry[]): Promise<void> {
     if (entries.length <= MAXIMUM_COPIED) await this.#exchange({ customer, entries });
   }

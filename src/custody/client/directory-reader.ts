@@ -1,6 +1,6 @@
 /**
- * Reads customers' directories of custody keys from the ledger, and checks records against them. What was read is kept in the client's
- * folder: only later updates are fetched, and an outage of the ledger does not stop the use of keys.
+ * Reads customers' directories of custody keys from the ledger, and checks records against them. What was read is kept
+ * in the client's folder: only later updates are fetched, and an outage of the ledger does not stop the use of keys.
  */
 import { join } from "node:path";
 
@@ -22,8 +22,8 @@ import { type KeyEntry, KeyTree } from "../core/key-tree.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { isWithinMandate } from "../core/succession.js";
 import { INTERFACES } from "../../base/ledger/contracts.js";
-import { Endpoint } from "../../base/ledger/endpoint.js";
-import { LedgerError, isPassing } from "../../base/ledger/errors.js";
+import type { Endpoint } from "../../base/ledger/endpoint.js";
+import { LedgerError, isTransientLedgerError } from "../../base/ledger/errors.js";
 import { expectNoFalseNaming } from "../../base/ledger/false-naming.js";
 import { signatureBytes } from "../../base/ledger/points.js";
 import { hexNumber } from "../../base/ledger/source.js";
@@ -36,12 +36,13 @@ import { type DirectoryHead, type Update, updatesAfter } from "./directory-updat
 import type { DirectoryCopies } from "./directory-copies.js";
 import { isHistoryMissing } from "../../base/ledger/pruning.js";
 import { expectNotPruned } from "../../base/ledger/node-history.js";
+import { openEndpoints } from "../../base/ledger/endpoints/group.js";
 
-/** The records of one customer at one update. */
+/** A snapshot of one customer's directory. */
 export interface DirectoryState {
-  /** 0 before the first update. */
+  /** Number of updates so far. */
   readonly version: number;
-  /** By the key's id in hexadecimal. Files of earlier programs have no versions of keys. */
+  /** Entries by hexadecimal key id. Cache files written by older software lack the keys' version numbers. */
   readonly entries: ReadonlyMap<string, DirectoryEntry>;
 }
 
@@ -50,7 +51,9 @@ export type DirectoryEntry = KeyEntry & Partial<ListedEntry>;
 /** `current`: the directory has this record. `other`: it has another version of the key. `unlisted`: it has none. */
 export type Listing = "current" | "other" | "unlisted";
 
-/** The directory is read again after this time: custodians refuse outdated versions by themselves. */
+/**
+ * Lifetime of the cached directory. A stale cache is harmless, because custodians reject outdated versions themselves.
+ */
 const FRESH_MILLISECONDS = 30_000;
 const MAXIMUM_BYTES = 1 << 26;
 const NOTHING: DirectoryState = { version: 0, entries: new Map() };
@@ -70,7 +73,10 @@ function listingIn({ entries }: DirectoryState, record: KeyRecord): Listing {
   return equalBytes(entry.digest, recordDigest(record)) ? "current" : "other";
 }
 
-/** @param prefix the part of the root that the contract stores */
+/**
+ * Whether the Merkle root of these entries matches the one on the ledger.
+ * @param prefix the part of the root that the contract stores
+ */
 function hasRoot(entries: DirectoryState["entries"], prefix: string): boolean {
   return toHex0x(KeyTree.of(entries.values()).root).startsWith(prefix);
 }
@@ -81,28 +87,31 @@ function isUntrusted(error: unknown): boolean {
 
 export class DirectoryReader {
   readonly records: ListedRecords;
-  /** Digest of the listed record that this process has kept last, by the key's id. */
+  /** Digest of the listed record that this process last saved, by key id. Avoids saving it again. */
   readonly #kept = new Map<string, string>();
   #hasWarned = false;
   readonly #mesh: DirectoryMesh;
   readonly #folder: string;
   readonly #copies: Pick<DirectoryCopies, "note" | "fetch"> | undefined;
-  readonly #endpoints: readonly Endpoint[];
+  #endpoint: Endpoint | undefined;
+  #isClosed = false;
   readonly #known = new Map<string, { readonly state: DirectoryState; readonly at: number }>();
 
   /**
-   * @param folder for what was read
-   * @param copies replace events that the node has dropped
+   * @param folder caches the data read from the ledger
+   * @param copies custodians' copies of the directory, used if the ledger node has pruned its events
    */
   constructor(mesh: DirectoryMesh, folder: string, copies?: Pick<DirectoryCopies, "note" | "fetch">) {
     this.#copies = copies;
     this.records = new ListedRecords(join(folder, "records"));
     this.#mesh = mesh;
     this.#folder = folder;
-    this.#endpoints = mesh.rpc.map((url) => new Endpoint({ url, chainId: mesh.chainId }));
   }
 
-  /** Whether the directory has a record. @throws LedgerError if it cannot be read and was never read before */
+  /**
+   * Compares a record with the key directory's entry for its key.
+   * @throws LedgerError if it cannot be read and was never read before
+   */
   async listingOf(record: KeyRecord): Promise<Listing> {
     const entry = await this.entryOf(record);
     if (entry === undefined) return "unlisted";
@@ -113,24 +122,29 @@ export class DirectoryReader {
     return "current";
   }
 
-  /** Returns the directory's entry for the key of a record. @throws LedgerError as `listingOf` */
+  /** Returns the directory's entry for the key of a record. @throws LedgerError from `listingOf` */
   async entryOf(record: KeyRecord): Promise<DirectoryEntry | undefined> {
     const { customer, keyId } = record.plan;
     this.#copies?.note(record.plan);
     const state = await this.#recent(customer, FRESH_MILLISECONDS);
-    // The record may be newer than what was read.
+    // On a mismatch, bypass the cache: the record may be newer than the cached state.
     const newest = listingIn(state, record) === "current" ? state : await this.#recent(customer, 0);
     return newest.entries.get(toHex0x(keyId));
   }
 
-  /** Whether a record that the client has, or that custodians have made from it, may be used. @throws LedgerError as `listingOf` */
+  /**
+   * Whether a record may be used: it is listed, its key is unlisted, or it is a newer version with the customer's
+   * settings.
+   * @throws LedgerError from `listingOf`
+   */
   async accepts(record: KeyRecord): Promise<boolean> {
     return (await this.listingOf(record)) !== "other" || this.#keepsTerms(record);
   }
 
   /**
+   * Checks that the key directory does not contradict a record.
    * @param isNew whether the record comes from another client: then the directory has to list it
-   * @throws SwarmkeepError `record-outdated`, `record-unlisted`; LedgerError as `listingOf`
+   * @throws SwarmkeepError `record-outdated`, `record-unlisted`; LedgerError from `listingOf`
    */
   async expectListed(record: KeyRecord, isNew = false): Promise<void> {
     const listing = await this.listingOf(record);
@@ -150,7 +164,10 @@ export class DirectoryReader {
     );
   }
 
-  /** Whether a record is later than the listed one, and has terms that the customer has set. It is usable before it is listed. */
+  /**
+   * Whether a record is newer than the listed one and keeps the settings that the customer chose. Such a record may be
+   * used before it is listed.
+   */
   async #keepsTerms(record: KeyRecord): Promise<boolean> {
     const { plan } = record;
     const entry = (await this.#recent(plan.customer, FRESH_MILLISECONDS)).entries.get(toHex0x(plan.keyId));
@@ -165,7 +182,10 @@ export class DirectoryReader {
     return short !== undefined && keepsListedTerms(record, short);
   }
 
-  /** Returns the ledger's evidence of a listed record; undefined if the endpoint does not have the event any more. @throws LedgerError */
+  /**
+   * Returns the summary of a listed record from the ledger's event, or undefined if the node has pruned that event.
+   * @throws LedgerError
+   */
   async shortRecordOf(customer: Uint8Array, entry: KeyEntry): Promise<ShortRecord | undefined> {
     const { keyId, digest } = entry;
     const stored = await this.records.shortOf(keyId, digest);
@@ -176,13 +196,14 @@ export class DirectoryReader {
   }
 
   /**
-   * The update that listed a record, with the committee's signature; undefined if the endpoint does not have it, or another contract sent it.
+   * Returns the update that listed a record, with the committee's signature from the transaction data. Returns
+   * undefined if the node has pruned it, or if it was sent through another contract.
    * @throws LedgerError
    */
   async signedListing(customer: Uint8Array, entry: KeyEntry): Promise<SignedListing | undefined> {
     const update = await this.#updateWith(customer, entry);
     if (update === undefined) return undefined;
-    // Nodes keep blocks longer than their index of transactions.
+    // Look up the transaction through its block, because nodes keep blocks longer than their transaction index.
     const block = await update.endpoint.provider.getBlock(update.block, true);
     const data = block?.prefetchedTransactions.find(({ hash }) => hash === update.transaction)?.data;
     const call = data === undefined ? null : INTERFACES.directory.parseTransaction({ data });
@@ -220,7 +241,9 @@ export class DirectoryReader {
     return state;
   }
 
-  /** Returns the newest state, or the last one that was read if the ledger fails or does not answer within this time. */
+  /**
+   * Returns the newest state, or the last one that was read if the ledger fails or does not answer within this time.
+   */
   async promptly(customer: Uint8Array, milliseconds: number): Promise<DirectoryState> {
     const name = toHex0x(customer);
     return untilAborted(this.newest(customer), AbortSignal.timeout(milliseconds)).catch(
@@ -229,8 +252,9 @@ export class DirectoryReader {
   }
 
   /**
-   * Whether the directory has a record, and had the same root in a final block. A reorganisation can take the record out again.
-   * @param finalityBlocks genesis parameter
+   * Whether the record is listed and the directory's root is the same in a final block. Until then, a chain
+   * reorganisation can undo the listing.
+   * @param finalityBlocks the mesh's confirmation depth; 0 selects the chain's `finalized` block
    */
   async isFinal(record: KeyRecord, finalityBlocks: number): Promise<boolean> {
     const { customer } = record.plan;
@@ -243,10 +267,14 @@ export class DirectoryReader {
   }
 
   close(): void {
-    for (const endpoint of this.#endpoints) endpoint.close();
+    this.#isClosed = true;
+    this.#endpoint?.close();
   }
 
-  /** As `newest`, but returns the known state if it is recent enough or the ledger cannot be reached or trusted. */
+  /**
+   * Returns the cached state if it is recent enough, or if the ledger is unreachable or untrusted. Otherwise calls
+   * `newest`.
+   */
   async #recent(customer: Uint8Array, milliseconds: number): Promise<DirectoryState> {
     const name = toHex0x(customer);
     const known = this.#known.get(name);
@@ -255,16 +283,21 @@ export class DirectoryReader {
       return await this.newest(customer);
     } catch (error) {
       const before = known?.state ?? (await this.#stored(name));
-      if (before === NOTHING || !(isPassing(error) || isHistoryMissing(error) || isUntrusted(error))) throw error;
+      if (before === NOTHING || !(isTransientLedgerError(error) || isHistoryMissing(error) || isUntrusted(error)))
+        throw error;
       this.#known.set(name, { state: before, at: performance.now() });
       return before;
     }
   }
 
-  /** Warns once, since readers go on with the directory that they know. @throws as `expectNoFalseNaming` */
-  async #expectTrusted(endpoints: readonly Endpoint[]): Promise<void> {
+  /**
+   * Checks that the mesh's contracts do not name successor contracts that this client cannot authenticate. Also warns
+   * once, because callers fall back silently to the cached directory.
+   * @throws errors from `expectNoFalseNaming`
+   */
+  async #expectTrusted({ provider }: Endpoint): Promise<void> {
     try {
-      await Promise.all(endpoints.map(({ provider }) => expectNoFalseNaming(this.#mesh, provider)));
+      await expectNoFalseNaming(this.#mesh, provider);
     } catch (error) {
       if (error instanceof SwarmkeepError && isUntrusted(error) && !this.#hasWarned) {
         this.#hasWarned = true;
@@ -278,36 +311,23 @@ export class DirectoryReader {
     return KeyDirectory__factory.connect(this.#mesh.keyDirectory, provider);
   }
 
-  /** Reads the root at one block from all endpoints that answer. Unless the only one is the reader's own, two have to agree. */
+  /** Reads the customer's directory root at the newest block, from the client's own node or a quorum of endpoints. */
   async #read(customer: string) {
-    const heads = await Promise.allSettled(
-      this.#endpoints.map(async (endpoint) => ({ endpoint, head: Number(await endpoint.send("eth_blockNumber")) })),
-    );
-    const answering = heads.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
-    const [first] = answering;
-    if (first === undefined || (answering.length < 2 && !this.#mesh.ownNode)) {
-      const failed = heads.find((one) => one.status === "rejected");
-      throw failed?.reason ?? new LedgerError("too-few-endpoints", "a directory is read from two endpoints that agree");
-    }
-    const block = Math.min(...answering.map(({ head }) => head));
-    const found = await Promise.all(
-      answering.map(({ endpoint }) => this.#contract(endpoint).directoryOf(customer, { blockTag: block })),
-    );
-    const [directory] = found;
-    if (directory !== undefined && found.every((one) => one.join() === directory.join())) {
-      const known = this.#known.get(customer)?.state ?? (await this.#stored(customer));
-      const isKnown =
-        Number(directory.version) === known.version &&
-        (known.version === 0 || hasRoot(known.entries, directory.rootPrefix));
-      if (!isKnown) await this.#expectTrusted(answering.map(({ endpoint }) => endpoint));
-      return { endpoint: first.endpoint, block, directory };
-    }
-    throw new LedgerError("endpoints-disagree", `the endpoints disagree on the directory at block ${block}`, { block });
+    const endpoint = (this.#endpoint ??= openEndpoints(this.#mesh));
+    if (this.#isClosed) endpoint.close();
+    const block = await endpoint.newestBlock();
+    const directory = await this.#contract(endpoint).directoryOf(customer, { blockTag: block });
+    const known = this.#known.get(customer)?.state ?? (await this.#stored(customer));
+    const isKnown =
+      Number(directory.version) === known.version &&
+      (known.version === 0 || hasRoot(known.entries, directory.rootPrefix));
+    if (!isKnown) await this.#expectTrusted(endpoint);
+    return { endpoint, block, directory };
   }
 
   /**
-   * Applies the newest updates to the first state with which they lead to the root on the ledger: the known one, none,
-   * or a custodian's copy.
+   * Rebuilds the current directory by replaying updates. Tries the cached state, an empty state and custodians' copies
+   * as starting points, until the result matches the root on the ledger.
    * @throws LedgerError `history-missing`, `bad-answer`
    */
   async #update(customer: Uint8Array, before: DirectoryState): Promise<DirectoryState> {
@@ -342,7 +362,10 @@ export class DirectoryReader {
     return state ?? this.#refuse(endpoint, directory, updates.at(-1), "its root");
   }
 
-  /** @param oldest of the updates that the node returned */
+  /**
+   * Throws the error that explains why the node's events do not suffice to rebuild the directory.
+   * @param oldest the oldest update that the node returned
+   */
   async #refuse(endpoint: Endpoint, newest: DirectoryHead, oldest: Update | undefined, what: string): Promise<never> {
     const missing = oldest === undefined ? Number(newest.version) : oldest.version - 1;
     const block = oldest?.previousBlock ?? Number(newest.blockNumber);
@@ -353,7 +376,10 @@ export class DirectoryReader {
     throw new LedgerError("bad-answer", `the events of the directory ${this.#mesh.keyDirectory} do not have ${what}`);
   }
 
-  /** Keeps the anchors in force, since audits need them after the node has dropped their events. */
+  /**
+   * Saves the updates with the current audit log anchors (each log's length and latest hash), because audits need them
+   * after the node has pruned their events.
+   */
   async #keepAnchors(updates: readonly Update[], entries: DirectoryState["entries"]): Promise<void> {
     for (const { records } of updates) {
       for (const { id, digest } of decodeAnchors(records)) {
@@ -368,7 +394,7 @@ export class DirectoryReader {
     return updatesAfter(this.#contract(endpoint), customer, newest, { after, first: this.#mesh.deployedBlock });
   }
 
-  /** Positions of a key's logs that the directory has; undefined if it has none. @throws LedgerError */
+  /** Returns the audit log positions that the directory records for a key, if any. @throws LedgerError */
   async anchorOf({ plan }: KeyRecord): Promise<AnchoredPositions | undefined> {
     const id = anchorId(plan.keyId);
     this.#copies?.note(plan);

@@ -1,4 +1,6 @@
-/** Reads the updates of a customer's directory from the events of a node, backwards as far as the node has them. */
+/**
+ * Reads the updates of a customer's directory from contract events, newest first, as far as the node's history reaches.
+ */
 import type { KeyDirectory } from "../../../typechain-types/KeyDirectory.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { isHistoryMissing } from "../../base/ledger/pruning.js";
@@ -7,7 +9,7 @@ export interface Update {
   readonly version: number;
   readonly records: Uint8Array;
   readonly block: number;
-  /** The block of the update before it. */
+  /** Block number of the previous update. */
   readonly previousBlock: number;
   readonly transaction: string;
 }
@@ -18,13 +20,13 @@ export interface DirectoryHead {
   readonly blockNumber: bigint;
 }
 
-/** Each request asks for this many times the blocks of the one before, so that years take a few requests. */
+/** Factor by which the block range grows with each request, so that years of history take only a few requests. */
 const GROWTH = 32;
 
 /**
- * Yields the updates after the number `after`, the newest first. Each event names the block of the one before it, so
- * blocks without updates are skipped. Ends early if the node does not have an event.
- * @param first the first block that can have one
+ * Yields the updates after number `after`, newest first. Each event names the block of the previous update, so other
+ * blocks are skipped. Stops early if the node lacks an event.
+ * @param first the earliest block that can contain an update
  */
 export async function* updatesAfter(
   contract: KeyDirectory,
@@ -39,7 +41,7 @@ export async function* updatesAfter(
       .queryFilter(contract.filters.RecordsChanged(customer), from, block)
       .catch((error: unknown) => (isHistoryMissing(error) ? undefined : Promise.reject(error as Error)));
     if (events === undefined && from < block) {
-      // The range began before the node's history.
+      // The range reaches into pruned history, so retry with a shorter range.
       blocks = longest = Math.max(1, Math.floor((block - from + 1) / GROWTH));
       continue;
     }

@@ -9,7 +9,10 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { DirectoryClient } from "./directory-client.js";
 import type { KeyFolder } from "./key-folder.js";
 
-/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
+/**
+ * Decodes a key record that another client has exported, and validates its public keys.
+ * @throws Refusal `malformed`; SwarmkeepError from `checkPlan`
+ */
 export function exportedRecord(exported: Uint8Array): KeyRecord {
   const record = decodeRecord(exported);
   if (!isEd25519Key(record.keys.ed25519)) throw malformed("record.ed25519", "is not a valid Ed25519 key");
@@ -19,7 +22,10 @@ export function exportedRecord(exported: Uint8Array): KeyRecord {
   return record;
 }
 
-/** Whether two records can be versions of one key. The ledger does not show that: a forged record can name another customer. */
+/**
+ * Whether two records can be versions of the same key. The ledger check alone is not enough, because a forged record
+ * can name another customer and so another directory.
+ */
 function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
   const identity = ({ plan: { kind, keyId, customer }, keys }: KeyRecord): Buffer =>
     Buffer.concat([Buffer.from(kind), keyId, customer, publicKeysOf({ keys })]);
@@ -43,7 +49,7 @@ export async function addRecord(
     before?.record !== undefined &&
     isSameKey(before.record, record) &&
     before.record.plan.version <= record.plan.version;
-  // Also keeps what is left to do for it.
+  // Do not rewrite an identical record, which would discard its pending and unfinished work.
   if (before?.record !== undefined && equalBytes(recordDigest(before.record), recordDigest(record))) return record;
   if (before === undefined || isNewer) {
     await folder.write(name, { record, pending: undefined, unfinished: undefined }, created);

@@ -1,4 +1,8 @@
-/** Versions of keys that custodians have completed without this client: under a mandate, or for the customer. */
+/**
+ * Discovers and stores key versions that were created without this client, either by the customer or by custodians
+ * under the key's mandate (their permission to refresh its shares, and to "repair" it by replacing a failed custodian).
+ * A key version is complete once every one of its custodians has signed a receipt for its shares.
+ */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Target } from "../core/mandate.js";
 import { hasCustomerNonce, supersedes } from "../core/plan.js";
@@ -8,35 +12,39 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type KeyFolder, MAXIMUM_UNLISTED } from "./key-folder.js";
 
-/** Changes of custodians that a client follows at once. */
+/** Maximum number of successive versions that one search follows. */
 const MAXIMUM_STEPS = 64;
 
 export interface Successor extends CompleteRecord {
-  /** Records that lead to it from the known one, the oldest first: each is a successor of the previous one. */
+  /** The intermediate records between the known record and this one, oldest first. */
   readonly steps: readonly CompleteRecord[];
 }
 
 /**
- * Returns the newest record that custodians of a known one have completed; undefined if that is the known one.
- * @param newest asks a custodian for the newest record that it has, or for the next step from a version
+ * Follows verified successors from `known` to the newest complete record. Returns undefined if `known` is the newest.
+ * @param newest asks a custodian for its newest record, or for the next record on the way from a given version
  */
 export async function findSuccessor(
   known: KeyRecord,
   newest: (target: Target, keyId: Uint8Array, version?: number) => Promise<CompleteRecord | undefined>,
 ): Promise<Successor | undefined> {
-  /** Records that custodians of a known one have, unverified. */
+  /** Collects the unverified answers of a record's custodians. */
   const answersFor = async ({ plan }: KeyRecord, version?: number): Promise<CompleteRecord[]> => {
     const answers = await Promise.allSettled(plan.custodians.map((target) => newest(target, plan.keyId, version)));
     return answers.flatMap((one) => (one.status === "fulfilled" && one.value !== undefined ? [one.value] : []));
   };
-  /** The later ones of these, the newest first. */
+  /** Returns the answers that supersede `before`, newest first. */
   const laterThan = async (before: KeyRecord, version?: number): Promise<CompleteRecord[]> =>
     (await answersFor(before, version))
       .filter(({ record }) => supersedes(record.plan, before.plan))
       .toSorted(
         ({ record: a }, { record: b }) => Number(supersedes(b.plan, a.plan)) - Number(supersedes(a.plan, b.plan)),
       );
-  /** Custodians went on from a rival of a repair, with too few of its custodians: the version before both verifies theirs. */
+  /**
+   * Handles the case that two repairs followed the same version, this client knows `repair`, and the custodians
+   * continued from the other. Too few custodians of `repair` may have signed the later record, so it is verified
+   * against the version before both repairs.
+   */
   const afterRival = async (repair: KeyRecord, later: CompleteRecord[]): Promise<CompleteRecord | undefined> => {
     const { version, previous } = repair.plan;
     if (previous === null || hasCustomerNonce(repair.plan)) return undefined;
@@ -50,7 +58,7 @@ export async function findSuccessor(
   for (let i = 0; i < MAXIMUM_STEPS; i++) {
     const before = path.at(-1)?.record ?? known;
     const later = await laterThan(before);
-    // Too few of the custodians that this client knows are left: they lead it there step by step.
+    // If too few known custodians remain to vouch for the newest record, ask for an intermediate version instead.
     const isLost = later.length > 0 && !later.some((one) => isValidSuccessor(one, before));
     const found = isLost ? await laterThan(before, before.plan.version) : later;
     const next =
@@ -63,7 +71,7 @@ export async function findSuccessor(
   return last && { ...last, steps: path };
 }
 
-/** False for a record whose receipts are not valid. */
+/** Calls `isSuccessor`, and returns false instead of throwing on invalid receipts. */
 function isValidSuccessor(next: CompleteRecord, known: KeyRecord): boolean {
   try {
     return isSuccessor(next, known, nativeSignatures);
@@ -73,8 +81,8 @@ function isValidSuccessor(next: CompleteRecord, known: KeyRecord): boolean {
 }
 
 /**
- * Replaces a record in the folder by its successor. If the ledger lists the key, the customer has yet to list the new version and to have older
- * shares erased.
+ * Replaces a record in the folder with its successor. If this client owns the key and the ledger lists it, also records
+ * the remaining work: listing the new version and erasing older shares.
  */
 export async function storeSuccessor(
   folder: KeyFolder,
@@ -83,7 +91,8 @@ export async function storeSuccessor(
   next: Successor,
 ): Promise<void> {
   const { plan } = next.record;
-  // The customer's signature must not be available for other terms than those that it has set.
+  // To list a version on the ledger, the customer signs it. So queue only versions that keep the settings that the
+  // customer chose.
   const isMandated = [...next.steps, next].every(({ record }) => descendsByMandate(record.plan, known.plan));
   if (
     !isMandated ||
@@ -92,14 +101,14 @@ export async function storeSuccessor(
     !equalBytes(plan.customer, folder.identity.pin)
   )
     return folder.write(name, { record: next.record, pending: undefined, unfinished: undefined });
-  // The known version may not be listed either.
+  // The known version may itself still be waiting to be listed.
   const { previous, steps: earlier = [], receipts: own = [] } = (await folder.read(name)).unfinished ?? {};
   const unlisted = previous === undefined ? [] : [...earlier, { record: known, receipts: own }];
-  // Later ones are followed once these are listed.
+  // Cap the backlog. Later versions are picked up after these have been listed.
   const steps = [...unlisted, ...next.steps, next].slice(0, MAXIMUM_UNLISTED + 1);
   const { record, receipts } = steps.pop() as CompleteRecord;
   const first = previous ?? known;
-  const custodians = toldOf(record, first, ...steps.map((one) => one.record));
+  const custodians = custodiansToNotify(record, first, ...steps.map((one) => one.record));
   await folder.write(name, {
     record,
     pending: undefined,
@@ -107,7 +116,10 @@ export async function storeSuccessor(
   });
 }
 
-/** Stores the successor under each name that the key has in the folder, unless it changed in the meantime or the ledger contradicts it. */
+/**
+ * Stores the successor under each name that the key has in the folder, unless it changed in the meantime or the ledger
+ * contradicts it.
+ */
 export async function storeSuccessors(folder: KeyFolder, known: KeyRecord, next: Successor): Promise<void> {
   await folder.alone(async () => {
     if (await isOutdated(folder, next.record)) return;
@@ -129,8 +141,8 @@ export async function isOutdated(folder: KeyFolder, record: KeyRecord): Promise<
   }
 }
 
-/** Those that have to know when a version is complete: its custodians, those that it has no more, and those on standby. */
-export function toldOf({ plan }: KeyRecord, ...earlier: readonly (KeyRecord | undefined)[]): Target[] {
+/** Returns the custodians to notify when a version is complete: current, standby and removed ones. */
+export function custodiansToNotify({ plan }: KeyRecord, ...earlier: readonly (KeyRecord | undefined)[]): Target[] {
   const former = earlier.flatMap((one) => one?.plan.custodians ?? []);
   const all = [...plan.custodians, ...(plan.mandate?.standby ?? []), ...former];
   return all

@@ -1,4 +1,7 @@
-/** Creations that were interrupted after some custodians had stored their shares, and that the client begins anew. */
+/**
+ * Cleans up abandoned key creations, which were interrupted after only some custodians had stored their shares. A key
+ * version is complete once every one of its custodians has signed a receipt for its shares.
+ */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Target } from "../core/mandate.js";
 import { type KeyPlan, shareCount } from "../core/plan.js";
@@ -9,8 +12,8 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { isCompleteVersion } from "../core/succession.js";
 
 /**
- * Whether the key of an interrupted creation was never completed. A backup that was made during the creation cannot know that, so
- * custodians with a threshold of its shares have to answer, and none may prove that it is complete.
+ * Whether an interrupted creation was never completed. The folder alone cannot show this, since it may be a backup
+ * taken mid-creation. So custodians with a threshold of shares must answer, and none may prove the key complete.
  */
 export async function isGivenUp(custodians: CustodianClient, record: KeyRecord): Promise<boolean> {
   const { keyId, threshold, custodians: targets } = record.plan;
@@ -23,8 +26,8 @@ export async function isGivenUp(custodians: CustodianClient, record: KeyRecord):
 }
 
 /**
- * Requests the deletion of a first version whose public key was never printed, and approves it with the recovery files that the next
- * attempt moves aside. It is not repeated: shares that stay are worthless, and take only a place of this customer.
+ * Deletes the shares of an abandoned creation, whose public key was never shown, using that attempt's recovery files as
+ * approvers. Failures are not retried: leftover shares are useless, and only count against the customer's quota.
  * @param next the plan of the next attempt
  */
 export async function deleteGivenUp(
@@ -35,7 +38,7 @@ export async function deleteGivenUp(
 ): Promise<void> {
   const { keyId, customer, custodians: targets } = record.plan;
   if (files.length === 0 || equalBytes(keyId, next.keyId)) return;
-  // A folder from a backup may not know that the key was completed.
+  // Never delete a key that a custodian reports as complete: this folder may be a backup from before its completion.
   const completed = await Promise.allSettled(targets.map((target) => custodians.newest(target, keyId)));
   if (completed.some((one) => one.status === "fulfilled" && one.value !== undefined)) return;
   const digest = recordDigest(record);

@@ -1,12 +1,14 @@
-/** Changes the user as which a client appears to custodians. */
+/** Changes the identity that a client presents to custodians. */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type ClientSettings, changeClientSettings, userOf } from "./client-settings.js";
 import type { KeyFolder } from "./key-folder.js";
 
 /**
- * Has a client use keys as a device, as an account, or with neither under its own pin, once its folder is opened again.
- * @returns how policies name the user. @throws SwarmkeepError `client-owns-keys`, `device-files`, `folder-locked`
+ * Configures a client to use keys as a device, as an Ethereum account or, if neither is given, under its own TLS pin.
+ * Takes effect when the folder is next opened.
+ * @returns the id by which key policies name the user
+ * @throws SwarmkeepError `client-owns-keys`, `device-files`, `folder-locked`
  */
 export function identifyAs(folder: KeyFolder, { device, account }: ClientSettings): Promise<Uint8Array> {
   const { identity } = folder;

@@ -6,17 +6,17 @@
  * tls.sealed        the client's TLS key, whose pin custodians know
  * keys/<name>.cbor  the record of a key, and what is left to do for it
  * created/<id>      when a key was created, in seconds since 1970
- * client.json       the device or account as which it uses keys, and who coordinates (client-settings.ts)
+ * client.json       the client's identity as a user, and who coordinates operations (client-settings.ts)
  * mesh.json         the mesh whose ledger lists the records, if there is one
- * account.sealed    the account that pays for changes of that list
- * directories/      what was read of the list, for each customer
- * trust.cbor        observations of custodians (trust-book.ts)
+ * account.sealed    the account that pays for updates of the key directory
+ * directories/      cached copies of customers' key directories
+ * trust.cbor        observations of custodians (reputation-store.ts)
  * choices/<name>.json   why the custodians of a key were chosen, if the user has not named them
  * weights/<name>.json   why they have their numbers of shares, if these were derived from trust
  * inferred/         versions of transit keys that may be a thief's (whole-key/inferred.ts)
- * other-stanzas     digests of stanzas of age that are for other keys (../age/other-stanzas.ts)
+ * other-stanzas     digests of age stanzas that are for other keys (../age/other-stanzas.ts)
  * recovery/         recovery files of new keys, until the user has moved them away (recovery-files.ts)
- * recovery-notes/   digests of the files that a creation has written, by which it recognises them when it is repeated
+ * recovery-notes/   digests by which a repeated creation recognises the recovery files that it wrote
  * ```
  *
  * Files are replaced as a whole, so that commands and an agent may read them while another command writes.
@@ -31,6 +31,7 @@ import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { bytes, extendedTuple, list, nullable, tuple } from "../../base/encoding/reader.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import * as v from "../../base/encoding/schema.js";
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import type { ChoiceInputs } from "../core/choice.js";
@@ -40,7 +41,7 @@ import type { Target } from "../core/mandate.js";
 import { type KeyRecord, decodeRecord, encodeRecord } from "../core/record.js";
 import type { CompleteRecord } from "../core/succession.js";
 import type { TrustInputs } from "../core/trust.js";
-import { type WeightInputs, weighCustodians } from "../core/weights.js";
+import type { WeightInputs } from "../core/weights.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../base/net/tls-identity.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { type DataFolder, openDataFolder } from "../../base/runtime/data-folder.js";
@@ -50,6 +51,7 @@ import { type MeshFile, readMeshFile, writeMeshFile } from "../../base/runtime/m
 import { type KdfCost, type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { type ClientSettings, readClientSettings } from "./client-settings.js";
+import { CHOICE, WEIGHINGS } from "./stored-inputs.js";
 
 export const KEYS_ROLE = "keys";
 const FILE = {
@@ -69,26 +71,29 @@ const TLS_PURPOSE = "TLS key";
 const ACCOUNT_PURPOSE = "account";
 const EXTENSION = ".cbor";
 const MAXIMUM_CHOICE_BYTES = 1 << 24;
-/** Longer than the creation of a key takes, even if a custodian hangs. */
+/** How long to wait for the folder's lock. Exceeds the duration of a key creation, even with a hanging custodian. */
 const WAITING_MILLISECONDS = 300_000;
 
 export interface PendingKey extends AgreedKey {
-  /** Of all custodians, once they have stored it: then it cannot be given up, since the ledger may list it. */
+  /**
+   * Signed confirmations that all custodians have stored this version. Once they exist, the version must not be
+   * abandoned, because the ledger may list it.
+   */
   readonly receipts?: readonly Uint8Array[];
 }
 
 /** A key as its client knows it. */
 export interface StoredKey {
-  /** What signs now; undefined until all custodians have stored their shares. */
+  /** The version in use. Undefined until all custodians have stored their first shares. */
   readonly record: KeyRecord | undefined;
   /** A version that custodians have agreed to and have yet to store. */
   readonly pending: PendingKey | undefined;
-  /** Receipts for `record`, and the pins of custodians that have yet to see them and erase older shares. */
+  /** Storage receipts for `record`, and the custodians that still have to receive them and erase older shares. */
   readonly unfinished:
     | {
         readonly receipts: readonly Uint8Array[];
         readonly custodians: readonly Target[];
-        /** The version before, if the ledger lists the key: a reorganisation can bring it back. */
+        /** The previous version of a key that the ledger lists, kept because a chain reorganisation can restore it. */
         readonly previous?: KeyRecord;
         /** Versions between `previous` and `record` that may have to be listed first, the oldest first. */
         readonly steps?: readonly CompleteRecord[];
@@ -96,7 +101,7 @@ export interface StoredKey {
     | undefined;
 }
 
-/** Of `unfinished.steps`. */
+/** Maximum length of `unfinished.steps`. */
 export const MAXIMUM_UNLISTED = 8;
 
 const encodedRecord = bytes(1, 32_768);
@@ -118,7 +123,7 @@ const readStored = extendedTuple(
       >(
         {
           receipts: messages,
-          // Those of two versions, and those on standby.
+          // Allows for the custodians of two versions plus the standby custodians.
           custodians: list(tuple({ pin: bytes(32), endpoint: bytes(1, 255) }), 1, 3 * MAXIMUM_COMMITTEE),
         },
         { previous: encodedRecord },
@@ -129,10 +134,10 @@ const readStored = extendedTuple(
 );
 
 /**
- * Creates the client's key; a second run keeps it.
- * @param mesh whose ledger is to list the records of keys; that of an earlier run stays if not given
- * @returns also the account that pays for that, if there is a mesh
- * @throws SwarmkeepError `wrong-passphrase`, `no-directory`, and those of files
+ * Creates the client's TLS key, unless it exists.
+ * @param mesh the mesh whose ledger will list key records; if omitted, any previously configured mesh is kept
+ * @returns the TLS identity and, if there is a mesh, the account that pays for ledger updates
+ * @throws SwarmkeepError `wrong-passphrase`, `no-directory`, and file system errors
  */
 export async function initialiseKeys(
   folder: DataFolder,
@@ -175,7 +180,10 @@ export interface KeyLedger {
 /** A mesh with a directory of custody keys. */
 export type DirectoryMesh = MeshFile & { readonly keyDirectory: string };
 
-/** @throws SwarmkeepError `no-directory` */
+/**
+ * Checks that the mesh has a key directory contract.
+ * @throws SwarmkeepError `no-directory`
+ */
 function expectDirectory(mesh: MeshFile): DirectoryMesh {
   const { keyDirectory } = mesh;
   if (keyDirectory !== undefined) return { ...mesh, keyDirectory };
@@ -193,10 +201,13 @@ async function readLedger(path: string, sealer: Sealer): Promise<KeyLedger | und
   return { mesh, privateKey: toHex0x(await sealer.read(join(path, FILE.account), ACCOUNT_PURPOSE)) };
 }
 
-/** @throws SwarmkeepError `no-keys`, `wrong-passphrase`, and those of files */
+/**
+ * Opens an existing client folder, and decrypts its TLS key.
+ * @throws SwarmkeepError `no-keys`, `wrong-passphrase`, and file system errors
+ */
 export async function openKeys(path: string, passphrase: string): Promise<KeyFolder> {
   if ((await readIfPresent(join(path, FILE.tls))) === undefined) {
-    throw new SwarmkeepError(`there is no client of custodians in ${path}`, {
+    throw new SwarmkeepError(`there is no custody client in ${path}`, {
       kind: "usage",
       code: "no-keys",
       advice: "Run `swarmkeep keys init` first, or name its folder with --data or SWARMKEEP_DATA.",
@@ -215,7 +226,7 @@ export async function openKeys(path: string, passphrase: string): Promise<KeyFol
 
 export const MAXIMUM_NAME_LENGTH = 64;
 
-/** Returns the name if a key can have it. @throws SwarmkeepError `bad-key-name` */
+/** Validates a key name and returns it. @throws SwarmkeepError `bad-key-name` */
 export function checkedName(name: string): string {
   if (name.length <= MAXIMUM_NAME_LENGTH && /^[A-Za-z0-9][A-Za-z0-9._@-]*$/.test(name)) return name;
   throw new SwarmkeepError(`${JSON.stringify(name.slice(0, 80))} is not a valid name for a key`, {
@@ -227,10 +238,6 @@ export function checkedName(name: string): string {
 
 function storedInputs({ trust, ...rest }: { readonly trust: TrustInputs }): unknown {
   return { ...rest, trust: { ...trust, seeds: [...trust.seeds] } };
-}
-
-function restoredInputs<T extends { readonly trust: TrustInputs }>(stored: T): T {
-  return { ...stored, trust: { ...stored.trust, seeds: new Map(stored.trust.seeds) } };
 }
 
 function decodeStoredKey(content: Uint8Array): StoredKey {
@@ -300,9 +307,11 @@ export class KeyFolder {
   expectListed: ((record: KeyRecord) => Promise<void>) | undefined;
   /** Asks custodians for the version after a record, and stores it. */
   successorOf: ((record: KeyRecord) => Promise<KeyRecord | undefined>) | undefined;
-  /** Whether a record still works because the listed version has not replaced its shares yet; set if there is a mesh. */
+  /**
+   * Whether custodians still hold a record's shares although the ledger lists a later version; set if there is a mesh.
+   */
   isStillHeld: ((record: KeyRecord) => Promise<boolean>) | undefined;
-  /** For the creation times of new keys. */
+  /** Supplies the creation times of new keys. */
   clock: Clock = systemClock;
   readonly #changes = new WorkQueue();
 
@@ -313,29 +322,29 @@ export class KeyFolder {
     this.settings = settings;
   }
 
-  /** For what was read of directories. */
+  /** Path of the cache of the ledger's key directories. */
   get directories(): string {
     return join(this.path, FILE.directories);
   }
 
-  /** For the client's trust book. */
+  /** Path of the reputation store's file. */
   get trust(): string {
     return join(this.path, FILE.trust);
   }
 
-  /** For recovery files that the user has named no other place for. */
+  /** Default folder for recovery files. */
   get recovery(): string {
     return join(this.path, FILE.recovery);
   }
 
   /**
-   * Writes to the folder, one process and one task at a time.
-   * @param milliseconds for which it waits for another process; 0 for work that a later call does as well
+   * Runs `work` under the folder's lock, which excludes other processes and other tasks in this process.
+   * @param milliseconds how long to wait for another process; use 0 for work that a later call will retry
    * @throws SwarmkeepError `folder-locked`
    */
   alone<T>(work: () => Promise<T>, milliseconds = WAITING_MILLISECONDS): Promise<T> {
     return this.#changes.run(async () => {
-      // The record of spending has a lock of its own.
+      // Leave out the `spending` folder, which has its own lock.
       const lock = await whileLocked(
         () => openDataFolder(this.path, KEYS_ROLE, ([first]) => first !== "spending"),
         milliseconds,
@@ -344,23 +353,26 @@ export class KeyFolder {
     });
   }
 
-  /** In alphabetical order. */
+  /** Returns the key names in alphabetical order. */
   async names(): Promise<string[]> {
     return keyNames(this.path);
   }
 
-  /** Seconds since 1970 at which a key was created; for a key of another client, at which it was added. @throws SwarmkeepError `key-unknown` */
+  /**
+   * Returns when a key was created, or added from another client, in seconds since 1970.
+   * @throws SwarmkeepError `key-unknown`
+   */
   async time(name: string): Promise<number> {
     const { record } = await this.read(name);
     return record === undefined ? seconds(this.clock) : this.#creationTime(name, record);
   }
 
-  /** Returns the stored time of a key, and stores one if there is none. */
+  /** Returns a key's stored creation time. If there is none yet, stores one first. */
   async #creationTime(name: string, { plan }: KeyRecord, created = seconds(this.clock)): Promise<number> {
     const path = join(this.path, FILE.created, bytesToHex(plan.keyId));
     const stored = new TextDecoder().decode(await readIfPresent(path));
     if (/^[0-9]{1,12}\n$/.test(stored)) return Number(stored);
-    // Releases before 0.4.0 stored no time, and reported that of the key's file.
+    // Versions before 0.4.0 stored no creation time, and reported the key file's modification time instead.
     const before = (await this.find(name).catch(() => undefined))?.record;
     const isEarlier = before !== undefined && equalBytes(before.plan.keyId, plan.keyId);
     const time = isEarlier ? Math.floor((await stat(this.#file(name))).mtimeMs / 1_000) : created;
@@ -369,7 +381,10 @@ export class KeyFolder {
     return time;
   }
 
-  /** All keys in alphabetical order. One whose file is damaged has no record, so that the others can be used. */
+  /**
+   * Returns all keys in alphabetical order. A damaged file is flagged instead of throwing, so that other keys stay
+   * usable.
+   */
   async all(): Promise<(Partial<StoredKey> & { readonly name: string; readonly damaged?: true })[]> {
     const entryOf = (name: string) =>
       this.find(name).then(
@@ -382,12 +397,18 @@ export class KeyFolder {
     return Promise.all((await this.names()).map(entryOf));
   }
 
-  /** @throws SwarmkeepError `key-damaged` */
+  /**
+   * Reads what is stored under a key name; undefined if there is nothing.
+   * @throws SwarmkeepError `key-damaged`
+   */
   async find(name: string): Promise<StoredKey | undefined> {
     return readStoredKey(this.#file(name));
   }
 
-  /** @throws SwarmkeepError `key-unknown` */
+  /**
+   * Reads what is stored under a key name, which must exist.
+   * @throws SwarmkeepError `key-unknown`
+   */
   async read(name: string): Promise<StoredKey> {
     const found = await this.find(name);
     if (found !== undefined) return found;
@@ -399,7 +420,10 @@ export class KeyFolder {
     });
   }
 
-  /** @param created when the key was created, if it is new to the folder; now by default */
+  /**
+   * Replaces what is stored under a key name.
+   * @param created when the key was created, if it is new to the folder; now by default
+   */
   async write(name: string, { record, pending, unfinished }: StoredKey, created?: number): Promise<void> {
     if (record !== undefined) await this.#creationTime(name, record, created);
     await makeFolder(join(this.path, FILE.keys));
@@ -431,9 +455,12 @@ export class KeyFolder {
     return this.#writeInputs(FILE.choices, name, storedInputs(inputs));
   }
 
-  /** Undefined if the user has named the custodians. @throws SwarmkeepError `choice-damaged` */
+  /**
+   * Returns the inputs saved by `writeChoice`, or undefined if the user named the custodians.
+   * @throws SwarmkeepError `choice-damaged`
+   */
   readChoice(name: string): Promise<ChoiceInputs | undefined> {
-    return this.#readInputs(FILE.choices, name, (stored: ChoiceInputs) => restoredInputs(stored));
+    return this.#readInputs(FILE.choices, name, CHOICE);
   }
 
   /** Keeps the inputs from which numbers of shares were derived, the newest last. */
@@ -441,14 +468,12 @@ export class KeyFolder {
     return this.#writeInputs(FILE.weights, name, all.map(storedInputs));
   }
 
-  /** @throws SwarmkeepError `choice-damaged` */
+  /**
+   * Reads the inputs from which each custodian's number of shares was derived, the newest last.
+   * @throws SwarmkeepError `choice-damaged`
+   */
   async readWeighings(name: string): Promise<readonly WeightInputs[]> {
-    const restored = (stored: readonly WeightInputs[]): WeightInputs[] => {
-      const all = stored.map(restoredInputs);
-      for (const inputs of all) weighCustodians(inputs);
-      return all;
-    };
-    return (await this.#readInputs(FILE.weights, name, restored)) ?? [];
+    return (await this.#readInputs(FILE.weights, name, WEIGHINGS)) ?? [];
   }
 
   async #writeInputs(folder: string, name: string, content: unknown): Promise<void> {
@@ -456,22 +481,18 @@ export class KeyFolder {
     await writeAtomically(join(this.path, folder, `${checkedName(name)}.json`), `${JSON.stringify(content)}\n`);
   }
 
-  /** @param restored throws if the content is damaged */
-  async #readInputs<T>(folder: string, name: string, restored: (stored: T) => T): Promise<T | undefined> {
+  async #readInputs<T>(folder: string, name: string, schema: v.Schema<T>): Promise<T | undefined> {
     const path = join(this.path, folder, `${checkedName(name)}.json`);
     const content = await readIfPresent(path, MAXIMUM_CHOICE_BYTES);
     if (content === undefined) return undefined;
-    try {
-      return restored(JSON.parse(new TextDecoder().decode(content)) as T);
-    } catch (cause) {
-      throw new SwarmkeepError(`${path} cannot be read`, {
+    const damaged: v.Refuse = (problem) =>
+      new SwarmkeepError(`${path} cannot be read: ${problem}`, {
         kind: "environment",
         code: "choice-damaged",
         advice: "Restore it from a backup, or delete it. The key works without it.",
         details: { path },
-        cause,
       });
-    }
+    return v.readJson(schema, content, damaged);
   }
 
   #file(name: string): string {

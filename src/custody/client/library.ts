@@ -1,4 +1,6 @@
-/** Keys in custody for programs: the operations of the commands `swarmkeep keys`, on the same folder. */
+/**
+ * Library API for custody keys. It offers the operations of the `swarmkeep keys` commands, and uses the same folder.
+ */
 import type { KeyObject } from "node:crypto";
 
 import type { Provider } from "ethers";
@@ -40,10 +42,10 @@ import { learnKeys, learnName, recipientRecord } from "./restoring/learning.js";
 import { WholeKey } from "./whole-key/whole-key.js";
 
 /**
- * Creates a client of custodians in a folder, or keeps the one that is there, and returns its pin. The operators of custodians
- * have to know the pin before the client can create keys.
+ * Creates a custody client in a folder, or keeps the one that is there, and returns its pin. The operators of
+ * custodians have to know the pin before the client can create keys.
  * @param mesh path of the file of a mesh whose ledger is to list the versions of keys
- * @throws SwarmkeepError `wrong-passphrase`, `folder-locked`, and those of files
+ * @throws SwarmkeepError `wrong-passphrase`, `folder-locked`, and file system errors
  * @example
  * ```ts
  * const pin = await initialiseCustodyClient(`${folder}/client`, passphrase);
@@ -63,7 +65,7 @@ export async function initialiseCustodyClient(path: string, passphrase: string, 
 
 /**
  * Opens the folder of a client. Programs and commands can use it at the same time.
- * @throws SwarmkeepError `no-keys`, `wrong-passphrase`, and those of files
+ * @throws SwarmkeepError `no-keys`, `wrong-passphrase`, and file system errors
  * @example
  * ```ts
  * const keys = await openCustodyKeys(client, passphrase);
@@ -101,12 +103,12 @@ export class CustodyKeys {
     this.#access = access;
   }
 
-  /** Ends connections to custodians and the ledger. The promise resolves when the folder is no longer written to. */
+  /** Closes the connections to custodians and the ledger. Resolves once all writes to the folder have finished. */
   close(): Promise<void> {
     return this.#access.close();
   }
 
-  /** Leaves out the keys that custodians have deleted, and adds those that a restored folder lacks. */
+  /** Lists the key names. Omits deleted keys, and first recovers keys that a restored folder is missing. */
   async names(): Promise<string[]> {
     await learnKeys(this.#access);
     return (await presentKeys(this.#access, "all")).map(({ name }) => name);
@@ -118,7 +120,9 @@ export class CustodyKeys {
     return usableRecord(this.#access.folder, name);
   }
 
-  /** Has custodians create a key. Repeat the call if it was interrupted. @throws SwarmkeepError as `createKey` */
+  /**
+   * Generates a key at its custodians. Repeat the call if it was interrupted. @throws SwarmkeepError from `createKey`
+   */
   create(name: string, settings: KeySettings): Promise<KeyRecord> {
     const { folder } = this.#access;
     return folder.alone(() =>
@@ -127,11 +131,12 @@ export class CustodyKeys {
   }
 
   /**
-   * Deals an existing Ed25519, X25519, P-256 or secp256k1 key to custodians, and tries it. Other copies of the key stay as they are.
-   * @param file its content, as OpenSSH, OpenSSL, age-keygen or a wallet of Ethereum wrote it; erase it afterwards
-   * @param settings with the kind `x25519`, an Ed25519 key decrypts what age has encrypted to its public key
-   * @param passphrase of the file, if it has one
-   * @throws SwarmkeepError as `readKeyFile` and `importKey`
+   * Splits an existing Ed25519, X25519, P-256 or secp256k1 key among custodians, and tests it. Other copies of the key
+   * are not touched.
+   * @param file content of an OpenSSH, OpenSSL, age-keygen or Ethereum keystore file; zero it afterwards
+   * @param settings the kind `x25519` imports an Ed25519 key for decrypting age files
+   * @param passphrase the file's passphrase, if any
+   * @throws SwarmkeepError from `readKeyFile` and `importKey`
    */
   async import(
     name: string,
@@ -153,12 +158,17 @@ export class CustodyKeys {
     }
   }
 
-  /** A signature by a key of the kind `ed25519` or `bls` over at most 65,536 bytes, or r | s of ECDSA with SHA-256. */
+  /**
+   * Signs a message. `ed25519` and `bls` keys accept up to 65,536 bytes. ECDSA keys hash with SHA-256 and return r | s.
+   */
   async sign(name: string, message: Uint8Array): Promise<Uint8Array> {
     return signMessage(this.#access.custodians, await this.record(name), message);
   }
 
-  /** An ECDSA signature over 32 bytes that the caller has hashed. @throws SwarmkeepError `custody-kind`, `custody-digest` */
+  /**
+   * An ECDSA signature over 32 bytes that the caller has hashed.
+   * @throws SwarmkeepError `custody-kind`, `custody-digest`
+   */
   async signDigest(name: string, digest: Uint8Array): Promise<EcdsaSignature> {
     return this.#access.custodians.signEcdsa(await this.record(name), { digest });
   }
@@ -167,12 +177,18 @@ export class CustodyKeys {
     return isSignature(await this.record(name), message, signature);
   }
 
-  /** Encrypts to a key of the kind `x25519` by HPKE. @throws SwarmkeepError `key-deleted` if it is deleted or being deleted, `version-inherited` */
+  /**
+   * Encrypts to a key of the kind `x25519` by HPKE.
+   * @throws SwarmkeepError `key-deleted` if it is deleted or being deleted, `version-inherited`
+   */
   async encrypt(name: string, plaintext: Uint8Array, binding?: DataBinding): Promise<Uint8Array> {
     return sealData(await recipientRecord(this.#access, name), plaintext, binding);
   }
 
-  /** @throws SwarmkeepError `wrong-data` for data that is not encrypted to this key, with another binding, or changed */
+  /**
+   * Decrypts the output of `encrypt`, with the custodians' help.
+   * @throws SwarmkeepError `wrong-data` for data that is not encrypted to this key, with another binding, or changed
+   */
   async decrypt(name: string, sealed: Uint8Array, binding?: DataBinding): Promise<Uint8Array> {
     const opened = await openData(this.#access.custodians, await this.record(name), sealed, binding);
     if (opened !== undefined) return opened;
@@ -195,7 +211,11 @@ export class CustodyKeys {
     return authenticationCode((input) => this.#access.custodians.evaluate(record, input), message, length);
   }
 
-  /** Replaces all shares, and custodians if approved and due; the public key stays. @throws SwarmkeepError as `rotateKey` */
+  /**
+   * Replaces all shares without changing the public key. A change of custodians first needs approval and the policy's
+   * delay.
+   * @throws SwarmkeepError from `rotateKey`
+   */
   async rotate(
     name: string,
     { without = [], custodians = [], shares, threshold }: RotationSettings = {},
@@ -204,17 +224,19 @@ export class CustodyKeys {
     return (await this.#whole(name)).rotate(rotation);
   }
 
-  /** What each custodian reports about its shares, and about requests that a user may want to cancel. */
+  /**
+   * Returns each custodian's report on its shares, and on pending changes or deletions that a user may want to cancel.
+   */
   async inspect(name: string): Promise<CustodianReport[]> {
     return inspectKey(this.#access, await this.#stored(name));
   }
 
-  /** What was done with a key by the logs of its custodians, and where these contradict each other or the ledger. */
+  /** Returns a key's history from its custodians' logs, and any contradictions among the logs or with the ledger. */
   async audit(name: string): Promise<KeyAudit> {
     return auditKey(this.#access, await this.#stored(name));
   }
 
-  /** Operations and deletions that other users of a key ask this one to approve. */
+  /** Lists the operations and deletions that await approval. */
   async requests(name: string): Promise<readonly OperationRequest[]> {
     return (await this.#whole(name)).requests();
   }
@@ -224,7 +246,7 @@ export class CustodyKeys {
     return (await this.#whole(name)).changes();
   }
 
-  /** Approves one of the requests or changes. */
+  /** Approves an item that `requests` or `changes` has returned. */
   async approve(name: string, request: OperationRequest | PendingChange): Promise<void> {
     if ("plan" in request) await (await this.#whole(name)).approveChange(request);
     else await (await this.#whole(name)).approveRequest(request);
@@ -243,24 +265,30 @@ export class CustodyKeys {
     return (await this.#whole(name)).delete(false);
   }
 
-  /** Cancels the deletion of a key. @throws SwarmkeepError `custody-silent` naming the custodians that may still delete their shares */
+  /**
+   * Cancels the deletion of a key.
+   * @throws SwarmkeepError `custody-silent` naming the custodians that may still delete their shares
+   */
   async keep(name: string): Promise<void> {
     await (await this.#whole(name)).keep();
   }
 
-  /** What another client needs to use the key, if its policy permits it. */
+  /** Exports the key's public record, which another client needs to use the key if the policy permits it. */
   async export(name: string): Promise<Uint8Array> {
     return encodeRecord(await this.#stored(name));
   }
 
-  /** Adds a key, or a newer version of it, from its exported record or a recovery file. @throws Refusal `malformed`; SwarmkeepError `key-exists` */
+  /**
+   * Adds a key, or a newer version of it, from its exported record or a recovery file.
+   * @throws Refusal `malformed`; SwarmkeepError `key-exists`
+   */
   async add(name: string, exported: Uint8Array): Promise<KeyRecord> {
     return addKey(this.#access, name, await recordOfFile(this.#access, exported, `given for ${name}`));
   }
 
   /**
-   * The public key for Node's `crypto`: to verify Ed25519 and ECDSA signatures, or for X25519 key agreement. Node's `sign` and `tls` take
-   * only private keys that are in the process, which a key in custody never is.
+   * The public key for Node's `crypto`: to verify Ed25519 and ECDSA signatures, or for X25519 key agreement. Node's
+   * `sign` and `tls` take only private keys that are in the process, which a key in custody never is.
    */
   async publicKey(name: string): Promise<KeyObject> {
     return publicKeyObject(await this.record(name));
@@ -300,12 +328,12 @@ export class CustodyKeys {
 }
 
 export interface RotationSettings {
-  /** Pins of custodians that are to have no share any more. */
+  /** TLS pins of the custodians to remove. */
   readonly without?: readonly Uint8Array[];
   /** New custodians as `pin@host:port`. */
   readonly custodians?: readonly string[];
-  /** Shares in all, divided among the custodians by trust. */
+  /** Total number of shares, distributed among the custodians by trust score. */
   readonly shares?: number | undefined;
-  /** A higher threshold. */
+  /** A new threshold, which may not be lower than the current one. */
   readonly threshold?: number | undefined;
 }

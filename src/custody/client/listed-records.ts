@@ -1,11 +1,14 @@
 /**
- * Records that a client has seen listed, or has itself asked to be listed. The ledger has only their digests and short forms, and
- * custodians erase them: with these copies a later version can be compared and listed (docs/protocol.md, section 21.6).
+ * Saves the key records that a client has seen in the ledger's key directory, or has submitted to it. The ledger stores
+ * only digests and summaries, and custodians erase old records, so these copies are needed to check and list a later
+ * version (docs/protocol/custody.md, section 21.6).
  *
  * ```
  * <key>/<digest>.cbor   a record
  * <key>/<digest>.short  the records of the update that listed it, if the client never had the record, or those of an anchor
  * ```
+ *
+ * A repair is a resharing in which custodians replace a failed peer with one on standby.
  */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -29,7 +32,9 @@ export class ListedRecords {
     this.#folder = folder;
   }
 
-  /** The records of a key, the oldest first. A damaged one is left out: the ledger's short form takes its place. */
+  /**
+   * Returns a key's saved records, oldest first. Damaged files are skipped, and callers then use the ledger's summary.
+   */
   async of(keyId: Uint8Array): Promise<KeyRecord[]> {
     const records: KeyRecord[] = [];
     for (const name of await this.#names(keyId)) {
@@ -44,7 +49,7 @@ export class ListedRecords {
     await this.#write(record.plan.keyId, fileName(record), encodeRecord(record));
   }
 
-  /** Keeps the listed record, and removes those that say nothing about later versions any more. */
+  /** Saves the listed record, and removes records that are no longer needed to check later versions. */
   async keepListed(listed: KeyRecord): Promise<void> {
     const { keyId } = listed.plan;
     await this.keep(listed);
@@ -62,7 +67,7 @@ export class ListedRecords {
     return this.#write(keyId, bytesToHex(digest) + SHORT, records);
   }
 
-  /** Keeps the update with the newest anchor of a key, and removes the one before. */
+  /** Saves the update that contains a key's newest audit log anchor, and removes the previous update. */
   async keepAnchor(id: Uint8Array, digest: Uint8Array, records: Uint8Array): Promise<void> {
     await this.keepShort(id, digest, records);
     const others = (await this.#names(id)).filter((name) => name !== bytesToHex(digest) + SHORT);
@@ -76,7 +81,7 @@ export class ListedRecords {
     await writeAtomically(path, content);
   }
 
-  /** Without temporary files, which another process may be writing. */
+  /** Lists a key's files, excluding temporary files that another process may be writing. */
   async #names(keyId: Uint8Array): Promise<string[]> {
     const names = await readdir(join(this.#folder, bytesToHex(keyId))).catch((error: unknown) => {
       if (systemCode(error) === "ENOENT") return [];
@@ -91,9 +96,10 @@ export class ListedRecords {
 }
 
 /**
- * The records whose terms a later version may have: the listed one, later ones of this client, and, if custodians have made the listed one,
- * the oldest under the same mandate. Only that one names all custodians that a rival repair can have.
- * @param kept the oldest first
+ * Returns the records against whose settings a later version may be checked: the listed record, and this client's newer
+ * records. If custodians created the listed record, the oldest record under the same mandate is added, because only it
+ * names every custodian that a competing repair can include.
+ * @param kept the saved records, oldest first
  */
 export function basesOf(listed: KeyRecord, kept: readonly KeyRecord[]): KeyRecord[] {
   const { plan } = listed;

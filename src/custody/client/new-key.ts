@@ -11,55 +11,75 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { NewKey } from "./custody-keys.js";
 
 export interface KeySettings {
-  /** `ed25519` (default) and `bls` sign, `x25519` decrypts, `prf` derives keys. `p256` and `secp256k1` sign by ECDSA (experimental). */
+  /**
+   * `ed25519` (default) and `bls` sign, `x25519` decrypts, `prf` derives keys. `p256` and `secp256k1` sign by ECDSA
+   * (experimental).
+   */
   readonly kind?: KeyKind;
-  /** Custodians as `pin@host:port`, and `pin@host:port,2` for two shares; or their number, to have them chosen. */
+  /**
+   * Custodians as `pin@host:port` (append `,2` for two shares), or the number of custodians to choose automatically.
+   */
   readonly custodians: readonly string[] | number;
-  /** Among whom they are chosen: those that offer themselves on the ledger by default. */
+  /** Candidates for the automatic choice. Defaults to the custodians on offer on the ledger. */
   readonly candidates?: readonly OfferedCustodian[];
-  /** Digests of appraisal policies: candidates whose machines satisfy one are trusted from the beginning. */
+  /** Digests of appraisal policies: candidates whose machines satisfy one start with a higher trust score. */
   readonly policies?: readonly Uint8Array[];
-  /** Shares in all, divided among the custodians by trust; one for each by default. */
+  /** Total number of shares, distributed among the custodians by trust score. Defaults to one per custodian. */
   readonly shares?: number | undefined;
-  /** Shares that an operation needs; more than half by default. ECDSA needs 2 * threshold - 1, and has half by default. */
+  /**
+   * Number of shares that an operation needs; more than half by default. ECDSA signing needs 2 * threshold - 1 shares,
+   * so its default is half.
+   */
   readonly threshold?: number | undefined;
   /** Pins of other clients that may use the key. */
   readonly users?: readonly Uint8Array[];
   /** Kinds of messages that an Ed25519 or P-256 key may sign; all by default. */
   readonly operations?: readonly Operation[];
-  /** Operations a day that each share takes part in; no limit by default. */
+  /** Maximum number of operations per share and day; unlimited by default. */
   readonly dailyLimit?: number;
-  /** Seconds since 1970 after which the key does nothing; never by default. */
+  /** Expiry of the key in seconds since 1970; never by default. */
   readonly expires?: number;
   /** Seconds in which an approved deletion or change can be cancelled; a week by default. */
   readonly deletionDelay?: number;
   /** Times of the week at which the key may be used; always by default. */
   readonly hours?: readonly PermittedHours[];
-  /** Other users that have to approve each operation; none by default. */
+  /** Number of other users that must approve each operation; none by default. */
   readonly approvals?: number;
-  /** Those that decide on deletions and changes with this client. Recovery files are added until one more exists than is needed. */
+  /**
+   * Parties besides this client that approve deletions and changes. Recovery files are added as approvers until the key
+   * has one more than it needs.
+   */
   readonly approvers?: readonly Uint8Array[];
   /** Folders for the recovery files, one for each; `recovery` in the client's folder by default. */
   readonly recoveryTo?: readonly string[];
-  /** Age recipients (`age1...`) to which the recovery files are encrypted: one for each, or one for all. Needs `age-encryption`. */
+  /**
+   * Age recipients (`age1...`) to which the recovery files are encrypted: one for each, or one for all. Needs
+   * `age-encryption`.
+   */
   readonly recoveryRecipients?: readonly string[];
-  /** Approvers that a deletion takes besides this client; one by default. */
+  /** Number of approvals that a deletion needs besides this client's; one by default. */
   readonly deletionApprovals?: number;
-  /** Approvers that a change takes besides the first; one by default. */
+  /** Number of approvals that a change needs besides the requester's; one by default. */
   readonly changeApprovals?: number;
-  /** Custodians without shares, as `pin@host:port`, which take the place of others by themselves; by default the next best if custodians are chosen, else none. */
+  /**
+   * Standby custodians, as `pin@host:port`, which automatically replace failed ones. Defaults to the next best
+   * candidates if custodians are chosen automatically, and otherwise to none.
+   */
   readonly standby?: readonly string[];
   /** Seconds without an answer after which a custodian is replaced; a day by default. */
   readonly silence?: number;
-  /** Seconds after which custodians replace all shares by themselves; by default 30 days if they are chosen, else never. */
+  /**
+   * Seconds between automatic share refreshes. Defaults to 30 days if custodians are chosen automatically, and
+   * otherwise to never.
+   */
   readonly refresh?: number;
 }
 
 /** A machine that may get shares. */
 export interface OfferedCustodian extends Target {
-  /** Who runs it. Shares are spread over operators as far as possible. */
+  /** The organisation that runs the machine. Shares are spread over as many operators as possible. */
   readonly operator?: string;
-  /** In wei. */
+  /** The machine's stake on the ledger, in wei. */
   readonly stake?: bigint;
   /** Returns whether an attestation record is about this machine, and accepted. */
   readonly isAttestedBy?: (record: Uint8Array, nowSeconds: number) => boolean;
@@ -68,7 +88,11 @@ export interface OfferedCustodian extends Target {
 /** Settings with named custodians. */
 export type NamedKeySettings = KeySettings & { readonly custodians: readonly string[] };
 
-/** @param client pin of the client that creates the key. @throws SwarmkeepError `bad-custodian`, `bad-endpoint` */
+/**
+ * Converts settings to the description of a new key, applying the defaults.
+ * @param client pin of the client that creates the key.
+ * @throws SwarmkeepError `bad-custodian`, `bad-endpoint`
+ */
 export function newKeyOf(settings: NamedKeySettings, client: Uint8Array): NewKey {
   const custodians = settings.custodians.map(parseCustodian);
   const users = [client, ...(settings.users ?? [])];
@@ -95,7 +119,10 @@ export function newKeyOf(settings: NamedKeySettings, client: Uint8Array): NewKey
   };
 }
 
-/** The parts of a mandate that are set; undefined if none is. @throws SwarmkeepError `bad-custodian`, `bad-endpoint` */
+/**
+ * Extracts the settings for automatic refresh and repair (the mandate), or returns undefined if none is set.
+ * @throws SwarmkeepError `bad-custodian`, `bad-endpoint`
+ */
 export function mandateParts({
   standby,
   silence,
@@ -109,7 +136,10 @@ export function mandateParts({
   };
 }
 
-/** @throws SwarmkeepError `bad-custodian`, `bad-endpoint` */
+/**
+ * Parses a custodian in the form `pin@host:port[#device][,shares]`.
+ * @throws SwarmkeepError `bad-custodian`, `bad-endpoint`
+ */
 export function parseCustodian(text: string): Custodian {
   const [, pin = "", endpoint = "", device, shares = "1"] =
     /^(?:0x)?([0-9a-fA-F]{64})@([^,@#]+)(?:#([0-9]{1,10}))?(?:,([0-9]{1,2}))?$/.exec(text) ?? [];
@@ -130,13 +160,13 @@ export function parseCustodian(text: string): Custodian {
   };
 }
 
-/** A custodian without its number of shares. @throws SwarmkeepError as `parseCustodian` */
+/** A custodian without its number of shares. @throws SwarmkeepError from `parseCustodian` */
 export function parseTarget(text: string): Target {
   const { pin, endpoint, device } = parseCustodian(text);
   return { pin, endpoint, ...(device !== undefined && { device }) };
 }
 
-/** As `parseCustodian` reads it, without the number of shares. */
+/** Formats a custodian in the syntax of `parseCustodian`, without the number of shares. */
 export function custodianText({ pin, endpoint, device }: Target): string {
   return `${toHex0x(pin)}@${endpoint}${device === undefined ? "" : `#${device}`}`;
 }

@@ -1,4 +1,7 @@
-/** Operations of each kind of key, by the party that coordinates them: the client, or a custodian that has its order. */
+/**
+ * The coordinator's side of signing, decryption and derivation. The coordinator is the client, or a custodian to which
+ * the client has delegated the operation.
+ */
 import { randomBytes } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -10,7 +13,7 @@ import { type DecryptionRounds, collectSecrets, decryptWithShares, peerPoint } f
 import { type EvaluationRounds, collectEvaluations, evaluateWithShares, expectBlinded } from "../core/derivation.js";
 import { type EcdsaInput, decodeEcdsaInput } from "../core/ecdsa-requests.js";
 import { type EcdsaSignature, KnownSigners, ecdsaSubject, signEcdsaWithShares } from "../core/ecdsa-signing.js";
-import type { OrderResult } from "../core/order.js";
+import type { DelegatedResult } from "../core/delegated-request.js";
 import { isEcdsa, seatsOf } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import {
@@ -37,26 +40,29 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { publicEcdsaEngine } from "../../base/runtime/ecdsa-engine.js";
 import type { Connections } from "./custodian-connections.js";
 import { type ShareRounds, prepareRounds } from "./share-rounds.js";
-import type { TrustBook } from "./trust-book.js";
+import type { ReputationStore } from "./reputation-store.js";
 
-/** Signers of the ECDSA keys that were used last, by the digests of their records. */
+/** Creates a cache of the signers of recently used ECDSA keys, keyed by record digest. */
 export function signerCache(): BoundedMap<string, KnownSigners> {
   return new BoundedMap(256);
 }
 
 export class Operations {
   readonly #connections: Connections;
-  readonly #trust: TrustBook | undefined;
+  readonly #trust: ReputationStore | undefined;
   readonly #signers: BoundedMap<string, KnownSigners>;
 
-  /** @param trust without it, custodians are asked in the order of their plans */
-  constructor(connections: Connections, trust: TrustBook | undefined, signers = signerCache()) {
+  /** @param trust ranks the custodians; if undefined, they are asked in the order of the key's plan */
+  constructor(connections: Connections, trust: ReputationStore | undefined, signers = signerCache()) {
     this.#connections = connections;
     this.#trust = trust;
     this.#signers = signers;
   }
 
-  /** @throws SwarmkeepError as `signWithShares` */
+  /**
+   * Collects and combines the parts of an Ed25519 signature.
+   * @throws SwarmkeepError from `signWithShares`
+   */
   async sign(record: KeyRecord, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
     const { shareOf, begin, perform, given } = await this.#rounds(record, message, signal);
     return signWithShares(record, message, {
@@ -72,7 +78,10 @@ export class Operations {
     });
   }
 
-  /** @throws SwarmkeepError as `signBlsWithShares` */
+  /**
+   * Collects and combines the parts of a BLS signature.
+   * @throws SwarmkeepError from `signBlsWithShares`
+   */
   async signBls(record: KeyRecord, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
     const { shareOf, begin, perform, given } = await this.#rounds(record, message, signal);
     return signBlsWithShares(record, message, {
@@ -87,7 +96,12 @@ export class Operations {
     });
   }
 
-  /** @param subject of an order, which custodians compare byte by byte. @throws SwarmkeepError as `signEcdsaWithShares` */
+  /**
+   * Runs threshold ECDSA with the key's custodians.
+   * @param subject the encoded input. A delegated operation must pass the client's exact bytes, which custodians
+   *   compare.
+   * @throws SwarmkeepError from `signEcdsaWithShares`
+   */
   async signEcdsa(
     record: KeyRecord,
     input: EcdsaInput,
@@ -100,7 +114,10 @@ export class Operations {
     return signEcdsaWithShares(record, input, { ...tools, known, ask, ...given }, subject);
   }
 
-  /** @throws SwarmkeepError as `decryptWithShares` */
+  /**
+   * Combines the X25519 shared secret with `publicKey` from the custodians' parts, and passes it to `open`.
+   * @throws SwarmkeepError from `decryptWithShares`
+   */
   async decrypt<T>(
     record: KeyRecord,
     publicKey: Uint8Array,
@@ -111,14 +128,20 @@ export class Operations {
     return decryptWithShares(record, publicKey, { open, ...rounds });
   }
 
-  /** @throws SwarmkeepError as `evaluateWithShares` */
+  /**
+   * Evaluates a `prf` key on an input, which custodians see only in blinded form.
+   * @throws SwarmkeepError from `evaluateWithShares`
+   */
   async evaluate(record: KeyRecord, input: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
     const rounds = evaluationRounds(await this.#rounds(record, input, signal));
     return evaluateWithShares(record, input, { random: (length) => new Uint8Array(randomBytes(length)), ...rounds });
   }
 
-  /** The verified result of an order. @param input the message, the subject of ECDSA, the sender's X25519 key, or the blinded input */
-  async carryOut(record: KeyRecord, input: Uint8Array, signal: AbortSignal): Promise<OrderResult> {
+  /**
+   * Executes a delegated operation and returns the verified result.
+   * @param input the message, the encoded ECDSA input, the sender's X25519 key, or the blinded PRF input
+   */
+  async carryOut(record: KeyRecord, input: Uint8Array, signal: AbortSignal): Promise<DelegatedResult> {
     const { kind } = record.plan;
     if (kind === "ed25519") return [{ seat: 0, part: await this.sign(record, input, signal) }];
     if (kind === "bls") return [{ seat: 0, part: await this.signBls(record, input, signal) }];
@@ -141,7 +164,10 @@ export class Operations {
     return prepareRounds(record, { connections: this.#connections, trust: this.#trust, bytes, signal, onLeftOut });
   }
 
-  /** Reports a part to all other custodians in the background if it is wrong: the operation goes on without the dishonest one. */
+  /**
+   * If a partial result is provably wrong, reports it to the other custodians in the background, while the operation
+   * continues without its sender.
+   */
   #accuse(record: KeyRecord, proof: PartProof): void {
     const { plan } = record;
     if (plan.mandate === undefined) return;
@@ -153,7 +179,7 @@ export class Operations {
     const body = encodeReport({ keyId: plan.keyId, proof });
     for (const [i, target] of plan.custodians.entries()) {
       if (seatsOf(plan)[i]?.includes(proof.seat)) continue;
-      // Those that cannot be reached get the proof from the others.
+      // Ignore failures: unreachable custodians get the proof from their peers.
       this.#connections.post(target, CUSTODY_PATH.report, { body }).catch(() => undefined);
     }
   }

@@ -1,30 +1,36 @@
-/** Notes in the client's trust book how custodians do their parts of one operation. */
+/**
+ * Records in the reputation store how each custodian performs during one operation. In the operation's first round
+ * custodians accept or refuse it, and in the second they use their shares.
+ */
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { Selection } from "../core/selection.js";
 import type { ShareHolder } from "../core/share-holders.js";
 import { CryptoError } from "../../base/crypto/errors.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Target } from "../core/mandate.js";
-import type { TrustBook } from "./trust-book.js";
+import type { ReputationStore } from "./reputation-store.js";
 
 export class PartWatch {
-  readonly #trust: TrustBook;
+  readonly #trust: ReputationStore;
   readonly #selection: Selection | undefined;
   /** Custodians that refused the operation. */
   readonly #refusing: Target[] = [];
 
-  constructor(trust: TrustBook, selection: Selection | undefined) {
+  constructor(trust: ReputationStore, selection: Selection | undefined) {
     this.#trust = trust;
     this.#selection = selection;
   }
 
-  /** Round one. Its time is not measured, since it may include that of a new connection. */
+  /**
+   * Observes a first-round request. Latency is not recorded on success, since it may include setting up the connection.
+   */
   async begun<T>(holder: ShareHolder, target: Target, asked: Promise<T>, abort?: AbortSignal): Promise<T> {
     const start = performance.now();
     try {
       return await asked;
     } catch (error) {
-      // Others were faster: that is a failure only if this one took longer than usual.
+      // A request that was aborted because other custodians were faster counts as a failure only if it was unusually
+      // slow.
       const milliseconds = performance.now() - start;
       if (abort?.aborted) {
         const isLate = milliseconds > (this.#selection?.patienceWith(holder.custodian) ?? Infinity);
@@ -35,13 +41,13 @@ export class PartWatch {
     }
   }
 
-  /** Round two, on the connection of the first one. */
+  /** Observes a second-round request, which reuses the connection and so gives a fair latency sample. */
   async performed<T>({ pin }: Target, asked: Promise<T>): Promise<T> {
     const start = performance.now();
     try {
       const part = await asked;
       this.#trust.note(pin, { kind: "correct", milliseconds: performance.now() - start });
-      // Enough others have admitted it.
+      // Enough custodians accepted the operation, so count the earlier refusals as failures.
       for (const refusing of this.#refusing.splice(0)) this.#trust.note(refusing.pin, { kind: "failed" });
       return part;
     } catch (error) {
@@ -50,7 +56,10 @@ export class PartWatch {
     }
   }
 
-  /** Notes parts that do not belong to their verification keys, or cannot be read. Other reasons are noted where they occur. */
+  /**
+   * Records a partial result that fails verification or cannot be decoded. `begun` and `performed` record other
+   * failures.
+   */
   leftOut({ pin }: Target, error: unknown): void {
     if (error instanceof CryptoError) this.#trust.note(pin, { kind: "wrong" });
     else if (error instanceof Refusal) this.#trust.note(pin, { kind: "failed" });

@@ -1,12 +1,15 @@
-/** Lists requests that a user of a key may want to cancel. The delay before they take effect protects a key only if they are noticed. */
+/**
+ * Lists requested deletions and changes that a user of a key may want to cancel. The delay before they take effect
+ * protects a key only if they are noticed.
+ */
 import { type KeyAccess, inspectKey } from "./custody-keys.js";
 
 export interface PendingRequest {
   readonly key: string;
   readonly request: "deletion" | "new custodians or policy";
-  /** When it can take effect at the first custodian, in seconds since 1970. */
+  /** The earliest time at which the request takes effect at any custodian, in seconds since 1970. */
   readonly from: number;
-  /** Arguments of `swarmkeep` that cancel it. */
+  /** The `swarmkeep` arguments that cancel the request. */
   readonly cancel: string;
 }
 
@@ -27,7 +30,10 @@ export async function pendingRequests(access: KeyAccess): Promise<PendingRequest
   return found.flat();
 }
 
-/** Returns the earliest time, since a single custodian could postpone the latest one; 0 if all are 0. */
+/**
+ * Returns the earliest non-zero time, or 0 if there is none. The latest time would be unsafe: one dishonest custodian
+ * could make the user believe that there is more time to cancel.
+ */
 function earliest(times: readonly number[]): number {
   const given = times.filter((time) => time !== 0);
   return given.length === 0 ? 0 : Math.min(...given);

@@ -1,7 +1,7 @@
 /**
- * Recovery files: approvers of a key that need no client of their own. A file has a private key, which can approve and cancel but not use the
- * custody key, and that key's record. It has to outlast the client's passphrase, and is given to other people, so it is either not
- * encrypted, or to an age recipient of its keeper.
+ * Recovery files act as approvers of a key without needing a client. Each contains the key's record and a private key
+ * that can approve and cancel requests, but cannot use the custody key. The files are given to other people and must
+ * survive the loss of the client's passphrase, so they are either unencrypted or encrypted to their keeper with age.
  */
 import { rm, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
@@ -10,6 +10,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { toHex0x } from "../../base/encoding/hex.js";
+import * as v from "../../base/encoding/schema.js";
 import { ageFormOf } from "../core/age-format.js";
 import { approversOf, isAmong, missingApprovers } from "../core/approval.js";
 import type { KeyPolicy } from "../core/policy.js";
@@ -40,27 +41,37 @@ export interface RecoveryFile {
   readonly identity: TlsIdentity;
   /** Undefined until custodians have agreed on the key. */
   readonly record: KeyRecord | undefined;
-  /** Encrypts it when it is written. */
+  /** If set, the file is encrypted when it is written. */
   readonly encrypter?: AgeEncrypter | undefined;
-  /** File in the client's folder by which a repeated creation recognises this one: its digest, pin, recipient and previous digest. */
+  /**
+   * A note in the client's folder that lets a repeated creation recognise this recovery file. It stores the file's
+   * digest, pin, recipient and previous digest.
+   */
   readonly note?: { readonly path: string; readonly recipient: string };
-  /** Digest of the content that the same creation has written before. No other content is replaced. */
+  /**
+   * Digest of the file that this creation wrote earlier at the same path. A file with any other content is never
+   * replaced.
+   */
   readonly replaces?: string | undefined;
   /**
-   * Present if that content has the record of an earlier attempt, and is therefore moved aside. Custodians answer a former customer as if
-   * its key had never been completed. `identity` is unknown for an encrypted file.
+   * Set if the existing file contains the record of an earlier attempt. That file is moved aside, not overwritten,
+   * because that attempt may have succeeded after all: if its key was since handed to a new client, custodians answer
+   * this client as if it had never been created. `identity` is unknown if the file is encrypted.
    */
   readonly earlier?: { readonly identity?: TlsIdentity };
 }
 
-export interface RecoveryPlaces {
+export interface RecoveryFileOptions {
   /** A folder for each file; further files are in the client's folder. */
   readonly folders?: readonly string[] | undefined;
   /** An age recipient for each file, or one for all. */
   readonly recipients?: readonly string[] | undefined;
-  /** The approvers of an interrupted attempt, whose files are kept because it is continued. */
+  /** When an interrupted attempt is resumed: its approvers, whose files are reused. */
   readonly kept?: readonly Uint8Array[] | undefined;
-  /** Returns whether the key of an interrupted attempt appears never to have been completed, also not by another copy of the client. */
+  /**
+   * Returns whether an interrupted creation appears never to have been completed, by this or any other copy of the
+   * client.
+   */
   readonly isGivenUp: (record: KeyRecord) => Promise<boolean>;
 }
 
@@ -69,7 +80,13 @@ export function isRecoveryContent(content: Uint8Array): boolean {
   return ageFormOf(content) !== undefined || new TextDecoder().decode(content).includes(`"${FORMAT}"`);
 }
 
-/** @param given its content, which is erased. @throws SwarmkeepError `bad-recovery-file`, `recovery-encrypted`, and those of files */
+const RECOVERY = v.object({ format: v.literal(FORMAT), key: v.string(), record: v.nullable(v.string()) });
+
+/**
+ * Reads and parses an unencrypted recovery file.
+ * @param given the file's content, if already read; it is zeroed afterwards
+ * @throws SwarmkeepError `bad-recovery-file`, `recovery-encrypted`, and file system errors
+ */
 export async function readRecoveryFile(path: string, given?: Uint8Array): Promise<RecoveryFile> {
   const content = given ?? (await readLimited(path, MAXIMUM_RECOVERY_BYTES));
   if (ageFormOf(content) !== undefined) {
@@ -81,26 +98,31 @@ export async function readRecoveryFile(path: string, given?: Uint8Array): Promis
       details: { path },
     });
   }
-  try {
-    const { format, key, record } = JSON.parse(new TextDecoder().decode(content)) as Record<string, string | null>;
-    if (format !== FORMAT) throw new Error("unknown format");
-    const decoded = (text: unknown): Uint8Array => Uint8Array.from(Buffer.from(text as string, "base64"));
-    const identity = await tlsIdentity(decoded(key));
-    return { path, identity, record: record === null ? undefined : exportedRecord(decoded(record)) };
-  } catch {
-    // Without the cause, whose message could quote the private key.
-    throw new SwarmkeepError(`${path} is not a valid recovery file`, {
+  const damaged: v.Refuse = (problem) =>
+    new SwarmkeepError(`${path} is not a valid recovery file: ${problem}`, {
       kind: "usage",
       code: "bad-recovery-file",
       advice: "Give a file that `swarmkeep keys create` or `swarmkeep keys recovery` has written.",
       details: { path },
     });
+  try {
+    const { key, record } = v.readJson(RECOVERY, content, damaged);
+    const decoded = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "base64"));
+    const identity = await tlsIdentity(decoded(key));
+    return { path, identity, record: record === null ? undefined : exportedRecord(decoded(record)) };
+  } catch (error) {
+    if (error instanceof SwarmkeepError && error.code === "bad-recovery-file") throw error;
+    // The cause is left out, because its message could quote the private key.
+    throw damaged("its key or record cannot be decoded");
   } finally {
     content.fill(0);
   }
 }
 
-/** Returns the digest of the content. @throws SwarmkeepError `recovery-exists`, and those of files */
+/**
+ * Writes a recovery file, and returns the digest of its content.
+ * @throws SwarmkeepError `recovery-exists`, and file system errors
+ */
 export async function writeRecoveryFile({
   path,
   identity,
@@ -139,12 +161,15 @@ function notePathOf(folder: KeyFolder, name: string, i: number): string {
   return join(folder.path, NOTES, `${name}.${i + 1}`);
 }
 
-/** Ends a creation: no later one takes the key's files for its own. */
+/** Removes the notes of a finished creation, so that a later creation cannot mistake the recovery files for its own. */
 export async function forgetAttempt(folder: KeyFolder, name: string, { plan }: KeyRecord): Promise<void> {
   for (const i of (plan.policy.approvers ?? []).keys()) await rm(notePathOf(folder, name, i), { force: true });
 }
 
-/** Writes a file with a new private key. @throws SwarmkeepError `recovery-exists`, and those of `ageEncrypter` and of files */
+/**
+ * Writes a file with a new private key.
+ * @throws SwarmkeepError `recovery-exists`, and errors from `ageEncrypter` and the file system
+ */
 export async function newRecoveryFile(path: string, record?: KeyRecord, recipient?: string): Promise<RecoveryFile> {
   const file = { ...(await drawnFile(path, recipient)), record };
   await writeRecoveryFile(file);
@@ -157,21 +182,26 @@ async function drawnFile(path: string, recipient: string | undefined): Promise<R
   return { path, identity: await tlsIdentity(key).finally(() => key.fill(0)), record: undefined, encrypter };
 }
 
-/** @param folders one for each file; further files are in the client's folder */
+/**
+ * Returns the path of a key's recovery file with index `i`.
+ * @param folders one for each file; further files are in the client's folder
+ */
 function pathOf(folder: KeyFolder, name: string, i: number, folders: readonly string[]): string {
   return resolve(join(folders[i] ?? folder.recovery, `${name}.${i + 1}.recovery`));
 }
 
 /**
- * Adds as many recovery files to the approvers of a new key as it lacks. Those of an interrupted attempt are used again if it is
- * continued, or had no key yet. Any other file is refused. An encrypted one is only written with the key's record.
- * @throws SwarmkeepError `recovery-recipients`, `recovery-exists`, `no-recovery-folder`, `bad-recovery-file`, and those of files
+ * Adds recovery files as approvers until a new key has enough. Files of an interrupted attempt are reused if that
+ * attempt is resumed or had not generated a key yet. Any other existing file is an error. Encrypted files are written
+ * only once the key's record exists.
+ * @throws SwarmkeepError `recovery-recipients`, `recovery-exists`, `no-recovery-folder`, `bad-recovery-file`, and file
+ *   system errors
  */
 export async function withRecovery(
   folder: KeyFolder,
   name: string,
   policy: KeyPolicy,
-  { folders = [], recipients = [], kept, isGivenUp }: RecoveryPlaces,
+  { folders = [], recipients = [], kept, isGivenUp }: RecoveryFileOptions,
 ): Promise<{ readonly policy: KeyPolicy; readonly files: readonly RecoveryFile[] }> {
   const customer = folder.identity.pin;
   const count = missingApprovers({ customer, policy });
@@ -194,14 +224,14 @@ export async function withRecovery(
       if (recipient === undefined) file = { ...file, replaces: await writeRecoveryFile(file) };
     } else if (recipient === undefined) {
       file = { ...(await readRecoveryFile(path)), note, replaces };
-      // Releases before 0.4.0 noted only encrypted files.
+      // Versions before 0.4.0 wrote no notes for unencrypted files, so recognise those by location or key id.
       const isBegun =
         file.record === undefined
           ? folders[i] === undefined
           : begun && equalBytes(begun.plan.keyId, file.record.plan.keyId);
       if (!(isNoted || isBegun) || (file.record && !(await isGivenUp(file.record)))) throw recoveryExists(path);
       if (file.record !== undefined && !(keptPin && equalBytes(keptPin, file.identity.pin))) {
-        // With a new private key, so that the file that is moved aside has no power over the new key.
+        // Generate a new private key, so that the file that is moved aside cannot approve anything for the new key.
         file = { ...(await drawnFile(path, recipient)), note, replaces, earlier: { identity: file.identity } };
       }
     } else {
@@ -219,7 +249,10 @@ export async function withRecovery(
   return { policy: { ...policy, approvers }, files };
 }
 
-/** A recipient without a file would believe to have one. @throws SwarmkeepError `recovery-recipients` */
+/**
+ * Checks that recipients match files, so that nobody is named as a recipient without getting a file.
+ * @throws SwarmkeepError `recovery-recipients`
+ */
 function expectRecipients(given: number, files: number): void {
   if (given === 0 || given === files || (given === 1 && files > 0)) return;
   throw new SwarmkeepError(`the key gets ${files} recovery files, and ${given} recipients are given`, {
@@ -229,7 +262,11 @@ function expectRecipients(given: number, files: number): void {
   });
 }
 
-/** A missing folder is not created: it may be a disk that is not mounted. @throws SwarmkeepError `no-recovery-folder` */
+/**
+ * Checks that a folder for recovery files exists. A missing one is not created, since it may be on a disk that is not
+ * mounted.
+ * @throws SwarmkeepError `no-recovery-folder`
+ */
 async function expectFolder(path: string): Promise<void> {
   if ((await stat(path).catch(() => undefined))?.isDirectory() === true) return;
   throw new SwarmkeepError(`${path} is not a folder for recovery files`, {
@@ -255,8 +292,8 @@ export async function recoveryPaths(
 }
 
 /**
- * Connects to a key's custodians as a recovery file. The folder gets the key's newest record unless it is the customer's: a client that
- * replaces a lost one has no other source.
+ * Connects to a key's custodians with a recovery file's identity. Unless this client owns the key, also stores the
+ * newest record in the folder: a replacement for a lost client has no other source for it.
  * @throws SwarmkeepError `key-unknown`, `recovery-other-key`
  */
 export async function connectAs(folder: KeyFolder, name: string, file: RecoveryFile): Promise<CustodianClient> {
@@ -264,7 +301,7 @@ export async function connectAs(folder: KeyFolder, name: string, file: RecoveryF
   const custodians = new CustodianClient(file.identity);
   try {
     const stored = (await folder.find(name))?.record;
-    // A mistyped name would otherwise add the key once more.
+    // Throw `key-unknown` if the key exists under another name, so that a typo does not add it twice.
     if (stored === undefined && (await isInFolder(folder, file.record))) await folder.read(name);
     const known = stored ?? file.record;
     const record = known && ((await custodians.successor(known))?.record ?? known);
@@ -287,15 +324,18 @@ export async function connectAs(folder: KeyFolder, name: string, file: RecoveryF
   }
 }
 
-/** The recovery file as which a client acts, and that of the key's first codes if they have their own. */
+/**
+ * The recovery file whose identity the client uses, and the separate file of the first MAC key (`NAME@mac`), if any.
+ */
 export interface RecoveryFiles {
   readonly own: RecoveryFile;
   readonly ofCodes: RecoveryFile | undefined;
 }
 
 /**
- * Reads `orders.1.recovery`, and `orders@mac.1.recovery` if it is in the same folder: earlier releases gave that key approvers of its own.
- * @throws SwarmkeepError as `readRecoveryFile`
+ * Reads a file such as `orders.1.recovery`, and `orders@mac.1.recovery` if it lies beside it: older versions gave the
+ * MAC key separate approvers.
+ * @throws SwarmkeepError from `readRecoveryFile`
  */
 export async function readRecoveryFiles(path: string, content?: Uint8Array): Promise<RecoveryFiles> {
   const own = await readRecoveryFile(path, content);
@@ -303,7 +343,7 @@ export async function readRecoveryFiles(path: string, content?: Uint8Array): Pro
   const isThere = beside !== path && (await stat(beside).catch(() => undefined)) !== undefined;
   const file = isThere ? await readRecoveryFile(beside) : undefined;
   const [main, codes] = [own.record?.plan, file?.record?.plan];
-  // A later key with the same name has no such file, but the earlier key's may still be there.
+  // Ignore a MAC key's file that is left over from an earlier key with the same name. Newer keys have no such file.
   const isStale = main && codes && roleOf(main.keyId) === "main" && roleOf(codes.keyId) === "unmarked";
   const isOfKey = main && codes?.kind === "prf" && equalBytes(codes.customer, main.customer) && !isStale;
   return { own, ofCodes: isOfKey ? file : undefined };
@@ -314,11 +354,11 @@ async function isInFolder(folder: KeyFolder, known: KeyRecord | undefined): Prom
 }
 
 function recoveryExists(path: string): SwarmkeepError {
-  return new SwarmkeepError(`${path} exists already, and a recovery file replaces no other file`, {
+  return new SwarmkeepError(`${path} exists already, and a recovery file never overwrites another file`, {
     kind: "usage",
     code: "recovery-exists",
     advice:
-      "Keep it: it may belong to a key that `swarmkeep keys add NAME FILE` brings back. For a new key, move it away, or choose another name or place.",
+      "Keep it: it may belong to a key that `swarmkeep keys add NAME FILE` brings back. For a new key, move it away, or choose another name or folder.",
     details: { path },
   });
 }

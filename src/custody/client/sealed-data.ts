@@ -1,4 +1,7 @@
-/** Data encrypted to an X25519 custody key by HPKE (docs/protocol.md, section 21.4). Only decryption needs custodians. */
+/**
+ * Data encrypted to an X25519 custody key by HPKE (docs/protocol/custody.md, section 21.4). Only decryption needs
+ * custodians.
+ */
 import { x25519PublicKey } from "../core/age-format.js";
 import { expectKind } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
@@ -7,7 +10,7 @@ import { KEY_TYPE } from "../../base/statements/cose.js";
 import { TAG } from "../../base/statements/tags.js";
 import type { CustodianClient } from "./custodian-client.js";
 
-/** Both have to be given again to decrypt. */
+/** Values that the ciphertext is bound to. Decryption needs the same values. */
 export interface DataBinding {
   /** Separates tenants or purposes. */
   readonly context?: Uint8Array;
@@ -20,7 +23,10 @@ function hpkeContext({ context = NOTHING, associatedData = NOTHING }: DataBindin
   return { info: Buffer.concat([Buffer.from(TAG.custodyData), context]), associatedData };
 }
 
-/** @throws SwarmkeepError `custody-kind` */
+/**
+ * Encrypts data to an X25519 custody key, without contacting custodians.
+ * @throws SwarmkeepError `custody-kind`
+ */
 export async function sealData(
   record: KeyRecord,
   plaintext: Uint8Array,
@@ -31,8 +37,9 @@ export async function sealData(
 }
 
 /**
- * Returns undefined if the data was encrypted to another key or with another binding, or was changed.
- * @throws SwarmkeepError as `decryptWithShares`
+ * Decrypts data with the custodians' help. Returns undefined if the data was encrypted to another key or with another
+ * binding, or was changed.
+ * @throws SwarmkeepError from `decryptWithShares`
  */
 export async function openData(
   custodians: CustodianClient,

@@ -1,4 +1,7 @@
-/** The two rounds of an operation with the shares of a key: selects custodians, sends them their requests, and observes them. */
+/**
+ * The two rounds of an operation with the shares of a key: selects custodians, sends them their requests, and observes
+ * them. In round one a custodian accepts or refuses the operation, and in round two it returns its partial result.
+ */
 import { decodeEcdsaRequest } from "../../base/crypto/ecdsa/messages.js";
 import { ECDSA_BODY_BYTES, decodeStepAnswer, encodeShareStep } from "../core/ecdsa-requests.js";
 import type { Target } from "../core/mandate.js";
@@ -9,19 +12,19 @@ import type { ShareHolder } from "../core/share-holders.js";
 import { type PartProof, decodePartProof, decodeSignedPart } from "../core/signed-part.js";
 import type { Connections } from "./custodian-connections.js";
 import { PartWatch } from "./part-watch.js";
-import type { TrustBook } from "./trust-book.js";
+import type { ReputationStore } from "./reputation-store.js";
 
 /** How long a custodian may take for its part of an operation before others are asked. */
 export const PART_MILLISECONDS = 5_000;
 
 export interface RoundsOptions {
   readonly connections: Connections;
-  readonly trust: TrustBook | undefined;
-  /** Bytes that each custodian is sent. */
+  readonly trust: ReputationStore | undefined;
+  /** Size of the request to each custodian, used to estimate response times. */
   readonly bytes: number;
-  /** Ends the whole operation. */
+  /** Aborts the whole operation. */
   readonly signal: AbortSignal | undefined;
-  /** Gets each signed part that the operation has left out, whether it is wrong or not. */
+  /** Called with each signed partial result that the operation discards, whether or not it is wrong. */
   readonly onLeftOut: (proof: PartProof) => void;
 }
 
@@ -41,7 +44,7 @@ export async function prepareRounds(
   const signed = new Map<number, PartProof>();
   const target = ({ custodian }: ShareHolder): Target => plan.custodians[custodian] as Target;
   return {
-    /** Options of the operation itself. */
+    /** Options to pass on to the function that runs the operation. */
     given: {
       ...(signal === undefined ? {} : { signal }),
       ...(selection === undefined ? {} : { selection }),
@@ -53,15 +56,19 @@ export async function prepareRounds(
     },
     shareOf: ({ seat }: ShareHolder) => ({ ...version, seat }),
     /**
-     * Sends a request of the first round.
-     * @param input what the share is to be used on. @param abort ends the request once enough other custodians have answered
+     * Sends a first-round request.
+     * @param input the value that the share will be applied to
+     * @param abort cancels the request once enough other custodians have answered
      */
     begin: (holder: ShareHolder, path: string, body: Uint8Array, input: Uint8Array, abort: AbortSignal) => {
       inputs.set(holder.seat, input);
       const asked = connections.postPatiently(target(holder), path, { body, signal: abort });
       return watch === undefined ? asked : watch.begun(holder, target(holder), asked, abort);
     },
-    /** Sends a request of the second round. Returns the part, and keeps it with its signature in case it is wrong. */
+    /**
+     * Sends a second-round request and returns the partial result. Keeps the signed answer as evidence in case it is
+     * wrong.
+     */
     perform: async (holder: ShareHolder, path: string, body: Uint8Array) => {
       const request = { body, timeoutMilliseconds: PART_MILLISECONDS, ...(signal === undefined ? {} : { signal }) };
       const asked = connections.postPatiently(target(holder), path, request);
@@ -70,7 +77,10 @@ export async function prepareRounds(
       signed.set(holder.seat, { record: version.record, seat: holder.seat, input, request: body, ...answer });
       return answer.part;
     },
-    /** Sends a step of an ECDSA signature, and keeps the signed account that follows a wrong one. */
+    /**
+     * Sends one step of ECDSA signing. Keeps the signed evidence that a custodian attaches after a signature has
+     * failed.
+     */
     step: async (holder: ShareHolder, request: Uint8Array) => {
       const body = encodeShareStep({ ...version, seat: holder.seat, request });
       const limits = { timeoutMilliseconds: PART_MILLISECONDS, maximumAnswerBytes: ECDSA_BODY_BYTES };

@@ -20,8 +20,8 @@ type Signing = Record<
 > & { signEcdsa(record: KeyRecord, input: EcdsaInput, signal?: AbortSignal): Promise<EcdsaSignature> };
 
 /**
- * 64 bytes by an Ed25519 key (RFC 8032), 96 by a BLS key, and r | s with SHA-256 by an ECDSA key.
- * @throws SwarmkeepError as `signWithShares`
+ * Signs a message. Returns 64 bytes for Ed25519 (RFC 8032), 96 bytes for BLS, and r | s over SHA-256 for ECDSA.
+ * @throws SwarmkeepError from `signWithShares`
  */
 export async function signMessage(
   custodians: Signing,
@@ -43,7 +43,7 @@ export function isSignature(record: KeyRecord, message: Uint8Array, signature: U
   return signature.length === 64 && nativeSignatures.verifyEd25519(keys.ed25519, message, signature);
 }
 
-/** Whether an ECDSA key signed the digest, with either s. @throws SwarmkeepError `custody-kind` */
+/** Verifies an ECDSA signature on a digest, accepting both high and low s. @throws SwarmkeepError `custody-kind` */
 export function isDigestSignature(record: KeyRecord, digest: Uint8Array, signature: Uint8Array): boolean {
   const { ecdsa } = CURVES[curveOf(record.plan)];
   const options = { prehash: false, lowS: false };
@@ -75,7 +75,7 @@ export function publicKeyObject(record: KeyRecord): KeyObject {
   return createPublicKey({ key: { kty: "OKP", crv, x: text(key) }, format: "jwk" });
 }
 
-/** The key's blob in SSH; undefined for kinds that SSH does not have. */
+/** Returns the public key in SSH wire format, or undefined if SSH does not support the key's kind. */
 export function sshKeyOf(record: KeyRecord): Uint8Array | undefined {
   if (record.plan.kind === "p256") return sshP256Key(ecdsaPublicKey(record));
   return record.plan.kind === "ed25519" ? sshPublicKey(record.keys.ed25519) : undefined;

@@ -1,4 +1,4 @@
-/** Gives custodians their numbers of shares by the client's trust in them, and keeps the inputs for `keys explain`. */
+/** Distributes a key's shares among custodians by trust score, and saves the inputs for `keys explain`. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { type Custodian, type KeyPlan, shareCount } from "../core/plan.js";
@@ -6,13 +6,17 @@ import { type WeightInputs, weighCustodians } from "../core/weights.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { KeyFolder } from "./key-folder.js";
-import type { TrustBook } from "./trust-book.js";
+import type { ReputationStore } from "./reputation-store.js";
 
 type Sharing = Pick<KeyPlan, "custodians" | "threshold">;
 
-/** The stored inputs that give the shares of a plan; undefined if its numbers were not derived from trust. */
+/**
+ * Returns the saved inputs that reproduce a plan's share counts, or undefined if the counts were not derived from
+ * trust.
+ */
 export async function weighingOf(folder: KeyFolder, name: string, plan: Sharing): Promise<WeightInputs | undefined> {
-  // By place, since custodians on standby take over places with their numbers of shares.
+  // Compare by position, not by pin: a standby custodian inherits the position and share count of the one that it
+  // replaces.
   const numbers = plan.custodians.map(({ shares }) => shares).join();
   return (await folder.readWeighings(name)).findLast(
     (inputs) =>
@@ -25,13 +29,19 @@ export async function weighingOf(folder: KeyFolder, name: string, plan: Sharing)
 
 export interface Weighing extends Sharing {
   readonly shares: number;
-  /** Plans that are begun or requested. One with the same custodians keeps its numbers, although trust has changed since. */
+  /**
+   * Plans already started or requested. If one has the same custodians, its share counts are reused even if trust has
+   * changed.
+   */
   readonly begun?: readonly KeyPlan[];
   /** The plan in force, whose inputs are kept as well. */
   readonly before?: KeyPlan;
 }
 
-/** The custodians with their numbers of shares, once the inputs are on disk. @throws SwarmkeepError `custody-weights` */
+/**
+ * Assigns each custodian its share count, and saves the inputs before returning. @throws SwarmkeepError
+ * `custody-weights`
+ */
 export async function weighed(
   access: { readonly folder: KeyFolder; readonly custodians: CustodianClient },
   name: string,
@@ -44,7 +54,8 @@ export async function weighed(
     custodians.map((one, i) => ({ ...one, shares: of[i]?.shares ?? 1 }));
   for (const plan of begun) {
     const isSame = pinsOf(plan.custodians) === pinsOf(custodians) && plan.threshold === threshold;
-    // Custodians report requests, and could invent numbers.
+    // Requested plans are reported by custodians, which could invent share counts. Accept only counts that saved inputs
+    // reproduce.
     const stored = isSame && shareCount(plan) === shares ? await weighingOf(folder, name, plan) : undefined;
     if (stored?.custodians.map(({ pin }) => pin).join() === pinsOf(custodians)) return withNumbers(plan.custodians);
   }
@@ -56,7 +67,7 @@ export async function weighed(
       const pin = bytesToHex(key);
       return { pin, endpoint, operator: candidates.find((one) => one.pin === pin)?.operator };
     }),
-    trust: await (access.custodians.trust as TrustBook).inputs(),
+    trust: await (access.custodians.trust as ReputationStore).inputs(),
   };
   const weights = weighCustodians(inputs);
   const inForce = before && (await weighingOf(folder, name, before));
@@ -64,13 +75,19 @@ export async function weighed(
   return withNumbers(weights);
 }
 
-/** @throws SwarmkeepError `which-shares` if a custodian has a number of its own */
+/**
+ * Checks that no custodian has an explicit number of shares, which would conflict with distributing them by trust.
+ * @throws SwarmkeepError `which-shares` if any custodian was given an explicit share count
+ */
 export function expectUnweighted(custodians: readonly Custodian[]): void {
   const weighted = custodians.find(({ shares }) => shares !== 1);
   if (weighted === undefined) return;
-  throw new SwarmkeepError(`the shares are to be divided by trust, but ${weighted.endpoint} has a number of its own`, {
-    kind: "usage",
-    code: "which-shares",
-    advice: "Leave out either --shares or the numbers after the custodians.",
-  });
+  throw new SwarmkeepError(
+    `the shares are to be divided by trust, but ${weighted.endpoint} has an explicit number of shares`,
+    {
+      kind: "usage",
+      code: "which-shares",
+      advice: "Leave out either --shares or the numbers after the custodians.",
+    },
+  );
 }

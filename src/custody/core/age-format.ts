@@ -1,6 +1,6 @@
 /**
- * Texts of the age file format (age-encryption.org/v1) for X25519 custody keys: recipients, which every version of age encrypts
- * to, identities, which make age start `age-plugin-swarmkeep`, and the stanzas of a file's header.
+ * Texts of the age file format (age-encryption.org/v1) for X25519 custody keys: recipients, which every version of age
+ * encrypts to, identities, which make age start `age-plugin-swarmkeep`, and the stanzas of a file's header.
  */
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -20,7 +20,7 @@ const HINT_BYTES = 4;
 
 /** A stanza of a file's header, or a command between age and its plugins. */
 export interface Stanza {
-  /** The first one is its type. */
+  /** The words of the stanza's first line, starting with its type. */
   readonly words: readonly string[];
   readonly body: Uint8Array;
 }
@@ -32,7 +32,7 @@ export interface WrappedFileKey {
   readonly sealed: Uint8Array;
   /** If the recipient is the public key of an Ed25519 key of SSH: the first 4 bytes of its SHA-256. */
   readonly sshTag?: Uint8Array;
-  /** If the plugin has made the stanza: `hintFor` of its recipient. */
+  /** The result of `hintFor`, if the Swarmkeep plugin created the stanza. */
   readonly hint?: Uint8Array;
 }
 
@@ -41,12 +41,12 @@ export function x25519PublicKey({ keys }: KeyRecord): Uint8Array {
   return montgomeryCoordinate(keys.ed25519);
 }
 
-/** `age1...` */
+/** Returns the key's standard age recipient, `age1...`. */
 export function ageRecipient(record: KeyRecord): string {
   return bech32.encodeFromBytes(RECIPIENT, x25519PublicKey(record));
 }
 
-/** `age1swarmkeep1...`: the same key, for which age starts the plugin. */
+/** Returns the recipient `age1swarmkeep1...`, which encodes the same public key but makes age start the plugin. */
 export function agePluginRecipient(record: KeyRecord): string {
   return bech32.encodeFromBytes(PLUGIN_RECIPIENT, x25519PublicKey(record));
 }
@@ -63,12 +63,17 @@ export function readPluginRecipient(text: string): Uint8Array {
   });
 }
 
-/** Lets those who know a recipient recognise its stanza without custodians. It differs in each file. */
+/**
+ * Computes a per-file tag with which anyone who knows the recipient can recognise its stanza without asking custodians.
+ */
 export function hintFor(recipient: Uint8Array, ephemeralKey: Uint8Array): Uint8Array {
   return hmac(sha256, recipient, concatBytes(utf8ToBytes(HINT), ephemeralKey)).subarray(0, HINT_BYTES);
 }
 
-/** A standard stanza, which every copy of the key can open, and one that other software ignores, with the hint. */
+/**
+ * Returns a standard X25519 stanza, which any copy of the key can open, and a hint stanza, which other software
+ * ignores.
+ */
 export function hintedStanzas({ ephemeralKey, sealed }: WrappedFileKey, recipient: Uint8Array): Stanza[] {
   const share = base64nopad.encode(ephemeralKey);
   return [
@@ -77,7 +82,7 @@ export function hintedStanzas({ ephemeralKey, sealed }: WrappedFileKey, recipien
   ];
 }
 
-/** Gives file keys the hints among the stanzas of their file. */
+/** Attaches to each wrapped file key the matching hint from the file's stanzas. */
 export function withHints(wrapped: readonly WrappedFileKey[], stanzas: readonly Stanza[]): WrappedFileKey[] {
   const hints = new Map(stanzas.flatMap(({ words, body }) => (words[0] === HINT ? [[words[1], body] as const] : [])));
   return wrapped.map((one) => {
@@ -99,7 +104,8 @@ export function ageIdentity({ plan }: KeyRecord): string {
 }
 
 /**
- * The id of the key that an identity names; undefined for the one that age makes for `-j swarmkeep`, which means all keys.
+ * Returns the key id in an age identity. Returns undefined for the empty identity of `age -j swarmkeep`, which means
+ * all keys.
  * @throws SwarmkeepError `age-identity`
  */
 export function decodeAgeIdentity(text: string): Uint8Array | undefined {
@@ -127,7 +133,8 @@ export function decodeFileKeyStanza({ words, body }: Stanza): WrappedFileKey | u
   const ephemeralKey = decoded.pop();
   const isComplete = ephemeralKey?.length === 32 && body.length === 32;
   if (type === "ssh-ed25519") {
-    // The format's specification does not have this type, so a malformed one counts as unknown.
+    // `ssh-ed25519` is not part of age's specification, so ignore a malformed stanza of that type like any unknown
+    // stanza.
     const [sshTag, ...others] = decoded;
     return isComplete && sshTag?.length === 4 && others.length === 0
       ? { ephemeralKey, sealed: body, sshTag }

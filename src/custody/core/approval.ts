@@ -1,6 +1,7 @@
 /**
- * Approval of deletions, and of changes of policy, custodians or customer (docs/protocol.md, section 21.1). Each takes a quorum of the key's
- * approvers and then the delay of its policy, during which it can be cancelled. Every custodian checks both by the policy in force.
+ * Approval of deletions, and of changes of policy, custodians or customer (docs/protocol/custody.md, section 21.1).
+ * Each takes a quorum of the key's approvers and then the delay of its policy, during which it can be cancelled. Every
+ * custodian checks both by the policy in force.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -12,7 +13,9 @@ import type { KeyPolicy } from "./policy.js";
 
 /** A requested change, as a custodian stores it. */
 export interface RequestedChange {
-  /** As it was first requested. Only its terms count, so that the request outlasts a refresh. */
+  /**
+   * The encoded plan. Only its settings are compared, not its version, so that the request survives a share refresh.
+   */
   readonly plan: Uint8Array;
   /** Approvers that have requested it. */
   readonly users: readonly Uint8Array[];
@@ -26,36 +29,49 @@ export function isAmong(all: readonly Uint8Array[], user: Uint8Array): boolean {
   return all.some((one) => equalBytes(one, user));
 }
 
-/** The customer and the others that decide on a key. Policies of earlier versions name no approvers: their users decide. */
+/**
+ * Returns the customer and the other approvers. Policies written by older software name no approvers, so the key's
+ * users act as its approvers.
+ */
 export function approversOf({ customer, policy }: Parties): readonly Uint8Array[] {
   const all = [customer, ...(policy.approvers ?? policy.users)];
   return all.filter((one, i) => !isAmong(all.slice(0, i), one));
 }
 
-/** All that may see the state of a key, and cancel requests. */
+/** Returns everyone who may read a key's state and cancel requests. */
 export function membersOf({ customer, policy }: Parties): readonly Uint8Array[] {
   return [customer, ...policy.users, ...(policy.approvers ?? [])];
 }
 
-/** With fewer approvals than operations and deletions take, a change of the policy would be a way around these. */
+/**
+ * Returns the number of approvals that a change needs: at least as many as an operation or a deletion. Otherwise a
+ * policy change could be used to bypass their requirements.
+ */
 function mostApprovals({ approvals = 0, deletionApprovals = 0, changeApprovals = 0 }: KeyPolicy): number {
   return Math.max(1, approvals, deletionApprovals, changeApprovals);
 }
 
-/** Approvers that a request takes besides the first. 0 only for a key of an earlier version with a single user. */
+/**
+ * Number of approvals that a request needs besides the requester's. It is 0 only for a single-user key from older
+ * software.
+ */
 export function approvalsFor(request: "change" | "deletion", plan: Parties): number {
   const { policy } = plan;
   const named = request === "change" ? mostApprovals(policy) : Math.max(1, policy.deletionApprovals ?? 0);
   return Math.min(named, approversOf(plan).length - 1);
 }
 
-/** Approvers that a policy lacks for a quorum to remain after any one of them is lost. */
+/** Number of approvers to add so that a quorum remains after any one approver is lost. */
 export function missingApprovers({ customer, policy }: Parties): number {
   const named = approversOf({ customer, policy: { ...policy, approvers: policy.approvers ?? [] } });
   return Math.max(0, mostApprovals(policy) + 2 - named.length);
 }
 
-/** Applies to new keys and to changes of who decides. @throws SwarmkeepError `custody-approvers` */
+/**
+ * Checks that a key has one approver more than its quorum needs, so that losing one does not block all changes. Applies
+ * to new keys, and to changes of the approvers or their quorum.
+ * @throws SwarmkeepError `custody-approvers`
+ */
 export function expectSpareApprover(plan: Parties, before?: Parties): void {
   const deciding = (one: Parties): string => `${approversOf(one).join(" ")} ${mostApprovals(one.policy)}`;
   const missing = missingApprovers(plan);
@@ -89,8 +105,10 @@ export function missingApprovals({ users }: Pick<RequestedChange, "users">, befo
 }
 
 /**
- * Adds a request of `user`. Each approver has one at a time: a request for another change withdraws its previous one.
- * @returns `known` itself if it has the request. @throws SwarmkeepError `custody-approver`
+ * Records that `user` requests a change. An approver can back only one change at a time, so its previous request is
+ * withdrawn.
+ * @returns `known` itself if the request is already recorded
+ * @throws SwarmkeepError `custody-approver`
  */
 export function requestChange(
   known: readonly RequestedChange[],
@@ -111,7 +129,10 @@ export function requestChange(
   return [...others, { plan: encodePlan(plan), users: [...(same?.users ?? []), user], due }];
 }
 
-/** @throws SwarmkeepError `custody-approver` */
+/**
+ * Checks that `user` is the key's customer or one of its approvers.
+ * @throws SwarmkeepError `custody-approver`
+ */
 export function expectApprover(plan: KeyPlan, user: Uint8Array): void {
   if (isAmong(approversOf(plan), user)) return;
   throw new SwarmkeepError("this client is not an approver of the key", {
@@ -122,8 +143,9 @@ export function expectApprover(plan: KeyPlan, user: Uint8Array): void {
 }
 
 /**
- * Whether a member of a key can cancel a change. A user cannot cancel its own removal, nor can an approver if no other one is removed:
- * otherwise one stolen client could prevent all changes for ever.
+ * Whether a user or approver of a key can cancel a change. A user cannot cancel its own removal. An approver cannot
+ * either, unless the change removes another approver too. Otherwise one stolen client could prevent its own removal for
+ * ever.
  */
 export function canCancel(change: RequestedChange, user: Uint8Array, before: KeyPlan): boolean {
   const next = decodePlan(change.plan);
@@ -146,7 +168,10 @@ export function acceptedFrom(change: RequestedChange | undefined, before: KeyPla
   return nowSeconds >= change.due ? 0 : change.due;
 }
 
-/** @throws SwarmkeepError `custody-approval` unless this change is approved and its delay has passed */
+/**
+ * Checks that a change may be carried out now.
+ * @throws SwarmkeepError `custody-approval` unless this change is approved and its delay has passed
+ */
 export function expectApproved(
   known: readonly RequestedChange[],
   plan: KeyPlan,
@@ -158,7 +183,11 @@ export function expectApproved(
   if (from !== 0) throw awaitingApproval(from, missingApprovals(change ?? { users: [] }, before));
 }
 
-/** @param from seconds since 1970. @param missing approvals */
+/**
+ * Returns the error for a change that lacks approvals, or whose delay has not passed.
+ * @param from when custodians accept the change, in seconds since 1970
+ * @param missing the number of approvals still needed
+ */
 export function awaitingApproval(from: number, missing: number): SwarmkeepError {
   const state =
     missing === 0

@@ -1,6 +1,7 @@
 /**
- * Anchors: positions of custodians' logs as leaves of the customer's directory (docs/protocol.md, section 21.9). They have the form of
- * records of another kind, so that clients of earlier versions can read the directory.
+ * An anchor records the length and latest hash of custodians' audit logs as a leaf in the customer's key directory
+ * (docs/protocol/custody.md, section 21.9). It is encoded like a key record of a special kind, so that older clients
+ * can still read the directory. A log's length and latest hash together are called its position.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -25,15 +26,15 @@ import { type KeyEntry, type KeyProof, KEY_ID_BITS, rootsOf } from "./key-tree.j
 import { pinOfKey } from "./message.js";
 import { type KeyRecord, decodeRecord, encodeRecord, recordDigest } from "./record.js";
 
-/** Beside the kinds of keys in `plan.ts`. */
+/** Kind code of an anchor. It must differ from the key kind codes in `plan.ts`. */
 const ANCHOR_KIND = 5;
 
 /** The logs of one key. */
 export interface AuditAnchor {
   readonly record: KeyRecord;
-  /** Newest positions of its custodians, each at most once. */
+  /** The latest signed log positions, at most one per custodian. */
   readonly heads: readonly AuditHead[];
-  /** The anchor's place in the tree, with all earlier changes of the same update applied. */
+  /** Merkle proof for the anchor's leaf, after applying all earlier changes of the same update. */
   readonly proof: KeyProof;
 }
 
@@ -42,7 +43,7 @@ export interface AnchorUpdate {
   readonly directory: Uint8Array;
   /** Number of the directory's update. */
   readonly version: number;
-  /** Of the swarm. */
+  /** The committee's epoch. */
   readonly epoch: number;
   readonly anchors: readonly AuditAnchor[];
   /** The customer's P-256 key, and its signature over the statement. */
@@ -50,12 +51,15 @@ export interface AnchorUpdate {
   readonly signature: Uint8Array;
 }
 
-/** The place of a key's anchor in the tree. */
+/** Derives the id under which a key's anchor is stored in the Merkle tree. */
 export function anchorId(keyId: Uint8Array): Uint8Array {
   return sha256(concatBytes(utf8ToBytes(TAG.custodyAnchor), keyId)).slice(0, 16);
 }
 
-/** Position and first bytes of the custodian's pin: with more, 32 custodians do not fit into the field. */
+/**
+ * Bytes stored of each custodian's pin, and likewise of its log's length. With more, the values for 32 custodians would
+ * not fit into the record field that contains them.
+ */
 const PREFIX = 4;
 
 /** The row of an anchor in the contract's event, and its leaf. */
@@ -87,7 +91,7 @@ export interface AnchoredPositions {
   readonly id: Uint8Array;
   readonly epoch: number;
   readonly digest: Uint8Array;
-  /** With the first 4 bytes of each custodian's pin. */
+  /** Each position's `prefix` is the first 4 bytes of its custodian's pin. */
   readonly positions: readonly (AuditPosition & { readonly prefix: Uint8Array })[];
 }
 
@@ -103,7 +107,10 @@ const SHORT = {
 };
 const readShort = list(tuple(SHORT), 1, MAXIMUM_CHANGES);
 
-/** The anchors among short records of a directory's update; records of keys are left out. @throws Refusal `malformed` */
+/**
+ * Decodes the anchors in a directory update's event data, and skips the key summaries in it.
+ * @throws Refusal `malformed`
+ */
 export function decodeAnchors(encoded: Uint8Array): AnchoredPositions[] {
   const rows = readShort(decodeCbor(encoded, "records", { maximumLength: 16_384, maximumDepth: 4 }), "records");
   return rows.flatMap(({ id, epoch, kind, places, threshold, hashes, record, digest }) => {
@@ -119,7 +126,10 @@ export function decodeAnchors(encoded: Uint8Array): AnchoredPositions[] {
   });
 }
 
-/** Computes the change of the root without verifying signatures. @throws Refusal `malformed` for a wrong proof */
+/**
+ * Computes the key directory's Merkle root before and after the update, without verifying signatures.
+ * @throws Refusal `malformed` for a wrong proof
+ */
 export function changeOfAnchors(
   customer: Uint8Array,
   { version, epoch, anchors }: Pick<AnchorUpdate, "version" | "epoch" | "anchors">,
@@ -159,7 +169,7 @@ export function encodeAnchorUpdate(update: AnchorUpdate): Uint8Array {
   return encodeCbor([directory, version, epoch, rows, customerKey, signature]);
 }
 
-/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
+/** Decodes a CBOR-encoded `AnchorUpdate`. @throws Refusal `malformed`; SwarmkeepError from `checkPlan` */
 export function decodeAnchorUpdate(encoded: Uint8Array): AnchorUpdate {
   const limits = { maximumLength: DIRECTORY_BODY_BYTES, maximumDepth: 5 };
   const { anchors, ...rest } = readUpdate(decodeCbor(encoded, "update", limits), "update");
@@ -174,8 +184,9 @@ export function decodeAnchorUpdate(encoded: Uint8Array): AnchorUpdate {
 }
 
 /**
- * Digest of the statement for an update, if the customer has signed it, and each custodian its position.
- * @param separatorOf EIP-712 domain separator of a contract of the mesh
+ * Verifies the customer's signature on an update and each custodian's signature on its log position, and returns the
+ * digest for the committee to sign.
+ * @param separatorOf returns a mesh contract's EIP-712 domain separator
  * @throws SwarmkeepError `directory-signature`, `directory-customer`; Refusal `malformed`
  */
 export function checkAnchorUpdate(

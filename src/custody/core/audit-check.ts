@@ -1,4 +1,8 @@
-/** Checks what a custodian shows of its log: that the log is complete, and continues what it has signed before. */
+/**
+ * Verifies a custodian's audit log: it must be complete, and must extend every position that the custodian signed
+ * earlier. A position is the log's length and latest hash, and the head is the current position with the custodian's
+ * signature.
+ */
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { when } from "../../base/statements/time.js";
@@ -13,7 +17,7 @@ import {
   isSignedHead,
 } from "./audit.js";
 
-/** The log of one custodian as it shows it. */
+/** An audit log as a custodian returned it, unverified. */
 export interface ShownLog {
   readonly head: AuditHead;
   /** Number of the first entry. */
@@ -23,13 +27,14 @@ export interface ShownLog {
 
 /** A position that the custodian has signed earlier. */
 export interface KnownPosition extends AuditPosition {
-  /** Where it is known from, for people. */
+  /** Human-readable origin of this position, for findings. */
   readonly source: string;
 }
 
 /**
- * `unsigned`: the head has no valid signature. `gap`: entries are missing or were changed. `truncated`: the log ends before a known
- * position. `fork`: it has other entries up to a known position. `order`: an entry is dated before the previous one.
+ * `unsigned`: the head has no valid signature. `gap`: entries are missing or were changed. `truncated`: the log ends
+ * before a known position. `fork`: it has other entries up to a known position. `order`: an entry is dated before the
+ * previous one.
  */
 export type LogProblem = "unsigned" | "gap" | "truncated" | "fork" | "order";
 
@@ -43,11 +48,12 @@ export interface CheckedLog {
   readonly findings: readonly Finding<LogProblem>[];
 }
 
-/** A clock that is set back by this much is no finding. */
+/** Timestamps may go backwards by this many seconds without being reported. */
 const CLOCK_SECONDS = 60;
 
 /**
- * @param custodian its pin
+ * Checks a log's signature and hash chain, and compares it with the known positions.
+ * @param custodian the custodian's TLS pin
  * @throws Refusal `malformed` for an entry that cannot be read
  */
 export function checkLog(
@@ -62,7 +68,7 @@ export function checkLog(
 
   const chained = encoded.map(decodeEntry);
   const hashes = encoded.map(hashOfEntry);
-  /** Hash of the log after an entry; undefined if it is not shown. */
+  /** Returns the log's hash after the given entry, or undefined if that is outside the returned range. */
   const hashAt = (sequence: number): Uint8Array | undefined =>
     sequence === 0 ? firstHash(keyId) : sequence === first - 1 ? chained[0]?.previous : hashes[sequence - first];
 

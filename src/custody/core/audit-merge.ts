@@ -1,4 +1,7 @@
-/** Merges the logs of a key's custodians into one list of events, and finds operations on which they contradict each other. */
+/**
+ * Merges the logs of a key's custodians into one list of events, and finds operations on which they contradict each
+ * other.
+ */
 import { when } from "../../base/statements/time.js";
 import type { AuditEntry } from "./audit.js";
 import type { Finding } from "./audit-check.js";
@@ -6,15 +9,15 @@ import { type KeyPlan, seatsOf, signersOf } from "./plan.js";
 
 /** Something that was done or refused, as one or more custodians have recorded it. */
 export interface AuditedEvent extends Omit<AuditEntry, "seats" | "omitted"> {
-  /** Positions of these custodians in the plan. */
+  /** Indexes in the plan of the custodians that logged the event. */
   readonly custodians: readonly number[];
-  /** Shares whose custodians have recorded it. */
+  /** Numbers of the shares for which the event was logged. */
   readonly seats: readonly number[];
 }
 
 /**
- * `missing`: a custodian has no entry for an operation in which it took part according to the log of another one. `incomplete`: too few
- * custodians have one.
+ * `missing`: a custodian has no entry for an operation in which it took part according to the log of another one.
+ * `incomplete`: too few custodians have one.
  */
 export type MergeProblem = "missing" | "incomplete";
 
@@ -24,7 +27,10 @@ export interface MergedLogs {
   readonly findings: readonly (Finding<MergeProblem> & { readonly custodian?: number })[];
 }
 
-/** Both rounds of an operation take 30 s, and the clocks of custodians may differ. */
+/**
+ * Matching entries this close in time count as one event: an operation can take 30 s, and custodians' clocks may
+ * differ.
+ */
 const SAME_SECONDS = 120;
 
 interface Group {
@@ -41,7 +47,7 @@ export function mergeLogs(plan: KeyPlan, logs: readonly (readonly AuditEntry[] |
     .sort((a, b) => a.entry.time - b.entry.time);
   const groups: Group[] = [];
   const groupsOf = logs.map(() => new Set<Group>());
-  /** Groups that a further entry may belong to, by its content. */
+  /** Recent groups that further entries may join, keyed by entry content. */
   const open = new Map<string, Group[]>();
   for (const { entry, custodian } of all) {
     const { action, version, user, digest, refusal, seats, time } = entry;
@@ -72,8 +78,8 @@ export function mergeLogs(plan: KeyPlan, logs: readonly (readonly AuditEntry[] |
 }
 
 /**
- * Merges the groups of all logs so that the order of each log is kept: times are whole seconds of different clocks. If
- * logs contradict each other, as they may for simultaneous operations, the time decides.
+ * Orders the events of all logs, preserving the order within each log. Timestamps alone would not do, since they are
+ * whole seconds from different clocks. They decide only where logs disagree, as they may for simultaneous operations.
  */
 function inOrder(groupsOf: readonly ReadonlySet<Group>[]): Group[] {
   const merged = new Set<Group>();
@@ -92,7 +98,10 @@ function inOrder(groupsOf: readonly ReadonlySet<Group>[]): Group[] {
   }
 }
 
-/** Only for operations of the plan's version: shares of others may have had other custodians. */
+/**
+ * Finds operations on which the logs disagree. Checks only the plan's version, since other versions may have had other
+ * custodians.
+ */
 function contradictions(
   plan: KeyPlan,
   logs: readonly (readonly AuditEntry[] | undefined)[],
@@ -104,7 +113,7 @@ function contradictions(
   for (const { first, by, named } of groups) {
     if (first.refusal !== "" || named.size === 0 || first.version !== plan.version) continue;
     const recorded = new Set([...by.values()].map(({ seat }) => seat));
-    /** Whether a custodian would still have the entry. */
+    /** Whether the custodian's log reaches back far enough to contain the entry. */
     const shows = (custodian: number | undefined): custodian is number => {
       const oldest = logs[custodian ?? -1]?.[0];
       return oldest !== undefined && oldest.time <= first.time;

@@ -1,6 +1,6 @@
 /**
- * A custodian's log of what it did with one key (docs/protocol.md, section 21.9). Each entry has the hash of the previous one, so that
- * the custodian's signature over the newest hash covers all of them.
+ * A custodian's log of what it did with one key (docs/protocol/custody.md, section 21.9). Each entry has the hash of
+ * the previous one, so that the custodian's signature over the newest hash covers all of them.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -30,23 +30,25 @@ export interface AuditEntry {
   readonly time: number;
   /** One of `AuditedAction`; later versions may have others. */
   readonly action: string;
-  /** Of the key; 0 if the request named one that the custodian does not have. */
+  /** The key version, or 0 if the request named a version that the custodian does not have. */
   readonly version: number;
   /** Pin of the client. */
   readonly user: Uint8Array;
   /** SHA-256 of what the custodian was given to sign, decrypt, derive from, approve or store; null for nothing. */
   readonly digest: Uint8Array | null;
-  /** Empty if it was done, else the code of the error. */
+  /** The error code if the request was refused, otherwise empty. */
   readonly refusal: string;
-  /** The share that was asked for, and the others that took part, which a custodian learns for Ed25519 signatures. */
+  /**
+   * The number of the requested share, followed by the other participating shares where known, as in Ed25519 signing.
+   */
   readonly seats: readonly number[];
-  /** Refusals since the previous entry that have no entry of their own. */
+  /** Number of refusals since the previous entry that were not logged individually. */
   readonly omitted: number;
 }
 
 /** An entry as it is stored, with the hash of the previous one. */
 export interface ChainedEntry {
-  /** 32 bytes. */
+  /** Hash of the previous entry, 32 bytes. */
   readonly previous: Uint8Array;
   readonly entry: AuditEntry;
 }
@@ -71,7 +73,7 @@ export function encodeEntry({ previous, entry }: ChainedEntry): Uint8Array {
   return encodeCbor([previous, [time, action, version, user, digest, refusal, [...seats], omitted]]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `ChainedEntry`. @throws Refusal `malformed` */
 export function decodeEntry(encoded: Uint8Array): ChainedEntry {
   return readChained(decodeCbor(encoded, "entry", { maximumLength: 512, maximumDepth: 3 }), "entry");
 }
@@ -81,7 +83,10 @@ export function firstHash(keyId: Uint8Array): Uint8Array {
   return sha256(concatBytes(utf8ToBytes(TAG.custodyAudit), keyId));
 }
 
-/** @param encoded as `encodeEntry` returns it */
+/**
+ * Returns the hash by which the next entry refers to this one.
+ * @param encoded as `encodeEntry` returns it
+ */
 export function hashOfEntry(encoded: Uint8Array): Uint8Array {
   return sha256(concatBytes(utf8ToBytes(TAG.custodyAudit), encoded));
 }
@@ -95,7 +100,7 @@ export interface AuditPosition {
 /** A position with the custodian's signature. Two that contradict each other prove that it changed its log. */
 export interface AuditHead extends AuditPosition {
   readonly keyId: Uint8Array;
-  /** P-256, 33 bytes; its pin says whose it is. */
+  /** The custodian's compressed P-256 key, 33 bytes. Its pin identifies the custodian. */
   readonly key: Uint8Array;
   readonly signature: Uint8Array;
 }
@@ -115,7 +120,10 @@ export function signHead(keyId: Uint8Array, { sequence, hash }: AuditPosition, s
   return { keyId, sequence, hash, key: signer.key, signature: signer.sign(signedBytes({ keyId, sequence, hash })) };
 }
 
-/** @param custodian its pin */
+/**
+ * Whether a log position belongs to this key, and is signed by this custodian.
+ * @param custodian the custodian's TLS pin
+ */
 export function isSignedHead(
   head: AuditHead,
   keyId: Uint8Array,
@@ -127,7 +135,7 @@ export function isSignedHead(
   return isItsOwn && signatures.verifyP256(head.key, signedBytes(head), head.signature);
 }
 
-/** Entries from a sequence number on. */
+/** Requests the log entries starting at sequence number `from`. */
 export interface AuditRequest {
   readonly keyId: Uint8Array;
   readonly from: number;
@@ -139,7 +147,7 @@ export function encodeAuditRequest({ keyId, from }: AuditRequest): Uint8Array {
   return encodeCbor([keyId, from]);
 }
 
-/** @throws Refusal `malformed`, as all decoders here */
+/** Decodes a CBOR-encoded `AuditRequest`. @throws Refusal `malformed`, as all decoders here */
 export function decodeAuditRequest(encoded: Uint8Array): AuditRequest {
   return readRequest(decodeCbor(encoded, "audit", { maximumLength: 64, maximumDepth: 1 }), "audit");
 }
@@ -148,13 +156,13 @@ export interface AuditAnswer {
   readonly head: AuditHead;
   /** Number of the first entry: larger than requested if older ones were removed. */
   readonly first: number;
-  /** As `encodeEntry` returns them. */
+  /** The log entries, each CBOR-encoded with the hash of its predecessor. */
   readonly entries: readonly Uint8Array[];
 }
 
-/** Entries that a log keeps at least, once it has had as many. */
+/** A log is never pruned to fewer than this many entries. */
 export const KEPT_ENTRIES = 16_384;
-/** Entries of one answer, and its bytes. */
+/** Limits on the number of entries in one answer, and on its size. */
 export const ANSWER_ENTRIES = 2_048;
 export const AUDIT_ANSWER_BYTES = ANSWER_ENTRIES * 520;
 const ANSWER_LIMITS: CborLimits = { maximumLength: AUDIT_ANSWER_BYTES, maximumDepth: 2 };

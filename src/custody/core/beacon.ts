@@ -1,6 +1,6 @@
 /**
- * Trust beacons: what a custodian says about itself, and what it observed of others, signed with its TLS key (docs/protocol.md, section
- * 21.7). They are served to clients and other custodians.
+ * Trust beacons: what a custodian says about itself, and what it observed of others, signed with its TLS key
+ * (docs/protocol/custody.md, section 21.7). They are served to clients and other custodians.
  */
 import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
@@ -16,25 +16,25 @@ import { type MessageSigner, pinOfKey } from "./message.js";
 import type { Observation } from "./trust.js";
 
 export interface TrustBeacon {
-  /** Of the software; at most 32 printable characters, as the region. */
+  /** The software version. Like `region`, it has at most 32 printable characters. */
   readonly version: string;
-  /** Where it is, by its operator; empty if not given. */
+  /** The custodian's location as stated by its operator; empty if not given. */
   readonly region: string;
-  /** Share of the machine's processors that is in use, 0 to 1. */
+  /** CPU utilisation of the machine, from 0 to 1. */
   readonly load: number;
   /** In mebibytes. */
   readonly freeMemory: number;
-  /** Record of the swarm about the machine (section 22.3). */
+  /** The machine's attestation record, signed by the committee (section 22.3). */
   readonly attestation: Uint8Array | null;
-  /** Rises with each beacon of the custodian. */
+  /** Sequence number, which increases with each beacon. */
   readonly number: number;
   /** Seconds since 1970. */
   readonly time: number;
-  /** What it observed of other custodians. */
+  /** This custodian's observations of other custodians. */
   readonly observations: readonly Observation[];
 }
 
-/** Seconds for which a beacon counts, and by which the clocks of both ends may differ. */
+/** A beacon's lifetime and the tolerated clock skew, in seconds. */
 export const BEACON_SECONDS = 300;
 const CLOCK_SKEW_SECONDS = 60;
 export const MAXIMUM_BEACON_BYTES = 8_192;
@@ -67,7 +67,7 @@ const readRow = tuple<ObservationRow>({
   time: uint(),
 });
 
-/** Reads what one party observed. @param by its pin in hexadecimal */
+/** Reads what one party observed. @param by the observer's pin in hexadecimal */
 export function readObservations(by: string, maximum = MAXIMUM_OBSERVATIONS): Reader<readonly Observation[]> {
   const rows = list(readRow, 0, maximum);
   return (value, field) =>
@@ -176,12 +176,18 @@ export function decodeBeacon(
 
 const readPadding = uint(MAXIMUM_PADDING);
 
-/** @param padding bytes that the answer is to have besides the beacon */
+/**
+ * Encodes a request for a beacon.
+ * @param padding bytes that the answer is to have besides the beacon
+ */
 export function encodeBeaconRequest(padding: number): Uint8Array {
   return encodeCbor(padding);
 }
 
-/** @throws Refusal `malformed` */
+/**
+ * Decodes a request for a beacon, and returns the requested number of padding bytes.
+ * @throws Refusal `malformed`
+ */
 export function decodeBeaconRequest(encoded: Uint8Array): number {
   return readPadding(decodeCbor(encoded, "padding", { maximumLength: 9, maximumDepth: 1 }), "padding");
 }
@@ -204,7 +210,7 @@ export function encodeBeaconAnswer({ beacon, isCustomer, padding }: BeaconAnswer
   return encodeCbor([beacon, isCustomer, new Uint8Array(padding)]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `BeaconAnswer`. @throws Refusal `malformed` */
 export function decodeBeaconAnswer(encoded: Uint8Array): BeaconAnswer {
   const limits = { maximumLength: BEACON_ANSWER_BYTES, maximumDepth: 1 };
   const { padding, ...answer } = readAnswer(decodeCbor(encoded, "answer", limits), "answer");

@@ -1,4 +1,7 @@
-/** A BLS signature by a custody key, combined by the client. It is the same whichever shares take part, and needs no nonces. */
+/**
+ * A BLS signature by a custody key, combined by the client. It is the same whichever shares take part, and needs no
+ * nonces.
+ */
 import type { Bls } from "../../base/crypto/bls.js";
 import { CryptoError } from "../../base/crypto/errors.js";
 import { assembleSignature } from "../../base/crypto/threshold-bls.js";
@@ -12,8 +15,9 @@ export interface BlsSigningRounds extends PartRounds<Uint8Array> {
 }
 
 /**
- * Signs `message` and verifies the signature, 96 bytes. A wrong part costs another round without its custodian.
- * @throws SwarmkeepError `custody-kind`, `custody-too-few`; the signal's reason
+ * Signs `message` and verifies the signature, 96 bytes. If a part is wrong, the operation is repeated without its
+ * custodian.
+ * @throws SwarmkeepError `custody-kind`, `custody-too-few`; the signal's abort reason
  */
 export async function signBlsWithShares(
   record: KeyRecord,

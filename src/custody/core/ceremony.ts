@@ -1,6 +1,7 @@
 /**
- * The coordinator's part in the run of a plan: it relays and checks the custodians' messages, and derives the key's record
- * itself. It sees no share, and can only stop the run: custodians act only on what custodians have signed.
+ * The coordinator's side of a run, which generates or reshares a key: it relays and checks the custodians' messages,
+ * and derives the key's record itself. It sees no share, and can only stop the run: custodians act only on what
+ * custodians have signed.
  */
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -20,20 +21,25 @@ export interface Coordination {
   ask(custodian: number, step: Step, messages: readonly Uint8Array[], imported?: Uint8Array): Promise<Uint8Array>;
 }
 
-/** The customer's part in the import of a key: deals it to the receiving keys of all custodians (`dealImported`). */
+/**
+ * For an import: splits the customer's key, and encrypts the shares to the custodians' receiving keys (`dealImported`).
+ */
 export type DealImported = (receivingKeys: readonly Uint8Array[]) => Uint8Array;
 
 /** A key on which all custodians agree, but which they have not stored yet. */
 export interface AgreedKey {
   readonly record: KeyRecord;
-  /** Messages of the step `judge`, with which `storeKey` can be called repeatedly. */
+  /**
+   * The custodians' signed messages from the step `judge`, in which each confirmed the record. `storeKey` sends them
+   * back, and can be repeated with them.
+   */
   readonly verdicts: readonly Uint8Array[];
 }
 
 /**
- * Has the custodians of a plan deal its key, or take the shares of an imported one.
- * @throws SwarmkeepError `custody-silent` naming those that did not answer; `custody-bad-share`, and those of `openMessages`,
- * `checkReceivingKeys` and `checkDealings`, naming the custodian at fault
+ * Runs the rounds in which a plan's custodians generate, reshare or import a key, up to but excluding storage.
+ * @throws SwarmkeepError `custody-silent` naming the custodians that did not answer; `custody-bad-share` and errors
+ *   from `openMessages`, `checkReceivingKeys` and `checkDealings`, naming the custodian at fault
  */
 export async function dealKey(
   { plan, previous }: Pick<Dealt, "plan" | "previous">,

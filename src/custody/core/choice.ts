@@ -1,33 +1,33 @@
 /**
- * Chooses the custodians of a new key when there are more candidates than it needs (docs/protocol.md, section 21.7). The choice depends on
- * its inputs alone, which the client keeps, so that it can be explained later.
+ * Chooses the custodians of a new key when there are more candidates than it needs (docs/protocol/custody.md, section
+ * 21.7). The choice depends on its inputs alone, which the client keeps, so that it can be explained later.
  */
 import { BANDWIDTH_FLOOR } from "./selection.js";
 import { TRUST_FLOOR, type Trust, type TrustInputs, trustIn } from "./trust.js";
 
 export interface Candidate {
-  /** In hexadecimal. */
+  /** The candidate's TLS pin, in hexadecimal. */
   readonly pin: string;
   readonly endpoint: string;
-  /** Who runs it, if the ledger or the user says so. */
+  /** The organisation that runs the candidate, if the ledger or the user names one. */
   readonly operator?: string | undefined;
-  /** As its beacon says. */
+  /** The region that the candidate reports for itself. */
   readonly region?: string | undefined;
-  /** Version of its software. */
+  /** The candidate's software version. */
   readonly version?: string | undefined;
-  /** Share of its processors in use, 0 to 1. */
+  /** CPU utilisation, from 0 to 1. */
   readonly load?: number | undefined;
-  /** Milliseconds until it answers. */
+  /** Response time in milliseconds. */
   readonly latency?: number | undefined;
   /** Bytes a second. */
   readonly bandwidth?: number | undefined;
-  /** Why it cannot have a share: it does not answer, or refuses this client. */
+  /** Why the candidate is unusable, such as being unreachable or refusing this client. */
   readonly problem?: string | undefined;
 }
 
 export interface ChoiceInputs {
   readonly count: number;
-  /** Shares in all, if they are more than the custodians (`weights.ts`). */
+  /** Total number of shares, if it exceeds the number of custodians (`weights.ts`). */
   readonly shares?: number;
   readonly threshold: number;
   readonly candidates: readonly Candidate[];
@@ -36,38 +36,42 @@ export interface ChoiceInputs {
 
 export type Verdict =
   | "chosen"
-  /** It cannot have a share: see `problem`. */
+  /** The candidate cannot hold a share; `problem` gives the reason. */
   | "unusable"
   | "distrusted"
   | "slow"
-  /** Its operator or region has as many shares as it may have. */
+  /** The candidate's operator or region has reached its limit of shares. */
   | "operator"
   | "region"
-  /** Better ones were enough. */
+  /** The candidate is usable, but enough better candidates were available. */
   | "behind";
 
 export interface Judged extends Candidate {
   readonly trust: Trust;
-  /** Expected milliseconds of an answer under its load. */
+  /** Expected response time in milliseconds, adjusted for load. */
   readonly time: number;
   readonly verdict: Verdict;
 }
 
 export interface Choice {
-  /** Best first, those that cannot be chosen last. */
+  /** All candidates, best first and ineligible ones last. */
   readonly candidates: readonly Judged[];
-  /** Custodians that one operator, or one region, may have: too few to use the key, and few enough that the others can use it. */
+  /**
+   * Maximum number of custodians per operator or region, so that no single operator or region can use or block the key.
+   */
   readonly limit: number;
-  /** The largest number that one operator has; above the limit if there were too few others. */
+  /**
+   * The largest number of chosen custodians with the same operator. Exceeds `limit` if there were too few alternatives.
+   */
   readonly concentration: number;
 }
 
-/** A share of the load at which a machine is expected to stop answering. */
+/** Cap on the CPU utilisation in the response time estimate. A machine at this load is expected to stop answering. */
 const FULL_LOAD = 0.95;
 
 /**
- * Orders candidates by trust, in tenths, and then by their time, and takes the first ones within the limits. Trust comes first,
- * so that a new identity does not replace a known custodian by being fast.
+ * Ranks candidates by trust score, rounded down to tenths, and then by response time, and takes the best within the
+ * limits. Trust comes first, so that a new identity cannot displace a known custodian just by being fast.
  */
 export function chooseCustodians(inputs: ChoiceInputs): Choice {
   const { count, shares = count, threshold, candidates, trust } = inputs;
@@ -88,7 +92,8 @@ export function chooseCustodians(inputs: ChoiceInputs): Choice {
   );
   const usable = ranked.filter(({ verdict }) => verdict === undefined);
   const limit = Math.max(1, Math.min(threshold - 1, shares - threshold));
-  // If too few are left, first the limit for regions is dropped, and then that for operators rises.
+  // If the limits leave too few candidates, drop the region limit first, and then raise the operator limit step by
+  // step.
   const attempts = [
     { operator: limit, region: limit },
     ...Array.from({ length: Math.max(1, count - limit + 1) }, (_, more) => ({
@@ -106,12 +111,12 @@ export function chooseCustodians(inputs: ChoiceInputs): Choice {
   return { candidates: result, limit, concentration: Math.max(0, ...countsOf(operators).values()) };
 }
 
-/** Custodians on standby that a key gets unless its customer names them. */
+/** Default number of standby custodians. */
 const STANDBY = 3;
 
 /**
- * The best candidates that were not chosen, to take the place of others. Each has an operator of its own, so that no replacement gives
- * an operator more shares than one place has.
+ * Picks standby custodians from the best unchosen candidates. Their operators differ from all others, so that a
+ * replacement never adds to the shares that an operator already holds.
  */
 export function runnersUp({ candidates }: Choice): readonly Judged[] {
   const taken = candidates.filter(({ verdict }) => verdict === "chosen");

@@ -1,9 +1,11 @@
 /**
- * Dealings in the run of a plan: the format, sharing and proofs of a committee's key ceremony (`src/base/crypto`), between custodians.
+ * Dealings in the run of a plan: the format, sharing and proofs of a committee's key ceremony (`src/base/crypto`),
+ * between custodians.
  *
- * For a new key, each custodian deals one polynomial, and the key is their sum. For a resharing, each old share is dealt
- * separately, and the new shares are interpolated from all of them, so the public key is unchanged. An imported key is a single old
- * share, which its customer deals.
+ * For a new key, each custodian deals one polynomial, and the key is their sum. For a resharing, each old share is
+ * dealt separately, and the new shares are interpolated from all of them, so the public key is unchanged. An imported
+ * key is a single old share, which its customer deals. A seat here is the number of one share; a custodian may hold
+ * several.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -49,7 +51,7 @@ import { type KeyRecord, type RecordKeys, ecdsaPublicKey, haveSameKeys } from ".
 
 /** One seat's shares of a key, 32 bytes each, big-endian. */
 export interface Share extends SharePair {
-  /** Only of ECDSA keys. */
+  /** Present only for ECDSA keys. */
   readonly ecdsa?: Uint8Array;
 }
 
@@ -68,7 +70,7 @@ export interface Dealt {
   readonly imported?: Uint8Array;
 }
 
-/** In place of a custodian's position: the customer, as the dealer of an imported key. */
+/** Special custodian index that stands for the customer, who deals an imported key. */
 export const CUSTOMER = -1;
 
 /** The dealer of one polynomial: a custodian's first seat for a new key, every old seat in a resharing. */
@@ -89,7 +91,10 @@ function kindOf({ plan, previous }: Dealt): CeremonyKind {
   return previous === undefined && !isImport(plan) ? "generation" : "resharing";
 }
 
-/** The plan's hash takes the place of the mesh id of a ceremony, so that a proof from one is invalid in the other. */
+/**
+ * Returns the context to which dealings are bound. The plan's hash replaces the mesh id, so that proofs cannot be
+ * replayed between custody runs and committee ceremonies.
+ */
 function contextOf({ plan }: Dealt): CeremonyContext {
   return { meshId: planId(plan), contract: new Uint8Array(20), ceremony: BigInt(plan.version), attempt: 1 };
 }
@@ -133,7 +138,7 @@ export function makeDealings(
   return concatBytes(...dealings);
 }
 
-/** One dealing, followed by that of an ECDSA key with this constant. */
+/** Makes one dealing. For an ECDSA key, appends a dealing on its curve with `constant` as the secret. */
 function dealOnce(
   plan: KeyPlan,
   input: Omit<DealingInput, "context" | "t">,
@@ -155,8 +160,10 @@ function receiversBySeat(plan: KeyPlan, receivers: readonly Uint8Array[]): G1Poi
 }
 
 /**
- * Returns the customer's dealing of an existing key. The parts that the key never uses are drawn at random.
- * @param secret scalar of edwards25519 or of an ECDSA key's curve, 32 bytes, big-endian. @param receivers as for `makeDealings`
+ * Returns the customer's dealing of an existing key. Every dealing shares secrets on both BLS12-381 and edwards25519;
+ * those that the key does not use are random.
+ * @param secret a scalar of edwards25519 or of the ECDSA curve, 32 bytes, big-endian
+ * @param receivers see `makeDealings`
  */
 export function dealImported(
   plan: KeyPlan,
@@ -171,8 +178,9 @@ export function dealImported(
 }
 
 /**
- * A custodian's commitment to its dealings, published before any dealing. Without it, the last dealer could choose a dealing
- * that reveals the complete key to it if fewer than `threshold` custodians are honest. The sender's pin prevents copying.
+ * A custodian's commitment to its dealings, published before any dealing. Without it, the last dealer could choose a
+ * dealing that reveals the complete key to it if fewer than `threshold` custodians are honest. The hash includes the
+ * sender's pin, so that no custodian can copy another's commitment.
  */
 export function dealingsHash(pin: Uint8Array, dealings: Uint8Array): Uint8Array {
   return sha256(concatBytes(utf8ToBytes(TAG.custodyDealings), pin, dealings));
@@ -237,13 +245,16 @@ export function checkDealings(
 
 type Refuse = (problem: string, cause?: unknown) => SwarmkeepError;
 
-/** @param custodian its endpoint; undefined for the customer */
+/**
+ * Returns the error that blames a dealer for an invalid dealing.
+ * @param custodian the custodian's endpoint; undefined for the customer
+ */
 function wrongDealing(custodian: string | undefined, problem: string, cause: unknown): SwarmkeepError {
   if (custodian === undefined) {
     return new SwarmkeepError(`the dealing of the customer ${problem}`, {
       kind: "refused",
       code: "custody-dealing",
-      advice: "Run `swarmkeep keys import` again, with the version of the custodians.",
+      advice: "Run `swarmkeep keys import` again, with the same Swarmkeep version as the custodians.",
       cause,
     });
   }
@@ -256,7 +267,10 @@ function wrongDealing(custodian: string | undefined, problem: string, cause: unk
   });
 }
 
-/** Returns the keys that result from the dealings. @throws SwarmkeepError `custody-outcome` if a new dealing changes the public key */
+/**
+ * Returns the keys that result from the dealings.
+ * @throws SwarmkeepError `custody-outcome` if a new dealing changes the public key
+ */
 export function outcomeOf(dealt: Dealt, dealings: readonly CheckedDealing[]): KeyRecord {
   const { plan, previous } = dealt;
   const seats = dealings.map(({ seat }) => seat);
@@ -283,7 +297,10 @@ export type Verdict =
       readonly kind: "bad-share";
       readonly dealer: number;
       readonly receiver: number;
-      /** The secret point shared by dealer and receiver, 96 bytes, and the proof of it. */
+      /**
+       * The Diffie-Hellman point of dealer and receiver (96 bytes), which decrypts the share. The next two fields prove
+       * that it is correct.
+       */
       readonly shared: Uint8Array;
       readonly challenge: Uint8Array;
       readonly response: Uint8Array;
@@ -305,7 +322,7 @@ export function encodeVerdict(verdict: Verdict): Uint8Array {
   return encodeCbor([1, dealer, receiver, shared, challenge, response]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `Verdict`. @throws Refusal `malformed` */
 export function decodeVerdict(encoded: Uint8Array): Verdict {
   const value = decodeCbor(encoded, "verdict", { maximumLength: 300, maximumDepth: 1 });
   if (!Array.isArray(value)) throw malformed("verdict", "takes an array");
@@ -315,8 +332,8 @@ export function decodeVerdict(encoded: Uint8Array): Verdict {
 }
 
 /**
- * A custodian's new shares by seat, or its complaint about the first bad one.
- * @param secret of its receiving key, 32 bytes
+ * Decrypts and verifies a custodian's new shares. Returns them by seat, or a complaint about the first bad share.
+ * @param secret the custodian's private receiving key, 32 bytes
  */
 export function receiveShares(
   dealt: Dealt,
@@ -365,8 +382,8 @@ function isPairOf(commitments: Commitments, seat: number, pair: SharePair): bool
 }
 
 /**
- * Returns the position in the plan of the party at fault for a complaint: the dealer if it sent a bad share, otherwise the
- * complaining custodian. The result follows from the run's messages alone.
+ * Returns the position in the plan of the party at fault for a complaint: the dealer if it sent a bad share, otherwise
+ * the complaining custodian. The result follows from the run's messages alone.
  * @param receiverKey the custodian's key from the step `join`, 96 bytes
  */
 export function culpritOf(

@@ -1,4 +1,7 @@
-/** The shared secret of an X25519 custody key and another key, combined by the client from `threshold` shares. */
+/**
+ * The shared secret of an X25519 custody key and another key, combined by the client from `threshold` shares. A seat
+ * here is the number of one share; a custodian may hold several.
+ */
 import { CryptoError } from "../../base/crypto/errors.js";
 import { type PartialSecret, combineSecret, edwardsPoint, verifyPartialSecret } from "./threshold-x25519.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -13,8 +16,8 @@ export interface DecryptionRounds<T> extends PartRounds<PartialSecret> {
 }
 
 /**
- * The point by which shares are multiplied, 32 bytes.
- * @param publicKey the other party's X25519 key. @throws SwarmkeepError `custody-point` for one that could reveal a share
+ * Converts the other party's X25519 key to the 32-byte Edwards point that shares multiply.
+ * @throws SwarmkeepError `custody-point` for a key that could leak information about a share
  */
 export function peerPoint(publicKey: Uint8Array): Uint8Array {
   try {
@@ -24,17 +27,18 @@ export function peerPoint(publicKey: Uint8Array): Uint8Array {
     throw new SwarmkeepError(`the key of the sender is invalid: ${cause.message}`, {
       kind: "refused",
       code: "custody-point",
-      advice: "Encrypt the file again with age: the keys that it draws are always valid.",
+      advice: "Encrypt the file again with age: the keys that it generates are always valid.",
       cause,
     });
   }
 }
 
 /**
- * Returns what `open` decrypts, or undefined if it was encrypted to another key. Parts are verified only if `open` fails: then
- * either a custodian sent a wrong part, which costs another round without it, or all are right.
+ * Combines the shared secret and returns the result of `open`. Partial results are verified only if `open` fails. If
+ * one is wrong, the operation is repeated without it. If all are right, the data was encrypted to another key, and the
+ * result is undefined.
  * @param publicKey the other party's X25519 key
- * @throws SwarmkeepError `custody-point`, `custody-kind`, `custody-too-few`; the signal's reason
+ * @throws SwarmkeepError `custody-point`, `custody-kind`, `custody-too-few`; the signal's abort reason
  */
 export async function decryptWithShares<T>(
   record: KeyRecord,
@@ -59,7 +63,10 @@ export async function decryptWithShares<T>(
   }
 }
 
-/** The verified parts of `threshold` shares, by seat, for a coordinator that has nothing to decrypt. */
+/**
+ * Collects `threshold` partial secrets by seat, verifying each proof. Used by a coordinating custodian, which has no
+ * ciphertext to test the result against.
+ */
 export function collectSecrets(
   record: KeyRecord,
   publicKey: Uint8Array,

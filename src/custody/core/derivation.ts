@@ -1,6 +1,7 @@
 /**
- * Keys and message authentication codes derived with a `prf` key (docs/protocol.md, section 21.4). Custodians see only blinded inputs
- * and cannot tell the two uses apart, so the client separates them by a tag.
+ * Keys and message authentication codes derived with a `prf` key (docs/protocol/custody.md, section 21.4). Custodians
+ * see only blinded inputs and cannot tell the two uses apart, so the client separates them by a tag. A seat here is the
+ * number of one share; a custodian may hold several.
  */
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
@@ -23,7 +24,7 @@ import { type KeyRecord, verificationKeyOf } from "./record.js";
 import { type ShareHolder, wrongPart } from "./share-holders.js";
 import { type PartRounds, ShareParts } from "./share-parts.js";
 
-/** Bytes of a derived key or code. */
+/** Allowed and default lengths of a derived key or MAC, in bytes. */
 export const DERIVED_BYTES = { minimum: 16, standard: 32, maximum: 64 } as const;
 
 /** Returns the function's output for an input, 64 bytes. */
@@ -47,7 +48,10 @@ export async function authenticationCode(
   return derived(TAG.custodyMac, evaluate, message, length);
 }
 
-/** @throws SwarmkeepError `derived-length` */
+/**
+ * Derives `length` bytes from `content`, for the use that `tag` names.
+ * @throws SwarmkeepError `derived-length`
+ */
 async function derived(tag: string, evaluate: Evaluate, content: Uint8Array, length: number): Promise<Uint8Array> {
   const { minimum, maximum } = DERIVED_BYTES;
   if (!Number.isInteger(length) || length < minimum || length > maximum) {
@@ -62,7 +66,10 @@ async function derived(tag: string, evaluate: Evaluate, content: Uint8Array, len
   return (await evaluate(input)).slice(0, length);
 }
 
-/** @throws SwarmkeepError `custody-point` unless a share can evaluate the blinded input */
+/**
+ * Checks that a blinded input is a valid ristretto255 element.
+ * @throws SwarmkeepError `custody-point` unless a share can evaluate the blinded input
+ */
 export function expectBlinded(element: Uint8Array): void {
   try {
     expectElement(element);
@@ -84,9 +91,9 @@ export interface EvaluationRounds extends Omit<PartRounds<PartialEvaluation>, "b
 }
 
 /**
- * Evaluates the pseudo-random function of RFC 9497 with `threshold` shares. A wrong result cannot be recognised, so each part
- * is verified first; a wrong part costs another round without its custodian.
- * @throws SwarmkeepError `custody-kind`, `custody-too-few`, `custody-record`; the signal's reason
+ * Evaluates the pseudo-random function of RFC 9497 with `threshold` shares. The combined output cannot be checked, so
+ * each part is verified first. If one is wrong, the operation is repeated without its custodian.
+ * @throws SwarmkeepError `custody-kind`, `custody-too-few`, `custody-record`; the signal's abort reason
  */
 export async function evaluateWithShares(
   record: KeyRecord,
@@ -115,7 +122,10 @@ export function collectEvaluations(
   }).collect();
 }
 
-/** Combines verified parts, and erases the blind. @throws SwarmkeepError `custody-record` */
+/**
+ * Combines verified parts into the function's output, and erases the blinding factor.
+ * @throws SwarmkeepError `custody-record`
+ */
 export function outputOf(
   record: KeyRecord,
   blinded: BlindedInput,

@@ -1,6 +1,7 @@
 /**
- * Copies of a customer's directory at its custodians (docs/protocol.md, section 21.6). The ledger has only the root and
- * events, which nodes drop. A copy needs no trust: with the newest events it either has the ledger's root, or is useless.
+ * Encoding of the copy of a customer's key directory that custodians store (docs/protocol/custody.md, section 21.6).
+ * The ledger holds only the Merkle root and events, and nodes prune old events. A copy need not be trusted: after
+ * applying the latest events, the client checks it against the root.
  */
 import { chunks } from "../../base/crypto/bytes.js";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
@@ -9,12 +10,14 @@ import { malformed } from "../../base/encoding/refusal.js";
 import type { KeyEntry } from "./key-tree.js";
 
 const [ID_BYTES, ENTRY_BYTES] = [16, 48];
-/** The 10,000 keys that a custodian keeps for a customer, and an anchor for each. */
+/**
+ * Maximum entries in a copy: a customer's 10,000 keys, plus one entry for each key with the hashes of its audit logs.
+ */
 export const MAXIMUM_COPIED = 20_000;
 export const COPY_BYTES = MAXIMUM_COPIED * ENTRY_BYTES + 64;
 
 export interface DirectoryCopy {
-  /** Pin. */
+  /** The customer's TLS pin. */
   readonly customer: Uint8Array;
   /** Null in a request for the copy, and in the answer of a custodian that has none. */
   readonly entries: readonly KeyEntry[] | null;
@@ -32,7 +35,7 @@ export function encodeDirectoryCopy({ customer, entries }: DirectoryCopy): Uint8
   return encodeCbor([customer, packed]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `DirectoryCopy`. @throws Refusal `malformed` */
 export function decodeDirectoryCopy(encoded: Uint8Array): DirectoryCopy {
   const limits = { maximumLength: COPY_BYTES, maximumDepth: 1 };
   const { customer, entries } = readCopy(decodeCbor(encoded, "copy", limits), "copy");

@@ -1,6 +1,7 @@
 /**
- * Updates of a customer's directory: which changes of key records members of the swarm sign (docs/protocol.md, section 21.6). The
- * request has all that is needed, so that members neither follow the directory nor store anything.
+ * Rules by which committee members check an update of a customer's on-chain key directory before they sign it
+ * (docs/protocol/custody.md, section 21.6). Each request is self-contained, so members neither track the directory nor
+ * store anything.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { keccak_256 } from "@noble/hashes/sha3.js";
@@ -28,11 +29,11 @@ import {
   recordDigest,
 } from "./record.js";
 
-/** Keys that one update changes. */
+/** Maximum number of keys that one update changes. */
 export const MAXIMUM_CHANGES = 8;
 export const DIRECTORY_BODY_BYTES = 1 << 20;
 
-/** An earlier update of the same directory with the committee's signature, 96 bytes, as its transaction has it. */
+/** An earlier update of the same directory, with the committee's 96-byte signature from its transaction. */
 export interface SignedListing extends Omit<DirectoryChange, "customer"> {
   readonly signature: Uint8Array;
 }
@@ -40,11 +41,14 @@ export interface SignedListing extends Omit<DirectoryChange, "customer"> {
 /** The next record of one key, with the signatures that it needs. */
 export interface RecordChange {
   readonly record: KeyRecord;
-  /** The record that the directory has for the key, or the update that listed it if the record is lost; undefined if it has none. */
+  /**
+   * The record that the directory has for the key, or the update that listed it if the record is lost; undefined if it
+   * has none.
+   */
   readonly previous: KeyRecord | SignedListing | undefined;
-  /** Shows the key's place in the tree, with all earlier changes of the same update applied. */
+  /** Merkle proof for the key's leaf, after applying all earlier changes of the same update. */
   readonly proof: KeyProof;
-  /** Messages of step `store` of all custodians of `record`. */
+  /** Each custodian's signed confirmation that it stored its shares of `record`. */
   readonly receipts: readonly Uint8Array[];
 }
 
@@ -56,7 +60,7 @@ export interface DirectoryUpdate {
   readonly changes: readonly RecordChange[];
   /** The customer's P-256 key, 33 bytes. */
   readonly customerKey: Uint8Array;
-  /** By that key over the digest of the statement, ES256, 64 bytes. */
+  /** The customer's ES256 signature on the statement's digest, 64 bytes. */
   readonly signature: Uint8Array;
 }
 
@@ -104,7 +108,7 @@ function previousValue(previous: RecordChange["previous"]): CborValue {
   return [previous.version, previous.previousRoot, previous.root, previous.records, previous.signature];
 }
 
-/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
+/** Decodes a CBOR-encoded `DirectoryUpdate`. @throws Refusal `malformed`; SwarmkeepError from `checkPlan` */
 export function decodeDirectoryUpdate(encoded: Uint8Array): DirectoryUpdate {
   const limits = { maximumLength: DIRECTORY_BODY_BYTES, maximumDepth: 5 };
   const { changes, ...rest } = readUpdate(decodeCbor(encoded, "update", limits), "update");
@@ -119,7 +123,7 @@ export function decodeDirectoryUpdate(encoded: Uint8Array): DirectoryUpdate {
   };
 }
 
-/** The change of a tree to the next record of a key. @param previous the record that the tree has for it */
+/** Builds the change that puts a key's next record into the tree. @param previous the record that it replaces */
 export function recordChange(
   tree: KeyTree,
   record: KeyRecord,
@@ -129,18 +133,21 @@ export function recordChange(
   return { record, previous, proof: tree.prove(record.plan.keyId), receipts };
 }
 
-/** The values of a statement, which are also the arguments of the contract. */
+/** The fields of the signed statement, which are also the arguments of the contract call. */
 export interface DirectoryChange {
   /** Pin of the customer's key. */
   readonly customer: Uint8Array;
   readonly version: number;
   readonly previousRoot: Uint8Array;
   readonly root: Uint8Array;
-  /** The changed records in short form. */
+  /** The encoded summaries (`ShortRecord`) of the changed key records. */
   readonly records: Uint8Array;
 }
 
-/** @param separator of the KeyDirectory */
+/**
+ * Returns the digest that the customer and the committee sign for a directory update.
+ * @param separator the KeyDirectory's EIP-712 domain separator
+ */
 export function directoryDigest(separator: Uint8Array, change: DirectoryChange): Uint8Array {
   const { customer, version, previousRoot, root, records } = change;
   const recordsHash = keccak_256(records);
@@ -150,12 +157,13 @@ export function directoryDigest(separator: Uint8Array, change: DirectoryChange):
 export type SwarmCheck = (digest: Uint8Array, signature: Uint8Array) => boolean;
 
 /**
- * The change that an update makes, if every record in it has the signatures that it needs: of the customer, of custodians with a
- * threshold of the key's previous shares, and of all new custodians.
- * @param separatorOf EIP-712 domain separator of a contract of the mesh
- * @param isOfSwarm verifies a signature of the swarm; without it, no earlier update can take the place of a record
- * @throws SwarmkeepError `directory-customer`, `directory-record`, `directory-signature`, and those of `checkSuccessor` and
- * `checkReceipts`; Refusal `malformed` for a wrong proof
+ * Verifies an update and returns its change. Every record must be signed by the customer and by all its custodians, who
+ * must include holders of a threshold of the previous shares.
+ * @param separatorOf returns a mesh contract's EIP-712 domain separator
+ * @param isOfSwarm verifies a committee signature; without it, a signed earlier update cannot stand in for a lost
+ *   record
+ * @throws SwarmkeepError `directory-customer`, `directory-record`, `directory-signature`, and errors from
+ *   `checkSuccessor` and `checkReceipts`; Refusal `malformed` for a wrong proof
  */
 export function checkDirectoryUpdate(
   update: DirectoryUpdate,
@@ -168,7 +176,7 @@ export function checkDirectoryUpdate(
   const change = changeOf(customer, update.version, update.changes);
   const separator = separatorOf(update.directory);
   const digest = directoryDigest(separator, change);
-  // First, since it costs least.
+  // Verify the customer's signature before the receipts, because it is cheapest.
   if (!signatures.verifyP256(update.customerKey, digest, update.signature)) throw wrongSignature();
   for (const { record, previous, receipts } of update.changes) {
     if (previous !== undefined && "plan" in previous) expectSuccessor(record, previous);
@@ -183,7 +191,7 @@ export function checkDirectoryUpdate(
 }
 
 /**
- * Computes the change of the root without verifying signatures.
+ * Computes the key directory's Merkle root before and after the update, without verifying signatures.
  * @throws SwarmkeepError `directory-customer`, `directory-record`; Refusal `malformed` for a wrong proof
  */
 export function changeOf(
@@ -205,7 +213,10 @@ export function changeOf(
   return { customer, version, ...roots, records: encodeShortRecords(changes.map(({ record }) => record)) };
 }
 
-/** @throws SwarmkeepError `directory-record`; Refusal `malformed` */
+/**
+ * Returns the summary that an earlier update published for this record's key.
+ * @throws SwarmkeepError `directory-record`; Refusal `malformed`
+ */
 function listedBy({ records }: SignedListing, { plan }: KeyRecord): ShortRecord {
   const listed = shortRecordIn(records, plan.keyId);
   if (listed === undefined) throw notTheRecord();
@@ -213,8 +224,9 @@ function listedBy({ records }: SignedListing, { plan }: KeyRecord): ShortRecord 
 }
 
 /**
- * Whether a record can be listed after another one, with any versions between them: it has a higher number, the same key, no lower
- * threshold, and among its custodians, who all sign it, holders of a threshold of the listed shares.
+ * Whether `record` may replace `listed` in the directory, possibly skipping versions. It needs a higher version, the
+ * same public key and no lower threshold. Its custodians, who all sign it, must hold a threshold of the listed
+ * version's shares.
  */
 export function followsListed(record: KeyRecord, listed: ShortRecord): boolean {
   const staying = listed.custodians.filter(({ pin }) => positionOf(record.plan, pin) !== undefined);
@@ -223,7 +235,10 @@ export function followsListed(record: KeyRecord, listed: ShortRecord): boolean {
   return isLaterVersion(next, listed) && next.threshold >= listed.threshold && shares >= listed.threshold;
 }
 
-/** Whether a record is a later version with the terms that the ledger shows. These leave out the mandate, which may replace custodians. */
+/**
+ * Whether `record` is a later version with the threshold, policy and share counts that the ledger shows. Custodians may
+ * differ only if the key has a mandate, which allows replacements that the ledger's summary does not show.
+ */
 export function keepsListedTerms(record: KeyRecord, listed: ShortRecord): boolean {
   const next = shortRecord(record);
   const places = ({ custodians }: ShortRecord): string =>
@@ -239,7 +254,8 @@ function isLaterVersion(next: ShortRecord, listed: ShortRecord): boolean {
 }
 
 /**
- * The custodians that stay have signed the record, and both rules require that they had a threshold of the previous shares.
+ * Checks that `record` succeeds `previous`, directly or after skipped versions. In both cases the remaining custodians,
+ * who sign the record, must have held a threshold of the previous shares.
  * @throws SwarmkeepError `custody-change`, `directory-record`
  */
 function expectSuccessor(record: KeyRecord, previous: KeyRecord): void {
@@ -273,17 +289,17 @@ function notTheRecord(problem = "does not follow the record that the directory h
   });
 }
 
-/** What the ledger shows about a record. */
+/** The summary of a key record that is published on the ledger. */
 export interface ShortRecord {
   readonly keyId: Uint8Array;
   readonly version: number;
   readonly kind: KeyKind;
-  /** The key of its kind: that of BLS, a compressed point of ECDSA, or else the Ed25519 group key. */
+  /** Depending on `kind`: the BLS key, the compressed ECDSA point, or otherwise the Ed25519 group key. */
   readonly publicKey: Uint8Array;
   readonly threshold: number;
   readonly custodians: readonly { readonly pin: Uint8Array; readonly shares: number }[];
   readonly policyDigest: Uint8Array;
-  /** Of the complete record. */
+  /** Digest of the full record. */
   readonly digest: Uint8Array;
 }
 
@@ -327,7 +343,10 @@ export function shortRecordIn(records: Uint8Array, keyId: Uint8Array): ShortReco
   return decodeShortRecords(records).findLast((one) => equalBytes(one.keyId, keyId));
 }
 
-/** @throws Refusal `malformed` */
+/**
+ * Decodes the key summaries of a directory update.
+ * @throws Refusal `malformed`
+ */
 export function decodeShortRecords(encoded: Uint8Array): ShortRecord[] {
   return readShort(decodeCbor(encoded, "records", SHORT_LIMITS), "records").map(({ kind, ...record }) => ({
     ...record,
@@ -336,13 +355,14 @@ export function decodeShortRecords(encoded: Uint8Array): ShortRecord[] {
 }
 
 export interface ListedEntry extends KeyEntry {
-  /** Of the key. */
+  /** The key's version number. */
   readonly version: number;
 }
 
 /**
- * The digests and versions in short records. Kinds that this program does not know are read as well: one such key would otherwise hide all others of
- * its customer. @throws Refusal `malformed`
+ * Extracts ids, digests and versions from encoded short records. Accepts unknown key kinds, because one such key would
+ * otherwise make the customer's whole directory unreadable.
+ * @throws Refusal `malformed`
  */
 export function decodeShortEntries(encoded: Uint8Array): ListedEntry[] {
   const records = readAnyKind(decodeCbor(encoded, "records", SHORT_LIMITS), "records");

@@ -1,6 +1,8 @@
 /**
- * A signer's account of its part of an ECDSA signature, with all that others need to judge it (docs/protocol.md, section 21.15).
- * An honest signer has checked each value that its proof depends on, so no client can make it sign a wrong one.
+ * After an ECDSA signature fails, each signer gives an "account": a proof that its partial signature was correct, with
+ * all data needed to verify it (docs/protocol/custody.md, section 21.15). An honest signer has checked every input of
+ * that proof, so a client cannot trick it into signing a false account. A seat here is the number of one share; a
+ * custodian may hold several.
  */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../base/encoding/reader.js";
@@ -14,15 +16,18 @@ import { MAXIMUM_SUBJECT, type SharedKey } from "../../base/crypto/ecdsa/types.j
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 
 export interface AccountStatement {
-  /** Digest of the order. */
+  /** Digest of the request that started the nonce generation. */
   readonly order: Uint8Array;
   readonly seats: readonly number[];
   /** The digest that was to be signed. */
   readonly digest: Uint8Array;
   readonly dealings: readonly { readonly salt: Uint8Array; readonly digest: Uint8Array }[];
-  /** Summed commitments to the nonce. */
+  /** The sum of all signers' commitments to the polynomials that share the signing nonce. */
   readonly commitments: Uint8Array;
-  /** Each dealer's commitments to its blind. */
+  /**
+   * Each dealer's commitments to its polynomial for the blind, the random factor that hides the nonce while it is
+   * inverted.
+   */
   readonly blinds: readonly Uint8Array[];
   readonly masks: readonly Uint8Array[];
   readonly proof: Uint8Array;
@@ -46,7 +51,7 @@ export function encodeAccountStatement(statement: AccountStatement): Uint8Array 
   return encodeCbor([order, [...seats], digest, relayed, commitments, [...blinds], [...masks], proof]);
 }
 
-/** Whether an encoded statement proves the part u | v of a seat. One that cannot be read does not. */
+/** Whether an encoded statement proves a seat's partial signature u | v correct. Returns false if it is malformed. */
 export function provesPart(
   engine: PublicEngine,
   key: SharedKey,

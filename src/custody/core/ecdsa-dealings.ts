@@ -1,6 +1,8 @@
 /**
- * The sharing of an ECDSA key, which follows each dealing of a run (docs/protocol.md, section 21.15): commitments to one more
- * polynomial, and its values under pads from the dealing's Diffie-Hellman values. So the opening of a complaint covers it too.
+ * Secret sharing for ECDSA keys (docs/protocol/custody.md, section 21.15). Each ordinary dealing is extended with
+ * commitments to one more polynomial, and with its shares. These are encrypted with pads derived from the dealing's
+ * Diffie-Hellman values, so the value that a complaint reveals also opens the ECDSA share. A seat here is the number of
+ * one share; a custodian may hold several.
  */
 import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";
 import { hkdf } from "@noble/hashes/hkdf.js";
@@ -25,13 +27,13 @@ import { type CeremonyContext, type CeremonyKind, encodeContext } from "../../ba
 import { TAG } from "../../base/statements/tags.js";
 
 export interface EcdsaDealing {
-  /** One for each coefficient, the constant's first. */
+  /** One commitment per coefficient, starting with the constant term. */
   readonly commitments: readonly Point[];
-  /** 32 bytes for each seat. */
+  /** The encrypted shares, 32 bytes per seat. */
   readonly sealed: readonly Uint8Array[];
 }
 
-/** The way of one sealed share. */
+/** Identifies the sender and receiver of one encrypted share, and holds their shared secret. */
 export interface Delivery {
   readonly context: CeremonyContext;
   readonly dealer: number;
@@ -44,7 +46,7 @@ export function ecdsaDealingLength(shares: number, threshold: number): number {
   return threshold * POINT_BYTES + shares * SCALAR_BYTES;
 }
 
-/** Seals or unseals 32 bytes. */
+/** Encrypts or decrypts a 32-byte share, by XOR with a pad derived from the Diffie-Hellman value. */
 function padded({ context, dealer, receiver, shared }: Delivery, bytes: Uint8Array): Uint8Array {
   const secret = packG1(shared);
   const info = concatBytes(utf8ToBytes(TAG.custodyEcdsaShare), encodeContext(context, dealer, receiver));
@@ -54,7 +56,11 @@ function padded({ context, dealer, receiver, shared }: Delivery, bytes: Uint8Arr
   return result;
 }
 
-/** @param constant the dealer's previous share or an imported key; random for a new key. @param deliveries one for each seat */
+/**
+ * Shares a secret on the ECDSA curve, and returns the commitments and encrypted shares.
+ * @param constant the dealer's previous share or an imported key; random for a new key.
+ * @param deliveries one for each seat
+ */
 export function makeEcdsaDealing(
   secrets: Secrets,
   threshold: number,
@@ -70,7 +76,11 @@ export function makeEcdsaDealing(
   return concatBytes(...commitments, ...sealed);
 }
 
-/** @param bytes of `ecdsaDealingLength`. @throws Refusal `malformed` if a commitment is not a point of the curve */
+/**
+ * Parses the commitments and encrypted shares of an ECDSA dealing.
+ * @param bytes of `ecdsaDealingLength`.
+ * @throws Refusal `malformed` if a commitment is not a point of the curve
+ */
 export function readEcdsaDealing(curve: Curve, threshold: number, bytes: Uint8Array): EcdsaDealing {
   const split = threshold * POINT_BYTES;
   return {
@@ -79,7 +89,10 @@ export function readEcdsaDealing(curve: Curve, threshold: number, bytes: Uint8Ar
   };
 }
 
-/** The receiver's share, modulo the order; undefined if it contradicts the commitments. */
+/**
+ * Decrypts the receiver's share and reduces it modulo the curve's order. Returns undefined if it does not match the
+ * commitments.
+ */
 export function receiveEcdsaShare(secrets: Secrets, dealing: EcdsaDealing, delivery: Delivery): Uint8Array | undefined {
   const number = padded(delivery, dealing.sealed[delivery.receiver - 1] as Uint8Array);
   const share = secrets.field.reduce(number);
@@ -89,7 +102,10 @@ export function receiveEcdsaShare(secrets: Secrets, dealing: EcdsaDealing, deliv
   return undefined;
 }
 
-/** As `receiveEcdsaShare`, for a share that a complaint has made public. */
+/**
+ * Checks a share that a complaint has made public against the commitments. Not constant-time, unlike
+ * `receiveEcdsaShare`.
+ */
 export function isRightEcdsaShare(curve: Curve, dealing: EcdsaDealing, delivery: Delivery): boolean {
   const share = curve.reduce(padded(delivery, dealing.sealed[delivery.receiver - 1] as Uint8Array));
   return curve.Point.BASE.multiplyUnsafe(share).equals(curve.commitmentAt(dealing.commitments, delivery.receiver));

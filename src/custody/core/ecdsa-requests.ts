@@ -1,4 +1,4 @@
-/** Threshold ECDSA (docs/protocol.md, section 27.1) between a client and the shares of a key (section 21.15). */
+/** Threshold ECDSA (docs/protocol/issuer.md, section 27.1) between a client and the shares of a key (section 21.15). */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
@@ -16,9 +16,9 @@ import { curveOf, shareCount, signersOf } from "./plan.js";
 import { type KeyRecord, recordDigest } from "./record.js";
 import { shareHolders } from "./share-holders.js";
 
-/** Bytes of the largest request or answer. */
+/** Size in bytes of the largest request or answer. */
 export const ECDSA_BODY_BYTES = MAXIMUM_MESSAGE + 128;
-/** Bytes of a message that custodians are shown. Its digest has no limit. */
+/** Maximum length of a message that is sent to custodians in full. Longer messages can be signed by digest. */
 export const MAXIMUM_SHOWN_BYTES = MAXIMUM_SUBJECT - 1;
 
 /** The content of a signature: a message, which is hashed with SHA-256, or a digest of 32 bytes. */
@@ -30,14 +30,17 @@ export function digestOf(input: EcdsaInput): Uint8Array {
   return "digest" in input ? input.digest : sha256(input.message);
 }
 
-/** The subject of an order, which is also the input of section 21.12. */
+/** Encodes the content to sign, as it appears in nonce requests and in delegated requests (section 21.12). */
 export function encodeEcdsaInput(input: EcdsaInput): Uint8Array {
   return "digest" in input
     ? concatBytes(Uint8Array.of(DIGEST), input.digest)
     : concatBytes(Uint8Array.of(MESSAGE), input.message);
 }
 
-/** @throws Refusal `malformed`, as every decoder here */
+/**
+ * Decodes the message or digest that is to be signed.
+ * @throws Refusal `malformed`, as every decoder here
+ */
 export function decodeEcdsaInput(encoded: Uint8Array): EcdsaInput {
   const content = encoded.subarray(1);
   if (encoded[0] === MESSAGE && content.length <= MAXIMUM_SHOWN_BYTES) return { message: content };
@@ -45,10 +48,10 @@ export function decodeEcdsaInput(encoded: Uint8Array): EcdsaInput {
   throw malformed("subject", `takes 0 and a digest of 32 bytes, or 1 and at most ${MAXIMUM_SHOWN_BYTES} bytes`);
 }
 
-/** A request of section 27.1 to one share. */
+/** A threshold ECDSA protocol message (section 27.1), addressed to one share of a key. */
 export interface ShareStep {
   readonly keyId: Uint8Array;
-  /** Digest of the record: the version of the key. */
+  /** Digest of the key's record, which selects the version whose shares are used. */
   readonly record: Uint8Array;
   readonly seat: number;
   readonly request: Uint8Array;
@@ -73,7 +76,10 @@ export function decodeShareStep(encoded: Uint8Array): ShareStep {
 
 export interface StepAnswer {
   readonly answer: Uint8Array;
-  /** With an account: the signed statement of it as an encoded `PartProof`, which other custodians can judge. */
+  /**
+   * Set when a signer justifies its part of a failed signature: an encoded `PartProof` that other custodians can
+   * verify.
+   */
   readonly proof: Uint8Array | null;
 }
 
@@ -90,13 +96,17 @@ export function decodeStepAnswer(encoded: Uint8Array): StepAnswer {
 const KEY_BYTES = 33;
 const vouched = (termKey: Uint8Array): Uint8Array => concatBytes(utf8ToBytes(TAG.custodyTermKey), termKey);
 
-/** A custodian's signature over the digest of a term key, after its public key: records have only pins. */
+/**
+ * Signs the digest of a term key, the in-memory key to which nonce shares are encrypted. The custodian's public key is
+ * prepended, because key records contain only its hash.
+ */
 export function signTermKey(signer: MessageSigner, digest: Uint8Array): Uint8Array {
   return concatBytes(signer.key, signer.sign(vouched(digest)));
 }
 
 /**
- * The sharing of an ECDSA key. Each version is a term of its own, so that its term keys and nonces serve no other key or version.
+ * Describes a key's sharing to the ECDSA protocol. Each version is a separate protocol instance ("term"), so that term
+ * keys and nonces cannot be used with any other key or version.
  * @throws SwarmkeepError `custody-kind`
  */
 export function ecdsaKey(record: KeyRecord, signatures: DeviceSignatures): SharedKey {

@@ -1,4 +1,7 @@
-/** An ECDSA signature by a custody key, led by the client: two rounds with 2 * threshold - 1 shares. */
+/**
+ * An ECDSA signature by a custody key, led by the client: two rounds with 2 * threshold - 1 shares. A seat here is the
+ * number of one share; a custodian may hold several.
+ */
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { CURVES } from "../../base/crypto/ecdsa/curve.js";
 import type { PublicEngine } from "../../base/crypto/ecdsa/engine.js";
@@ -20,13 +23,13 @@ import { type ShareHolder, asTooFew, holdersToAsk, shareHolders } from "./share-
 export interface EcdsaSignature {
   /** r | s, 64 bytes, with the low s. */
   readonly signature: Uint8Array;
-  /** 0 to 3, as in SEC 1, section 4.1.6. */
+  /** The public key recovery id, 0 to 3 (SEC 1, section 4.1.6). */
   readonly recovery: number;
 }
 
-/** Kept between the signatures of one version of a key. */
+/** State that the client caches between signatures with the same key version. */
 export class KnownSigners {
-  /** With them a signature takes two rounds instead of three. */
+  /** The signers' encryption keys, by seat. Caching them saves one of three rounds. */
   readonly termKeys = new Map<number, TermKey>();
   /** Seats that have failed, and until when they are asked last. */
   readonly demoted = new Map<number, number>();
@@ -38,7 +41,10 @@ export interface EcdsaRounds {
   readonly known: KnownSigners;
   /** Milliseconds of a monotonic clock. */
   now(): number;
-  /** Sends a request of section 27.1. Answers are not signed: the channel has to authenticate the share's custodian. */
+  /**
+   * Sends a threshold ECDSA request (docs/protocol/issuer.md, section 27.1). Answers are not signed: the channel has to
+   * authenticate the share's custodian.
+   */
   ask(holder: ShareHolder, request: Uint8Array): Promise<Uint8Array>;
   /** Called for each excluded share with the reason. */
   leftOut?(holder: ShareHolder, error: unknown): void;
@@ -47,7 +53,8 @@ export interface EcdsaRounds {
 }
 
 /**
- * The subject of a signature's order. Custodians are shown a message only if the policy has them judge it.
+ * Encodes what custodians are asked to sign: the message if the policy requires them to inspect it, otherwise only its
+ * digest.
  * @throws SwarmkeepError `custody-kind`, `custody-digest`
  */
 export function ecdsaSubject(plan: KeyPlan, input: EcdsaInput): Uint8Array {
@@ -70,7 +77,8 @@ export function ecdsaSubject(plan: KeyPlan, input: EcdsaInput): Uint8Array {
 
 /**
  * Signs and verifies the signature. A custodian that does not answer or cheats costs another attempt, with a new nonce.
- * @throws SwarmkeepError as `ecdsaSubject`; `custody-too-few`, or the refusal that custodians agree on; the signal's reason
+ * @throws SwarmkeepError from `ecdsaSubject`; `custody-too-few`, or the refusal that custodians agree on; the signal's
+ *   abort reason
  */
 export async function signEcdsaWithShares(
   record: KeyRecord,

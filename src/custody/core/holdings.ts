@@ -1,6 +1,6 @@
 /**
- * Messages about the keys that a custodian holds for a customer, and about their labels (docs/protocol.md, section 21.17). A label is
- * encrypted by the customer, and has what a restored client needs to find a key again.
+ * Messages about the keys that a custodian holds for a customer, and about their labels (docs/protocol/custody.md,
+ * section 21.17). A label is encrypted by the customer, and has what a restored client needs to find a key again.
  */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
@@ -11,15 +11,21 @@ export interface Holding {
   readonly labelled: number;
 }
 
-/** Stores a label, or answers a request for one. Without `sealed`, it is that request, or the answer that there is none. */
+/**
+ * Carries a label to or from a custodian. A null `sealed` asks for the label or, in a response, means that there is
+ * none.
+ */
 export interface LabelMessage extends Holding {
   readonly sealed: Uint8Array | null;
 }
 
-/** Above the 10,000 keys that a custodian accepts from one customer, since handovers can add more. */
+/**
+ * Maximum number of keys in a response. It exceeds the 10,000 that a customer may create at a custodian, since keys
+ * handed over from other customers are added.
+ */
 export const MAXIMUM_HOLDINGS = 32_768;
 export const HOLDINGS_BYTES = 24 * MAXIMUM_HOLDINGS;
-/** A record of the largest size, with a name and the encryption. */
+/** Fits the largest record, the key's name and the encryption overhead. */
 const SEALED_BYTES = 33_000;
 export const LABEL_BYTES = SEALED_BYTES + 64;
 
@@ -31,7 +37,10 @@ export function encodeHoldings(holdings: readonly Holding[]): Uint8Array {
   return encodeCbor(holdings.map(({ keyId, labelled }) => [keyId, labelled]));
 }
 
-/** @throws Refusal `malformed` */
+/**
+ * Decodes a custodian's list of a customer's keys.
+ * @throws Refusal `malformed`
+ */
 export function decodeHoldings(encoded: Uint8Array): readonly Holding[] {
   return readHoldings(decodeCbor(encoded, "holdings", { maximumLength: HOLDINGS_BYTES, maximumDepth: 2 }), "holdings");
 }
@@ -40,7 +49,7 @@ export function encodeLabelMessage({ keyId, labelled, sealed }: LabelMessage): U
   return encodeCbor([keyId, labelled, sealed]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `LabelMessage`. @throws Refusal `malformed` */
 export function decodeLabelMessage(encoded: Uint8Array): LabelMessage {
   return readLabel(decodeCbor(encoded, "label", { maximumLength: LABEL_BYTES, maximumDepth: 1 }), "label");
 }

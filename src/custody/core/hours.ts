@@ -45,7 +45,7 @@ export function isPermittedHour(all: readonly PermittedHours[], seconds: number)
   );
 }
 
-/** In the form that `parseHours` reads. */
+/** Formats hours in the syntax that `parseHours` reads. */
 export function describeHours({ days, from, until }: PermittedHours): string {
   const time = (minute: number): string =>
     [Math.floor(minute / 60), minute % 60].map((part) => String(part).padStart(2, "0")).join(":");
@@ -54,6 +54,7 @@ export function describeHours({ days, from, until }: PermittedHours): string {
 }
 
 /**
+ * Parses the weekdays and the time range in which a key may be used.
  * @example
  * ```ts
  * parseHours("mon-fri 08:00-18:00"); // => { days: 31, from: 480, until: 1080 }

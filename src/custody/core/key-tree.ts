@@ -1,6 +1,7 @@
 /**
- * The Merkle tree over a customer's key records (docs/protocol.md, section 21.6). Its place for a key follows from the key's id, so that
- * a tree has one record for each key, and a proof for one key is enough to compute the root after that key has changed.
+ * Merkle tree over a customer's key records (docs/protocol/custody.md, section 21.6). The bits of a key's id determine
+ * its path, so each key has exactly one leaf, and the proof for a key suffices to compute the root after that key
+ * changes.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -16,11 +17,14 @@ export interface KeyEntry {
   readonly digest: Uint8Array;
 }
 
-/** What a tree has at the place of a key. */
+/** Proof that a key is present in the tree or absent from it. */
 export interface KeyProof {
-  /** Hashes beside the path, from the root down. */
+  /** Sibling hashes along the path, from the root down. */
   readonly siblings: readonly Uint8Array[];
-  /** The entry at the end of the path: that of the key, or of another one with the same first bits; null if there is none. */
+  /**
+   * The entry at the end of the path: that of the key, or of another one with the same first bits; null if there is
+   * none.
+   */
   readonly entry: KeyEntry | null;
 }
 
@@ -28,14 +32,14 @@ interface Leaf extends KeyEntry {
   hash?: Uint8Array;
 }
 
-/** Has two entries or more. */
+/** An inner node, with at least two entries below it. */
 interface Branch {
   readonly left: Node;
   readonly right: Node;
   hash?: Uint8Array;
 }
 
-/** A part of a tree that a proof does not show. */
+/** A subtree of which a proof reveals only the hash. */
 interface Hidden {
   readonly hash: Uint8Array;
 }
@@ -43,7 +47,7 @@ interface Hidden {
 type Node = Leaf | Branch | Hidden | undefined;
 
 export const KEY_ID_BITS = 128;
-/** Hash of a part without entries. */
+/** Hash of an empty subtree. */
 const EMPTY = new Uint8Array(32);
 
 export class KeyTree {
@@ -62,8 +66,8 @@ export class KeyTree {
   }
 
   /**
-   * The part of a tree that a proof shows.
-   * @throws Refusal `malformed` if the entry of the proof does not belong at the place of the key
+   * Builds the partial tree that a proof reveals.
+   * @throws Refusal `malformed` if the proof's entry does not lie on the key's path
    */
   static shown(keyId: Uint8Array, { siblings, entry }: KeyProof): KeyTree {
     const isAtPlace =
@@ -77,12 +81,12 @@ export class KeyTree {
     return new KeyTree(node);
   }
 
-  /** 32 bytes; zeros for no entries. */
+  /** The Merkle root, 32 bytes; zeros for an empty tree. */
   get root(): Uint8Array {
     return hashOf(this.#top);
   }
 
-  /** The same tree with another digest for a key. */
+  /** Returns a copy of the tree with the entry added or replaced. */
   with(entry: KeyEntry): KeyTree {
     return new KeyTree(insert(this.#top, 0, { ...entry }));
   }
@@ -109,13 +113,14 @@ export class KeyTree {
   }
 }
 
-/** An entry that replaces another one or is added, with its place in the tree after all changes before it. */
+/** An entry to add or replace, with its proof against the tree that results from all preceding changes. */
 export interface EntryChange extends KeyEntry {
   readonly proof: KeyProof;
 }
 
 /**
- * Roots of a tree before and after changes; undefined if the proofs do not follow one another, or there are none.
+ * Returns the Merkle roots before and after a series of changes. Returns undefined if there are no changes, or if a
+ * proof does not match the root after the previous change.
  * @throws Refusal `malformed` for a wrong proof
  */
 export function rootsOf(
@@ -143,13 +148,13 @@ function insert(node: Node, depth: number, leaf: Leaf): Node {
       ? { left, right: insert(right, depth + 1, leaf) }
       : { left: insert(left, depth + 1, leaf), right };
   }
-  if (!("keyId" in node)) throw malformed("proof", "does not reach the place of the key");
+  if (!("keyId" in node)) throw malformed("proof", "does not reach the key's position in the tree");
   if (equalBytes(node.keyId, leaf.keyId)) return leaf;
   const branch = isRight(node.keyId, depth) ? { left: undefined, right: node } : { left: node, right: undefined };
   return insert(branch, depth, leaf);
 }
 
-/** Computed when it is needed, and once: most nodes of a tree that is being built are replaced. */
+/** Hashes lazily and caches the result, because most nodes are replaced while a tree is being built. */
 function hashOf(node: Node): Uint8Array {
   if (node === undefined) return EMPTY;
   if (node.hash !== undefined) return node.hash;

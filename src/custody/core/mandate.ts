@@ -1,33 +1,39 @@
 /**
- * The mandate of a key: what its custodians may do without the customer (docs/protocol.md, section 21.8). It is part of the plan, so that
- * the customer alone decides it, and every custodian checks it.
+ * The mandate of a key: what its custodians may do without the customer (docs/protocol/custody.md, section 21.8). It is
+ * part of the plan, so that the customer alone decides it, and every custodian checks it.
  */
 import type { CborValue } from "../../base/encoding/cbor.js";
 import { type Reader, boolean, bytes, extendedTuple, list, text, tuple, uint } from "../../base/encoding/reader.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 
-/** Where a custodian is, and its pin. */
+/** A custodian's address and TLS pin. */
 export interface Target {
   /** SHA-256 of the SubjectPublicKeyInfo of its TLS key, which also signs its messages. */
   readonly pin: Uint8Array;
   /** `host:port`. */
   readonly endpoint: string;
-  /** Index of a gateway on the ledger, if the customer has named it: under a mandate, the custodian is replaced once that is revoked. */
+  /**
+   * The custodian's device index, if the customer named it as a gateway. Under a mandate, revoking that device gets the
+   * custodian replaced.
+   */
   readonly device?: number;
 }
 
 export interface Mandate {
-  /** Custodians without shares that take the place of others, in this order if they can be reached. */
+  /** Custodians without shares that replace failed ones. The first reachable one is used. */
   readonly standby: readonly Target[];
   /** Seconds without an answer after which a custodian is replaced. */
   readonly silence: number;
   /** Seconds after which all shares are replaced; 0 for never. */
   readonly refresh: number;
-  /** Whether the ledger lists the key: then only the customer has older shares erased, once a new version is listed. */
+  /**
+   * Whether the ledger's key directory lists the key. If so, older shares are erased only at the customer's request,
+   * after it has listed the new version.
+   */
   readonly isListed: boolean;
 }
 
-/** In seconds. A shorter silence would replace custodians that restart, and a longer one would replace none. */
+/** Bounds and default for `silence`, in seconds. Less than the minimum would replace custodians that merely restart. */
 export const SILENCE = { minimum: 3_600, maximum: 366 * 86_400, standard: 86_400 } as const;
 export const REFRESH = { minimum: 3_600, maximum: 10 * 366 * 86_400, standard: 30 * 86_400 } as const;
 
@@ -37,7 +43,7 @@ export const readEndpoint: Reader<string> = text("an endpoint of 3 to 255 printa
 
 export const readDevice: Reader<number> = uint(0xffff_ffff);
 
-/** The last item of a custodian in a plan, which is omitted if there is none. */
+/** Encodes the optional device index, which is the last field of a custodian in a plan. */
 export function deviceValue({ device }: Target): readonly number[] {
   return device === undefined ? [] : [device];
 }
@@ -60,7 +66,7 @@ export function mandateValue({ standby, silence, refresh, isListed }: Mandate): 
   return [standby.map((one) => [one.pin, one.endpoint, ...deviceValue(one)]), silence, refresh, isListed];
 }
 
-/** What is wrong with the times of a mandate; undefined if nothing is. */
+/** Returns why a mandate's intervals are invalid, or undefined if they are valid. */
 export function problemOfMandate({ silence, refresh }: Mandate): string | undefined {
   if (silence < SILENCE.minimum) return `custodians are replaced only after a silence of at least ${SILENCE.minimum} s`;
   if (refresh !== 0 && refresh < REFRESH.minimum) return `shares are replaced at most once in ${REFRESH.minimum} s`;

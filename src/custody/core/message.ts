@@ -1,7 +1,8 @@
 /**
- * Messages of custodians in the run of a plan (docs/protocol.md, section 21.2). Each is signed with the sender's TLS key and names
- * the plan, the step and the transcript of everything the sender has seen so far. If a relay changes a message, or shows different
- * ones to two custodians, the next step fails. Two different messages of one sender for one step prove that it is dishonest.
+ * Messages of custodians in the run of a plan (docs/protocol/custody.md, section 21.2). Each is signed with the
+ * sender's TLS key and names the plan, the step and the transcript of everything the sender has seen so far. If a relay
+ * changes a message, or shows different ones to two custodians, the next step fails. Two different messages of one
+ * sender for one step prove that it is dishonest.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
@@ -31,20 +32,20 @@ export interface MessageSigner {
 }
 
 export interface CustodianMessage {
-  /** 32 bytes. */
+  /** The plan's hash, 32 bytes. */
   readonly plan: Uint8Array;
   readonly step: number;
-  /** Of what the sender has seen before this step, 32 bytes. */
+  /** Hash of all messages that the sender saw before this step, 32 bytes. */
   readonly transcript: Uint8Array;
   readonly body: Uint8Array;
-  /** 33 bytes; its pin says whose it is. */
+  /** The sender's compressed P-256 key, 33 bytes. Its pin identifies the custodian. */
   readonly key: Uint8Array;
   readonly signature: Uint8Array;
 }
 
-/** Dealings of one custodian: at most 15 of 32 shares, each dealt anew by itself in 4,656 bytes. */
+/** Fits the largest body: a custodian reshares up to 15 of 32 shares, with a 4,656-byte dealing for each. */
 const MAXIMUM_BODY = 80_000;
-/** Messages of all custodians in one step, as a request has them. */
+/** Size limit for the combined messages of all custodians in one step. */
 export const MAXIMUM_INPUT_BYTES = 200_000;
 
 const readMessage = tuple<CustodianMessage>({
@@ -67,7 +68,7 @@ export function signMessage(content: Content, signer: MessageSigner): Uint8Array
   return encodeCbor([plan, step, transcript, body, signer.key, signer.sign(signedBytes(content))]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `CustodianMessage`. @throws Refusal `malformed` */
 export function decodeMessage(encoded: Uint8Array): CustodianMessage {
   return readMessage(decodeCbor(encoded, "message", { maximumLength: MAXIMUM_BODY + 300, maximumDepth: 1 }), "message");
 }
@@ -76,7 +77,10 @@ function isSigned(message: CustodianMessage, signatures: DeviceSignatures): bool
   return signatures.verifyP256(message.key, signedBytes(message), message.signature);
 }
 
-/** By key. Decompressing a key takes longer than verifying its signature, and each step has a message of every custodian. */
+/**
+ * Caches pins by public key. Decompressing a key takes longer than verifying a signature, and every step needs all
+ * pins.
+ */
 const pins = new BoundedMap<string, Uint8Array>(256);
 
 /** The pin of a P-256 key of 33 bytes; undefined if the bytes are not a valid key. */
@@ -101,10 +105,10 @@ export function nextTranscript(before: Uint8Array, bodies: readonly Uint8Array[]
 }
 
 /**
- * The bodies of one step, one of each custodian in the order of the plan.
+ * Verifies the custodians' messages of one step, and returns their bodies in the order of the plan.
  * @param transcript the reader's transcript before that step
- * @throws SwarmkeepError `custody-message` naming the custodian whose message is missing, belongs to another step, or has another signer;
- * `custody-transcript` naming one whose transcript differs from the reader's
+ * @throws SwarmkeepError `custody-message` naming the custodian whose message is missing, belongs to another step, or
+ *   has another signer; `custody-transcript` naming one whose transcript differs from the reader's
  */
 export function openMessages(
   plan: KeyPlan,
@@ -124,7 +128,8 @@ export function openMessages(
         cause,
       });
     const given = encoded[position];
-    if (given === undefined || encoded.length !== plan.custodians.length) throw refuse("is not one of one each");
+    if (given === undefined || encoded.length !== plan.custodians.length)
+      throw refuse("is missing, or the number of messages is wrong");
     let message: CustodianMessage;
     try {
       message = decodeMessage(given);
@@ -147,8 +152,8 @@ export function openMessages(
 }
 
 /**
- * Whether two messages prove that their sender cheats: both are signed with one key, for one step of one plan, and differ. An
- * honest custodian repeats its message unchanged.
+ * Whether two messages prove that their sender cheats: both are signed with one key, for one step of one plan, and
+ * differ. An honest custodian repeats its message unchanged.
  */
 export function provesEquivocation(one: Uint8Array, other: Uint8Array, signatures: DeviceSignatures): boolean {
   const [a, b] = [decodeMessage(one), decodeMessage(other)];

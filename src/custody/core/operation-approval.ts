@@ -1,7 +1,8 @@
 /**
- * Approval of single operations, where the policy of a key requires it (docs/protocol.md, section 21.10). A user requests it by trying the
- * operation. Others approve exactly this content for this user, and every custodian counts approvals by itself. Each of its shares can
- * take part once for them.
+ * Approval of individual operations, for keys whose policy requires it (docs/protocol/custody.md, section 21.10). A
+ * user requests approval simply by attempting the operation. Other users then approve that exact content for that user.
+ * Each custodian counts approvals independently, and lets each of its shares use them once. A seat here is the number
+ * of one share; a custodian may hold several.
  */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
@@ -10,19 +11,21 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { MAXIMUM_USERS } from "./policy.js";
 
-/** Requests and approvals count for a day. */
+/** Requests and approvals expire after a day. */
 export const APPROVAL_SECONDS = 86_400;
-/** Open requests of one user. One more replaces the oldest. */
+/** Maximum open requests per user. A further request evicts the oldest. */
 const REQUESTS_OF_EACH = 16;
 
-/** What is to be approved. */
+/** Identifies the operation to approve. */
 export interface ApprovalSubject {
-  /** Digest of the key's record: no operation is left to approve after a rotation. */
+  /** Digest of the key's record, so that a resharing invalidates pending requests for operations. */
   readonly record: Uint8Array;
   readonly action: "sign" | "decrypt" | "derive" | "delete";
   /** Pin of the client that asks. */
   readonly user: Uint8Array;
-  /** SHA-256 of the content, as in the custodian's log; that of the record for a deletion. */
+  /**
+   * SHA-256 of the operation's input, as in the custodian's audit log. For a deletion, the digest of the key's record.
+   */
   readonly digest: Uint8Array;
 }
 
@@ -30,7 +33,7 @@ export interface OperationRequest extends ApprovalSubject {
   /** Seconds since 1970. */
   readonly asked: number;
   readonly approvals: readonly { readonly user: Uint8Array; readonly time: number }[];
-  /** Shares that have taken part. */
+  /** Seats of the shares that have already used these approvals. */
   readonly spent: readonly number[];
 }
 
@@ -52,10 +55,10 @@ const readRequests = list(
   (MAXIMUM_USERS + 1) * REQUESTS_OF_EACH,
 );
 const LIMITS: CborLimits = { maximumLength: 1 << 20, maximumDepth: 4 };
-/** Bytes of the longest list of requests. */
+/** Size in bytes of the longest list of requests. */
 export const REQUESTS_ANSWER_BYTES = LIMITS.maximumLength;
 
-/** Also the form in which a custodian stores them. */
+/** Encodes requests, both for responses and for the custodian's storage. */
 export function encodeOperationRequests(requests: readonly OperationRequest[]): Uint8Array {
   const rows = requests.map(({ asked, approvals, spent, ...subject }): CborValue => [
     ...subjectValue(subject),
@@ -66,7 +69,10 @@ export function encodeOperationRequests(requests: readonly OperationRequest[]): 
   return encodeCbor(rows);
 }
 
-/** @throws Refusal `malformed`, as all decoders here */
+/**
+ * Decodes a list of operations that await approval.
+ * @throws Refusal `malformed`, as all decoders here
+ */
 export function decodeOperationRequests(encoded: Uint8Array): readonly OperationRequest[] {
   return readRequests(decodeCbor(encoded, "requests", LIMITS), "requests");
 }
@@ -102,7 +108,7 @@ export function isSameSubject(one: ApprovalSubject, other: ApprovalSubject): boo
   return one.action === other.action && isSame("record") && isSame("user") && isSame("digest");
 }
 
-/** Requests that still count, with one for `subject`. */
+/** Returns the unexpired requests, adding one for `subject` if there is none. */
 export function withRequest(
   known: readonly OperationRequest[],
   subject: ApprovalSubject,
@@ -118,8 +124,9 @@ export function withRequest(
 }
 
 /**
- * A deletion concerns all versions, so that its request counts for any: custodians and approvers need not know the same newest one.
- * @param record digest of the record that is in use
+ * Returns the unexpired requests for a key version. Deletion requests match any version, so custodians and approvers
+ * need not agree on which is newest.
+ * @param record digest of the record in use
  */
 export function openRequests(
   known: readonly OperationRequest[],
@@ -134,7 +141,7 @@ export function openRequests(
 }
 
 /**
- * Adds an approval. The custodian need not know the request: the user may have asked others.
+ * Adds an approval. Creates the request if it is unknown, since the user may have sent it only to other custodians.
  * @throws SwarmkeepError `approval-own`
  */
 export function withApproval(
@@ -152,26 +159,29 @@ export function withApproval(
   }
   return withRequest(known, subject, nowSeconds).map((one) => {
     if (!isSameSubject(one, subject)) return one;
-    // What was approved before counts for what was done before.
+    // If the operation has already run, its approvals are used up, so start counting afresh.
     const others = one.spent.length > 0 ? [] : one.approvals.filter(({ user }) => !equalBytes(user, approver));
     return { ...one, approvals: [...others, { user: approver, time: nowSeconds }], spent: [] };
   });
 }
 
-/** Number of approvals by users that the key still has. */
+/** Counts a request's approvals, ignoring those of users that have since been removed from the key. */
 export function approvalsOf(request: OperationRequest | undefined, users: readonly Uint8Array[]): number {
   const approvals = request?.approvals ?? [];
   return approvals.filter(({ user }) => users.some((one) => equalBytes(one, user))).length;
 }
 
-/** @param missing approvals */
+/**
+ * Returns the error for an operation or deletion that lacks approvals.
+ * @param missing the number of approvals still needed
+ */
 export function awaitingApprovals(action: string, missing: number): SwarmkeepError {
   const [what, of] = action === "delete" ? ["the deletion", "approvers"] : ["the operation", "users"];
   return new SwarmkeepError(`${what} awaits ${missing} ${missing === 1 ? "approval" : "approvals"} of other ${of}`, {
     kind: "refused",
     code: "custody-unapproved",
     advice:
-      "Have them run `swarmkeep keys approve` with the key's name (a deletion also with --recovery FILE), then try the same again within a day.",
+      "Have them run `swarmkeep keys approve` with the key's name (a deletion also with --recovery FILE), then repeat the same request within a day.",
     details: { missing },
   });
 }

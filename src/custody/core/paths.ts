@@ -1,6 +1,6 @@
-/** Paths of custody's routes (docs/protocol.md, section 9). */
+/** Paths of custody's routes (docs/protocol/http.md, section 9). */
 export const CUSTODY_PATH = {
-  /** Keys in shares (`requests.ts`). */
+  /** Key generation, operations and management (`requests.ts`). */
   run: "/v1/custody/run",
   finish: "/v1/custody/finish",
   commit: "/v1/custody/commit",
@@ -26,11 +26,11 @@ export const CUSTODY_PATH = {
   label: "/v1/custody/label",
   /** Copies of directories (`directory-copy.ts`). */
   copy: "/v1/custody/copy",
-  /** Requests in the name of others (`order.ts`). */
+  /** Requests made on behalf of an Ethereum account, or through a coordinating custodian (`delegated-request.ts`). */
   granted: "/v1/custody/granted",
   coordinate: "/v1/custody/coordinate",
   ordered: "/v1/custody/ordered",
-  /** Answered by members in office (`directory.ts`, `audit-anchor.ts`). */
+  /** Served by current committee members, not by custodians (`directory.ts`, `audit-anchor.ts`). */
   directory: "/v1/custody/directory",
   anchor: "/v1/custody/anchor",
 } as const;

@@ -1,6 +1,8 @@
 /**
- * A plan: which custodians are to hold how many shares of a key, and under which policy. The key's customer proposes it, every
- * custodian checks it, and everything that custodians sign while they carry it out names its hash (docs/protocol.md, section 21.1).
+ * A plan: which custodians are to hold how many shares of a key, and under which policy. The key's customer proposes
+ * it, every custodian checks it, and everything that custodians sign while they carry it out names its hash
+ * (docs/protocol/custody.md, section 21.1). A key version is complete once every one of its custodians has signed a
+ * receipt for its shares.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -26,8 +28,8 @@ import {
 import { DELETION_DELAY, type KeyPolicy, OPERATION, approvalProblem, policyValue, readPolicy } from "./policy.js";
 
 /**
- * `ed25519` and `bls` keys sign, `x25519` keys decrypt, `prf` keys derive other keys. `p256` and `secp256k1` keys sign by threshold
- * ECDSA, which is experimental. A key never has two uses.
+ * `ed25519` and `bls` keys sign, `x25519` keys decrypt, `prf` keys derive other keys. `p256` and `secp256k1` keys sign
+ * by threshold ECDSA, which is experimental. A key never has two uses.
  */
 export type KeyKind = "ed25519" | "x25519" | "prf" | "bls" | "p256" | "secp256k1";
 
@@ -41,26 +43,32 @@ export interface KeyPlan {
   readonly keyId: Uint8Array;
   /** Counts from 1. */
   readonly version: number;
-  /** 16 bytes: the same plan tried again is another run. Also orders versions with the same number (`supersedes`). */
+  /**
+   * 16 bytes that distinguish repeated attempts at the same plan. Also breaks ties between equal versions
+   * (`supersedes`).
+   */
   readonly nonce: Uint8Array;
   /** Digest of the record whose shares are replaced; null for a new key. */
   readonly previous: Uint8Array | null;
   /** Pin of the TLS key of the customer's client, which carries out changes and deletions once they are approved. */
   readonly customer: Uint8Array;
-  /** Shares that determine the key. An operation takes as many, except with ECDSA (`signersOf`). */
+  /** Number of shares that determine the key. An operation needs this many, except with ECDSA (see `signersOf`). */
   readonly threshold: number;
   readonly custodians: readonly Custodian[];
   readonly policy: KeyPolicy;
   /** Undefined if custodians may change nothing without the customer. */
   readonly mandate?: Mandate;
   /**
-   * For a key that existed before: its public key as a point of edwards25519, 32 bytes, or of an ECDSA key's curve, 65 bytes.
-   * Copies of such a key may exist outside custody.
+   * For a key that existed before: its public key as a point of edwards25519, 32 bytes, or of an ECDSA key's curve, 65
+   * bytes. Copies of such a key may exist outside custody.
    */
   readonly imported?: Uint8Array;
 }
 
-/** Numbers of kinds in plans and on the ledger. Plans of Ed25519 keys omit it unless another item follows. 5 marks anchors of logs. */
+/**
+ * Codes of key kinds in plans and on the ledger. Ed25519 plans omit the code unless another field follows. 5 is
+ * reserved for audit log anchors.
+ */
 export const KIND_NUMBER = { ed25519: 1, x25519: 2, prf: 3, bls: 4, p256: 6, secp256k1: 7 } as const satisfies Record<
   KeyKind,
   number
@@ -123,7 +131,7 @@ export function encodePlan(plan: KeyPlan): Uint8Array {
   return encodeCbor(kind === "ed25519" ? fields : [...fields, KIND_NUMBER[kind]]);
 }
 
-/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
+/** Decodes a CBOR-encoded `KeyPlan`. @throws Refusal `malformed`; SwarmkeepError from `checkPlan` */
 export function decodePlan(encoded: Uint8Array): KeyPlan {
   const { kind, mandate, ...fields } = readPlan(decodeCbor(encoded, "plan"), "plan");
   const plan: KeyPlan = {
@@ -139,7 +147,10 @@ export function decodePlan(encoded: Uint8Array): KeyPlan {
   return plan;
 }
 
-/** @param number one of `KIND_NUMBER` */
+/**
+ * Returns the kind of key with this code.
+ * @param number one of `KIND_NUMBER`
+ */
 export function kindOfNumber(number: number): KeyKind {
   return (Object.keys(KIND_NUMBER) as KeyKind[]).find((kind) => KIND_NUMBER[kind] === number) as KeyKind;
 }
@@ -149,10 +160,13 @@ export function planId(plan: KeyPlan): Uint8Array {
   return sha256(concatBytes(utf8ToBytes(TAG.custodyPlan), encodePlan(plan)));
 }
 
-/** Set in the first byte of a nonce by the customer, and by nobody else. */
+/** Flag in a nonce's first byte that marks a plan as proposed by the customer. Custodians must not set it. */
 const OF_CUSTOMER = 0x80;
 
-/** A nonce with which the customer's plan follows all earlier plans of the same version. @param milliseconds since 1970 */
+/**
+ * Returns a timestamped nonce, so that the customer's plan supersedes all earlier plans with the same version number.
+ * @param milliseconds the time since 1970
+ */
 export function customerNonce(milliseconds: number, random: Randomness): Uint8Array {
   return concatBytes(Uint8Array.of(OF_CUSTOMER), toBytes(milliseconds, 6), random(9));
 }
@@ -167,25 +181,26 @@ export function hasCustomerNonce({ nonce }: KeyPlan): boolean {
 }
 
 /**
- * Whether a version replaces another one once it is complete: it has a higher number, or the same number and is the customer's later one.
- * All custodians agree on this order, so that the last complete version is erased by none, whatever each of them receives.
+ * Whether `plan` replaces `other` once it is complete: it has a higher version, or the same version and a later
+ * customer nonce. All custodians apply this order, so none erases the last complete version, whichever messages it
+ * receives.
  */
 export function supersedes(plan: KeyPlan, other: KeyPlan): boolean {
   if (plan.version !== other.version) return plan.version > other.version;
   return hasCustomerNonce(plan) && bytesToNumberBE(plan.nonce) > bytesToNumberBE(other.nonce);
 }
 
-/** Whether the plan makes custodians the holders of a key that its customer has: only the customer deals. */
+/** Whether the plan imports an existing key, in which case the customer is the only dealer. */
 export function isImport({ version, imported }: KeyPlan): boolean {
   return version === 1 && imported !== undefined;
 }
 
-/** Whether two plans are for keys of the same origin. */
+/** Whether both plans are for generated keys, or both for the same imported key. */
 function isSameOrigin({ imported: one }: KeyPlan, { imported: other }: KeyPlan): boolean {
   return one === undefined || other === undefined ? one === other : equalBytes(one, other);
 }
 
-/** All shares of the plan. */
+/** Returns the total number of shares. */
 export function shareCount({ custodians }: Pick<KeyPlan, "custodians">): number {
   return custodians.reduce((sum, { shares }) => sum + shares, 0);
 }
@@ -194,12 +209,15 @@ export function isEcdsa(kind: KeyKind): kind is CurveName {
   return kind === "p256" || kind === "secp256k1";
 }
 
-/** Shares that an operation takes. ECDSA multiplies two sharings, which doubles their degree. */
+/** Returns the number of shares that an operation needs. ECDSA multiplies two sharings, which doubles the degree. */
 export function signersOf({ kind, threshold }: Pick<KeyPlan, "kind" | "threshold">): number {
   return isEcdsa(kind) ? 2 * threshold - 1 : threshold;
 }
 
-/** More than half of the shares; for ECDSA the highest threshold at which one of four or more shares can be away. */
+/**
+ * Returns a majority of the shares. For ECDSA, returns the highest threshold that tolerates one unavailable share,
+ * given four or more.
+ */
 export function defaultThreshold(kind: KeyKind | undefined, shares: number): number {
   const half = Math.floor(shares / 2);
   return kind !== undefined && isEcdsa(kind) ? Math.max(2, half) : half + 1;
@@ -215,13 +233,13 @@ export function expectSigners(plan: Pick<KeyPlan, "kind" | "threshold">, shares:
     {
       kind: "usage",
       code: "custody-shares",
-      advice: `ECDSA signs with 2 * threshold - 1 shares: use ${signers} custodians or more, or a lower threshold. With 2 of 4, one custodian can be away.`,
+      advice: `ECDSA signs with 2 * threshold - 1 shares: use ${signers} custodians or more, or a lower threshold. With 2 of 4, one custodian can be offline.`,
       details: { threshold, shares, signers },
     },
   );
 }
 
-/** Seats of each custodian's shares, counted from 1 in the order of the plan. */
+/** Returns each custodian's share numbers ("seats"), counted from 1 in the order of the plan. */
 export function seatsOf({ custodians }: Pick<KeyPlan, "custodians">): readonly (readonly number[])[] {
   let next = 1;
   return custodians.map(({ shares }) => Array.from({ length: shares }, () => next++));
@@ -234,7 +252,8 @@ export function positionOf({ custodians }: Pick<KeyPlan, "custodians">, pin: Uin
 }
 
 /**
- * No custodian can use the key alone, or make it unusable by being away: it holds at most min(t - 1, n - t) shares.
+ * Validates a plan with n shares and threshold t. A custodian may hold at most min(t - 1, n - t) shares, so that it can
+ * neither use the key alone nor block it by being offline.
  * @throws SwarmkeepError `custody-shares`, `custody-plan`, `custody-delay`
  */
 export function checkPlan(plan: KeyPlan): void {
@@ -252,7 +271,7 @@ export function checkPlan(plan: KeyPlan): void {
       kind: "usage",
       code: "custody-shares",
       advice:
-        "Give each custodian at least one share, and at most the smaller of threshold - 1 and shares - threshold: 3 custodians allow a threshold of 2, 5 one of 2 to 4.",
+        "Give each custodian at least one share, and at most the smaller of threshold - 1 and shares - threshold: 3 custodians allow a threshold of 2, and 5 allow a threshold of 2 to 4.",
       details: { threshold, shares: n },
     });
   }
@@ -277,7 +296,7 @@ export function checkPlan(plan: KeyPlan): void {
     throw new SwarmkeepError(`the plan of a key is wrong: ${problem}`, {
       kind: "usage",
       code: "custody-plan",
-      advice: "Name each custodian once, and build the plan as docs/protocol.md, section 21, describes it.",
+      advice: "Name each custodian once, and build the plan as docs/protocol/custody.md, section 21, describes it.",
     });
   }
   if (policy.deletionDelay >= DELETION_DELAY.minimum) return;
@@ -300,7 +319,10 @@ export function expectKind({ kind }: KeyPlan, needed: KeyKind): void {
   });
 }
 
-/** @throws SwarmkeepError `custody-kind` unless the key makes ECDSA signatures */
+/**
+ * Returns the curve of an ECDSA key.
+ * @throws SwarmkeepError `custody-kind` unless the key makes ECDSA signatures
+ */
 export function curveOf(plan: KeyPlan): CurveName {
   if (!isEcdsa(plan.kind)) expectKind(plan, "p256");
   return plan.kind as CurveName;
@@ -312,9 +334,10 @@ function sharesIn(plan: KeyPlan, pin: Uint8Array): number {
 }
 
 /**
- * The rules for every resharing: a thief of the customer's client cannot lower the threshold. Custodians
- * that stay have to hold enough of the old shares: they deal them, and their signatures prove that the change is legitimate.
- * @param digest of the record of `before`
+ * Checks the rules for every resharing. The threshold may never fall, even at the customer's request, since its client
+ * may be stolen. The remaining custodians must hold a threshold of the old shares: they reshare them, and their
+ * signatures authorise the change.
+ * @param digest digest of the record that contains `before`
  * @throws SwarmkeepError `custody-change`
  */
 export function checkSuccessor(next: KeyPlan, before: KeyPlan, digest: Uint8Array): void {
@@ -336,19 +359,20 @@ export function checkSuccessor(next: KeyPlan, before: KeyPlan, digest: Uint8Arra
   throw new SwarmkeepError(`the shares of the key cannot be replaced like this: ${problem}`, {
     kind: "refused",
     code: "custody-change",
-    advice: "Keep most custodians, and replace others one after the other; create another key for anything else.",
+    advice: "Keep most custodians, and replace the others one at a time. For any other change, create a new key.",
   });
 }
 
-/** All of a plan that a refresh keeps, encoded. */
+/** Encodes a plan's "terms": everything that a share refresh leaves unchanged. */
 export function termsOf(plan: KeyPlan): Uint8Array {
   const custodians = plan.custodians.toSorted((a, b) => (bytesToNumberBE(a.pin) < bytesToNumberBE(b.pin) ? -1 : 1));
   return encodePlan({ ...plan, version: 1, nonce: new Uint8Array(16), previous: null, custodians });
 }
 
 /**
- * Whether a resharing is more than a refresh, and so needs approvals and the delay (`approval.ts`). Otherwise a thief of the customer's
- * client could move the key to its own machines, use it beyond its policy, or leave it with too few custodians.
+ * Whether a resharing is more than a refresh, and so needs approvals and the delay (`approval.ts`). Otherwise a thief
+ * of the customer's client could move the key to its own machines, use it beyond its policy, or leave it with too few
+ * custodians.
  */
 export function needsApproval(next: KeyPlan, before: KeyPlan): boolean {
   return !equalBytes(termsOf(next), termsOf(before));

@@ -1,6 +1,6 @@
 /**
- * The policy of a custody key: who may use it, for what, how often and until when. It is part of the key's record, and each custodian
- * checks it by itself before it commits to a signature.
+ * The policy of a custody key: who may use it, for what, how often and until when. It is part of the key's record, and
+ * each custodian checks it by itself before it commits to a signature.
  */
 import type { CborValue } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, extendedTuple, list, oneOf, tuple, uint } from "../../base/encoding/reader.js";
@@ -25,7 +25,7 @@ export interface KeyPolicy {
   /** Clients, devices and accounts that may use the key (`users.ts`). */
   readonly users: readonly Uint8Array[];
   readonly operations: readonly Operation[];
-  /** Signatures a day (UTC) in which one share takes part; 0 for no limit. */
+  /** Maximum number of operations per share and UTC day; 0 for no limit. */
   readonly dailyLimit: number;
   /** Seconds since 1970 after which the key signs nothing; 0 for never. */
   readonly expires: number;
@@ -33,13 +33,16 @@ export interface KeyPolicy {
   readonly deletionDelay: number;
   /** When the key may be used; at any time if there are none. */
   readonly hours?: readonly PermittedHours[];
-  /** Other users that have to approve each operation (`operation-approval.ts`). */
+  /** Number of other users that must approve each operation (`operation-approval.ts`). */
   readonly approvals?: number;
-  /** Approvers that a deletion takes besides the customer; one at least. */
+  /** Number of approvals that a deletion needs besides the customer's; at least one. */
   readonly deletionApprovals?: number;
-  /** Approvers that a change takes besides the first; one at least. */
+  /** Number of approvals that a change needs besides the requester's; at least one. */
   readonly changeApprovals?: number;
-  /** Those that decide on deletions and changes with the customer (`approval.ts`). Being one gives no right to use the key. */
+  /**
+   * Parties that approve deletions and changes together with the customer (`approval.ts`). This gives no right to use
+   * the key.
+   */
   readonly approvers?: readonly Uint8Array[];
 }
 
@@ -48,7 +51,10 @@ const LATEST = 253_402_300_799;
 /** A request to delete a key can be cancelled for an hour at least, and a year at most. */
 export const DELETION_DELAY = { minimum: 3_600, maximum: 366 * 86_400, standard: 7 * 86_400 } as const;
 
-/** The item that policies with one of these rules have. Others omit it, and so keep the digests of earlier versions. */
+/**
+ * Optional last field of an encoded policy. Policies without these rules omit it, so that their digests match older
+ * software's.
+ */
 type Rules = Required<Pick<KeyPolicy, "hours" | "approvals" | "deletionApprovals">> &
   Pick<KeyPolicy, "changeApprovals" | "approvers">;
 const RULES = { hours: readHours, approvals: uint(MAXIMUM_USERS), deletionApprovals: uint(MAXIMUM_USERS) };
@@ -98,12 +104,12 @@ export function policyValue(policy: KeyPolicy): CborValue {
   return [...parts, [hoursValue(hours), approvals, deletionApprovals, ...last]];
 }
 
-/** Users who can approve what one of them asks for. */
+/** Counts the users that could approve another user's request. */
 function otherUsers(users: readonly Uint8Array[]): number {
   return new Set(users.map((pin) => pin.join())).size - 1;
 }
 
-/** Why the approvals of a policy are impossible; undefined if they are not. @param kind of the key */
+/** Returns why a policy's approval rules cannot be met, or undefined if they can. @param kind the key's kind */
 export function approvalProblem(policy: KeyPolicy, kind: string): string | undefined {
   const { users, operations, approvals = 0, deletionApprovals = 0, changeApprovals = 0 } = policy;
   const { approvers } = policy;
@@ -115,7 +121,7 @@ export function approvalProblem(policy: KeyPolicy, kind: string): string | undef
     return `it names more than ${MAXIMUM_USERS} users and approvers`;
   }
   if (approvals === 0) return undefined;
-  // The content of both differs each time, so that nothing could be approved beforehand.
+  // Blinded PRF inputs and SSH logins differ on every attempt, so neither can be approved in advance.
   if (kind === "prf") return "custodians do not see what a prf key derives, so that nobody can approve it";
   const isLogin = operations.every((operation) => operation === OPERATION.sshLogin);
   return isLogin ? "an SSH login does not wait for approvals" : undefined;
@@ -127,17 +133,23 @@ export interface RequestedOperation {
   readonly nowSeconds: number;
 }
 
-/** @throws SwarmkeepError `custody-user` */
+/**
+ * Checks that the policy names `user` as a user of the key.
+ * @throws SwarmkeepError `custody-user`
+ */
 export function expectUser({ users }: KeyPolicy, user: Uint8Array): void {
   if (users.some((one) => equalBytes(one, user))) return;
   throw new SwarmkeepError("this client may not use the key", {
     kind: "refused",
     code: "custody-user",
-    advice: "Use a client that the key's policy names: `swarmkeep keys identify` prints the user of this one.",
+    advice: "Use a client that the key's policy names: `swarmkeep keys identify` prints this client's user identity.",
   });
 }
 
-/** @throws SwarmkeepError `custody-user`, `custody-operation`, `custody-expired`, `custody-hours` */
+/**
+ * Checks that the policy permits this user to use the key on this message at this time.
+ * @throws SwarmkeepError `custody-user`, `custody-operation`, `custody-expired`, `custody-hours`
+ */
 export function expectAllowed(policy: KeyPolicy, { user, message, nowSeconds }: RequestedOperation): void {
   expectUser(policy, user);
   if (policy.expires !== 0 && nowSeconds > policy.expires) {
@@ -170,7 +182,11 @@ export function expectAllowed(policy: KeyPolicy, { user, message, nowSeconds }: 
   });
 }
 
-/** @param used signatures of the day in which the share took part. @throws SwarmkeepError `custody-quota` */
+/**
+ * Checks that a share has not reached the policy's daily limit.
+ * @param used signatures of the day in which the share took part.
+ * @throws SwarmkeepError `custody-quota`
+ */
 export function expectWithinQuota({ dailyLimit }: KeyPolicy, used: number): void {
   if (dailyLimit === 0 || used < dailyLimit) return;
   throw new SwarmkeepError(`the daily limit of ${dailyLimit} operations is reached`, {

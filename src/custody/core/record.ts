@@ -1,6 +1,7 @@
 /**
- * The record of a custody key: its plan and the resulting public keys. It is public, and enough to use the key as a client
- * that the policy names (docs/protocol.md, section 21.3).
+ * The record of a custody key: its plan and the resulting public keys. It is public, and enough to use the key as a
+ * client that the policy names (docs/protocol/custody.md, section 21.3). A seat here is the number of one share; a
+ * custodian may hold several.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -18,12 +19,15 @@ import { type KeyPlan, curveOf, decodePlan, encodePlan, isEcdsa, shareCount } fr
 
 export interface KeyRecord {
   readonly plan: KeyPlan;
-  /** Both public keys, and those of all shares in seat order. A key of one kind never uses the other. */
+  /**
+   * The BLS and Ed25519 public keys, and each share's verification key in seat order. A key uses only the curve of its
+   * kind.
+   */
   readonly keys: RecordKeys;
 }
 
 export interface RecordKeys extends GroupKeys {
-  /** Only of ECDSA keys, which use no other: `threshold` commitments of 65 bytes (SEC 1). The first is the public key. */
+  /** For ECDSA keys only: `threshold` polynomial commitments of 65 bytes each (SEC 1). The first is the public key. */
   readonly ecdsa?: Uint8Array;
 }
 
@@ -45,7 +49,7 @@ export function encodeRecord({ plan, keys }: KeyRecord): Uint8Array {
   return encodeCbor([encodePlan(plan), keys.bls, keys.ed25519, verificationKeys, ...(keys.ecdsa ? [keys.ecdsa] : [])]);
 }
 
-/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
+/** Decodes a CBOR-encoded `KeyRecord`. @throws Refusal `malformed`; SwarmkeepError from `checkPlan` */
 export function decodeRecord(encoded: Uint8Array): KeyRecord {
   const limits = { maximumLength: 32_768, maximumDepth: 2 };
   const fields = readRecord(decodeCbor(encoded, "record", limits), "record");
@@ -82,15 +86,15 @@ export function ecdsaPublicKey({ plan, keys }: KeyRecord): Uint8Array {
   return Uint8Array.from((keys.ecdsa as Uint8Array).subarray(0, ECDSA_POINT_LENGTH));
 }
 
-/** As `ecdsaPublicKey`, 33 bytes (SEC 1, compressed). */
+/** Returns an ECDSA key's compressed public key, 33 bytes (SEC 1). */
 export function compressedEcdsaKey(record: KeyRecord): Uint8Array {
   const key = ecdsaPublicKey(record);
   return Uint8Array.of(2 + ((key[64] as number) & 1), ...key.subarray(1, 33));
 }
 
 /**
- * Identifies one version of one key, 32 bytes. Custodians store and use shares by this digest, so that shares of two versions are
- * never combined.
+ * Identifies one version of one key, 32 bytes. Custodians store and use shares by this digest, so that shares of two
+ * versions are never combined.
  */
 export function recordDigest(record: KeyRecord): Uint8Array {
   return sha256(concatBytes(utf8ToBytes(TAG.custodyRecord), encodeRecord(record)));

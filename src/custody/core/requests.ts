@@ -1,4 +1,8 @@
-/** Bodies of a custodian's interface (docs/protocol.md, section 21.5): CBOR, read strictly, each with a limit. */
+/**
+ * Request and response bodies of the custodian API (docs/protocol/custody.md, section 21.5). All are strictly parsed,
+ * size-limited CBOR. An operation has two rounds: a custodian first accepts it and returns a session id, and then uses
+ * its share.
+ */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, boolean, bytes, extendedTuple, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
 import type { NonceCommitment } from "../../base/crypto/frost.js";
@@ -9,23 +13,23 @@ import type { RequestedChange } from "./approval.js";
 import { MAXIMUM_INPUT_BYTES, STEP } from "./message.js";
 import { MAXIMUM_USERS } from "./policy.js";
 
-/** Bytes of the largest request of a run. */
+/** Size in bytes of the largest request of a run. */
 export const RUN_BODY_BYTES = MAXIMUM_INPUT_BYTES + 32_768;
-/** Bytes that are signed in one go: SSH clients ask for a few hundred. */
+/** Maximum length of a message to sign. SSH clients need only a few hundred bytes. */
 export const MAXIMUM_MESSAGE_BYTES = 65_536;
 export const COMMIT_BODY_BYTES = MAXIMUM_MESSAGE_BYTES + 1_024;
 
 const limits = (maximumLength: number): CborLimits => ({ maximumLength, maximumDepth: 3 });
 const SMALL = limits(16_384);
 
-/** One step of a run. */
+/** Requests one step of a key generation or resharing (`run.ts`). */
 export interface RunRequest {
   readonly plan: Uint8Array;
   readonly step: number;
   readonly messages: readonly Uint8Array[];
   /**
-   * For a new custodian of an existing key, the record whose shares are replaced; for an imported key, in the step `judge`, the
-   * customer's dealing.
+   * Extra input in two cases. A custodian that is new to an existing key gets the record whose shares are replaced. In
+   * the step `judge` of an import, every custodian gets the customer's dealing.
    */
   readonly attached?: Uint8Array;
 }
@@ -43,12 +47,12 @@ export function encodeRunRequest({ plan, step, messages, attached }: RunRequest)
   return encodeCbor(attached === undefined ? fields : [...fields, attached]);
 }
 
-/** @throws Refusal `malformed`, as every decoder here. */
+/** Decodes a CBOR-encoded `RunRequest`. @throws Refusal `malformed`, as every decoder here. */
 export function decodeRunRequest(encoded: Uint8Array): RunRequest {
   return readRun(decodeCbor(encoded, "run", limits(RUN_BODY_BYTES)), "run");
 }
 
-/** Every custodian's receipt for a record. */
+/** Proves that every custodian has stored a record's shares, so that older shares can be erased. */
 export interface FinishRequest {
   readonly record: Uint8Array;
   readonly receipts: readonly Uint8Array[];
@@ -67,7 +71,7 @@ export function decodeFinishRequest(encoded: Uint8Array): FinishRequest {
 /** Round one of a signature, by Ed25519 or BLS: one share is to sign one message. */
 export interface CommitRequest {
   readonly keyId: Uint8Array;
-  /** Digest of the record: the version of the key. */
+  /** Digest of the key's record, which selects the version whose shares are used. */
   readonly record: Uint8Array;
   readonly seat: number;
   readonly message: Uint8Array;
@@ -102,7 +106,7 @@ export function decodePartialAnswer(encoded: Uint8Array): Uint8Array {
 }
 
 export interface CommitAnswer {
-  /** 16 bytes. */
+  /** The session id to send back in round two, 16 bytes. */
   readonly session: Uint8Array;
   readonly hiding: Uint8Array;
   readonly binding: Uint8Array;
@@ -154,7 +158,7 @@ export function decodeSignAnswer(encoded: Uint8Array): Uint8Array {
 /** Round one of a decryption: one share is to be multiplied with another party's X25519 key. */
 export interface BeginRequest {
   readonly keyId: Uint8Array;
-  /** Digest of the record: the version of the key. */
+  /** Digest of the key's record, which selects the version whose shares are used. */
   readonly record: Uint8Array;
   readonly seat: number;
   readonly publicKey: Uint8Array;
@@ -177,7 +181,7 @@ export function decodeBeginRequest(encoded: Uint8Array): BeginRequest {
 
 const readSession = bytes(16);
 
-/** The answer of round one, and the request of round two. */
+/** Encodes a session id, which round one returns and round two sends back. */
 export function encodeSession(session: Uint8Array): Uint8Array {
   return encodeCbor(session);
 }
@@ -199,7 +203,7 @@ export function decodeMultiplyAnswer(encoded: Uint8Array): PartialSecret {
 /** Round one of the pseudo-random function: one share is to evaluate a blinded input. */
 export interface BlindedRequest {
   readonly keyId: Uint8Array;
-  /** Digest of the record: the version of the key. */
+  /** Digest of the key's record, which selects the version whose shares are used. */
   readonly record: Uint8Array;
   readonly seat: number;
   readonly element: Uint8Array;
@@ -254,7 +258,10 @@ const readChange = tuple<RequestedChange>({
   due: uint(),
 });
 
-/** Also part of a custodian's stored keys. Earlier versions stored a single change. */
+/**
+ * Reads requested changes from a status response or a stored key. Older software stored a single change instead of a
+ * list.
+ */
 export const readChanges: Reader<readonly RequestedChange[]> = (value, field) => {
   const isSingle = Array.isArray(value) && value[0] instanceof Uint8Array;
   return isSingle ? [readChange(value, field)] : list(readChange, 0, MAXIMUM_USERS + 1)(value, field);
@@ -266,7 +273,7 @@ export function changesValue(changes: readonly RequestedChange[]): CborValue {
 
 const readStatus = tuple<CustodyStatus>({ records: list(bytes(32), 0, 16), deletion: uint(), changes: readChanges });
 const STATUS_LIMITS: CborLimits = { maximumLength: 1 << 20, maximumDepth: 4 };
-/** Bytes of the largest status: every user has requested a change of its own. */
+/** Size in bytes of the largest status: every user has requested a change of its own. */
 export const STATUS_ANSWER_BYTES = STATUS_LIMITS.maximumLength;
 
 export function encodeCustodyStatus({ records, deletion, changes }: CustodyStatus): Uint8Array {

@@ -1,9 +1,10 @@
 /**
  * The proof of RFC 9497, section 2.2, for one element of ristretto255: D = k * C for the k of the key B = k * G.
  *
- * Multiplications are those of `edwards()`, which are native where libsodium is installed; encodings and the hash to a scalar are those of
- * @noble/curves. An element stands for four points of edwards25519 that differ by a point of order 4 or less. Four times any of them is
- * one point of the prime-order subgroup, so that this point is multiplied, by a quarter of the scalar.
+ * Multiplications are those of `edwards()`, which are native where libsodium is installed; encodings and the hash to a
+ * scalar are those of @noble/curves. An element stands for four points of edwards25519 that differ by a point of order
+ * 4 or less. Four times any of them is one point of the prime-order subgroup, so that this point is multiplied, by a
+ * quarter of the scalar.
  */
 import { ed25519, ristretto255, ristretto255_hasher } from "@noble/curves/ed25519.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -30,7 +31,10 @@ export interface Element {
   readonly fourfold: Uint8Array;
 }
 
-/** Entries of each cache below. An operation converts its input, its parts and the keys of their shares more than once. */
+/**
+ * Capacity of the two caches below, which store conversions between ristretto255 encodings and edwards25519 points. One
+ * evaluation converts the same blinded input, partial results and public keys several times.
+ */
 const MAXIMUM_KNOWN = 256;
 const decodedElements = new BoundedMap<string, Uint8Array>(MAXIMUM_KNOWN);
 const encodedKeys = new BoundedMap<string, Uint8Array>(MAXIMUM_KNOWN);
@@ -43,7 +47,10 @@ function cached(
   return known.remember(bytesToHex(bytes), () => convert(bytes));
 }
 
-/** @throws CryptoError `point` unless the bytes are the canonical encoding of an element other than the identity */
+/**
+ * Decodes a ristretto255 element.
+ * @throws CryptoError `point` unless the bytes are the canonical encoding of an element other than the identity
+ */
 export function decodeElement(encoded: Uint8Array): Element {
   return { encoded, fourfold: cached(decodedElements, encoded, fourfoldOf) };
 }
@@ -53,12 +60,12 @@ function fourfoldOf(encoded: Uint8Array): Uint8Array {
   try {
     element = Point.fromBytes(encoded);
   } catch {
-    // Reported below.
+    // An invalid encoding leaves `element` undefined, which is reported below.
   }
   if (element === undefined || element.is0()) {
     throw new CryptoError("point", "the blinded input is not an element of ristretto255");
   }
-  // The library has no public conversion.
+  // Read a private field, because the library has no public conversion to an Edwards point.
   const { ep: point } = element as unknown as { readonly ep: InstanceType<typeof ed25519.Point> };
   return point.double().double().toBytes();
 }
@@ -95,7 +102,10 @@ export function multiplyAndProve(
   return { element, proof: concatBytes(Fn.toBytes(challenge), Fn.toBytes(response)) };
 }
 
-/** Whether `product` is `given` times the secret of `key`. @param key a point of the prime-order subgroup of edwards25519 */
+/**
+ * Whether `product` is `given` times the secret of `key`.
+ * @param key a point of the prime-order subgroup of edwards25519
+ */
 export function isProven(key: Uint8Array, given: Element, product: Element, proof: Uint8Array): boolean {
   const { combine, multiply } = edwards();
   const scalars = [bytesToNumberLE(proof.subarray(32)), bytesToNumberLE(proof.subarray(0, 32))];
@@ -111,13 +121,16 @@ function quarterOf(scalar: bigint): bigint {
   return Fn.mul(scalar, QUARTER);
 }
 
-/** d_0 of `ComputeComposites`. */
+/** Computes the scalar d_0 of `ComputeComposites` (RFC 9497, section 2.2). */
 function compositeWeight(key: Uint8Array, given: Uint8Array, product: Uint8Array): bigint {
   const seed = edwards().hash(prefixed(key), prefixed(ascii(`Seed-${CONTEXT}`)));
   return hashToScalar(prefixed(seed), toBytes(0, 2), prefixed(given), prefixed(product), ascii("Composite"));
 }
 
-/** @param points M, Z, t2 and t3 on edwards25519 */
+/**
+ * Computes the proof's Fiat-Shamir challenge.
+ * @param points M, Z, t2 and t3 on edwards25519
+ */
 function challengeOf(key: Uint8Array, points: readonly Uint8Array[]): bigint {
   return hashToScalar(...[key, ...points.map(encodeElement)].map(prefixed), ascii("Challenge"));
 }

@@ -1,6 +1,7 @@
 /**
  * A custodian's part in the run of a plan, as a state machine without input and output: each step takes all custodians'
- * messages of the previous step, and returns the state to store before the response is sent (docs/protocol.md, section 21.2).
+ * messages of the previous step, and returns the state to store before the response is sent (docs/protocol/custody.md,
+ * section 21.2).
  *
  *     join    a key for one run, under which dealers seal shares
  *     commit  the hash of this custodian's dealings
@@ -8,8 +9,8 @@
  *     judge   the digest of the record that follows from all of them, or the proof of a bad share
  *     store   the same digest, once the new shares are on disk
  *
- * A repeated request gets the same response. A different request for a completed step is refused, so a custodian never signs
- * two messages for one step.
+ * A repeated request gets the same response. A different request for a completed step is refused, so a custodian never
+ * signs two messages for one step.
  */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, extendedTuple, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
@@ -48,11 +49,11 @@ import { type KeyRecord, decodeRecord, encodeRecord, recordDigest } from "./reco
 /** A custodian's shares of one version of a key. */
 export interface HeldKey {
   readonly record: KeyRecord;
-  /** By seat. */
+  /** The shares, by seat number. */
   readonly shares: ReadonlyMap<number, Share>;
   /** When it was stored, in seconds since 1970. */
   readonly stored?: number;
-  /** Of all custodians of the record, once this custodian has them. */
+  /** Every custodian's signed confirmation that it stored this version, once they have arrived here. */
   readonly receipts?: readonly Uint8Array[];
 }
 
@@ -61,7 +62,7 @@ export interface RunState {
   readonly plan: KeyPlan;
   /** Seconds since 1970. */
   readonly started: number;
-  /** Of the receiving key, 32 bytes. */
+  /** The private key that decrypts the shares dealt to this custodian, 32 bytes. */
   readonly secret: Uint8Array;
   /** This custodian's own dealings, which its commitment binds. */
   readonly dealings: Uint8Array;
@@ -69,9 +70,12 @@ export interface RunState {
   readonly hashes: readonly Uint8Array[];
   /** The transcript as it was before each completed step. */
   readonly transcripts: readonly Uint8Array[];
-  /** Of each step that was taken; empty for steps that are over. */
+  /**
+   * This custodian's response to each completed step, for repeated requests. All but the last are cleared after
+   * `store`.
+   */
   readonly answers: readonly Uint8Array[];
-  /** From `judge` on. */
+  /** The new record and shares, from the step `judge` until they are stored. */
   readonly result: HeldKey | undefined;
 }
 
@@ -93,7 +97,7 @@ export interface RunTools {
 export interface RunProgress {
   readonly state: RunState;
   readonly answer: Uint8Array;
-  /** Shares to keep from now on. */
+  /** The new shares, which the caller has to store permanently. Set only by the step `store`. */
   readonly keep?: HeldKey;
 }
 
@@ -119,8 +123,9 @@ export function joinRun(plan: KeyPlan, started: number, tools: RunTools): RunPro
 
 /**
  * Takes a step after `join`.
- * @param messages of all custodians in the step before, in the order of the plan
- * @throws SwarmkeepError `custody-step`, and those of `openMessages` and `checkDealings`, which name the custodian at fault
+ * @param messages the messages of all custodians in the step before, in the order of the plan
+ * @throws SwarmkeepError `custody-step`, and errors from `openMessages` and `checkDealings`, which name the custodian
+ *   at fault
  */
 export function takeStep(state: RunState, step: Step, messages: readonly Uint8Array[], tools: RunTools): RunProgress {
   const { plan, transcripts, answers } = state;
@@ -138,7 +143,7 @@ export function takeStep(state: RunState, step: Step, messages: readonly Uint8Ar
   const answer = answerOf(plan, step, transcript, body, tools);
   const next = { ...state, ...changes, transcripts: [...transcripts, transcript] };
   if (keep === undefined) return { state: { ...next, answers: [...answers, answer] }, answer };
-  // A relay of the dealings could open them with this run's secret.
+  // Erase the run's secret: anyone who relayed the dealings could decrypt the shares with it.
   const over = { secret: new Uint8Array(32), dealings: NOTHING, hashes: [], result: undefined };
   return { state: { ...next, ...over, answers: [...answers.map(() => NOTHING), answer] }, answer, keep };
 }
@@ -190,7 +195,10 @@ function answerOf(
   return signMessage({ plan: planId(plan), step, transcript, body }, signer);
 }
 
-/** @throws SwarmkeepError `custody-receiving-key` naming the custodian whose key is not a valid point */
+/**
+ * Checks the public keys to which each custodian's shares are to be encrypted.
+ * @throws SwarmkeepError `custody-receiving-key` naming the custodian whose key is not a valid point
+ */
 export function checkReceivingKeys(plan: KeyPlan, keys: readonly Uint8Array[]): void {
   for (const [i, { endpoint }] of plan.custodians.entries()) {
     try {
@@ -208,12 +216,15 @@ export function checkReceivingKeys(plan: KeyPlan, keys: readonly Uint8Array[]): 
   }
 }
 
-/** Checks that all custodians computed the same record. @throws SwarmkeepError `custody-disagreement` naming the first that has not */
+/**
+ * Checks that all custodians computed the same record.
+ * @throws SwarmkeepError `custody-disagreement` naming the first that has not
+ */
 export function expectAgreement(plan: KeyPlan, verdicts: readonly Uint8Array[], digest: Uint8Array): void {
   for (const [i, { endpoint }] of plan.custodians.entries()) {
     const verdict = decodeVerdict(verdicts[i] as Uint8Array);
     if (verdict.kind === "good" && equalBytes(verdict.record, digest)) continue;
-    throw new SwarmkeepError(`custodian ${endpoint} computed another key from the same dealings`, {
+    throw new SwarmkeepError(`custodian ${endpoint} computed a different key from the same dealings`, {
       kind: "refused",
       code: "custody-disagreement",
       advice: "Start again; if it happens again, start without this custodian.",
@@ -230,7 +241,7 @@ function wrongStep({ transcripts, plan }: RunState, step: Step): SwarmkeepError 
     {
       kind: "refused",
       code: "custody-step",
-      advice: "Start another run of the plan.",
+      advice: "Start the key generation or rotation again.",
       details: { step: name, version: plan.version },
     },
   );
@@ -258,7 +269,7 @@ export function encodeHeld({ record, shares, stored, receipts = [] }: HeldKey): 
   return encoded;
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `HeldKey`. @throws Refusal `malformed` */
 export function decodeHeld(encoded: Uint8Array): HeldKey {
   const {
     record: encodedRecord,
@@ -298,7 +309,7 @@ export function encodeRun(state: RunState): Uint8Array {
   return encodeCbor([encodePlan(plan), started, secret, dealings, [...hashes], [...transcripts], [...answers], held]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `RunState`. @throws Refusal `malformed` */
 export function decodeRun(encoded: Uint8Array): RunState {
   const { plan, result, ...rest } = readState(decodeCbor(encoded, "run", STATE_LIMITS), "run");
   return { ...rest, plan: decodePlan(plan), result: result === null ? undefined : decodeHeld(result) };

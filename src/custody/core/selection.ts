@@ -1,46 +1,53 @@
 /**
- * Which custodians take part in an operation: the smallest set with enough shares that is expected to answer first, above a floor of trust
- * and bandwidth (docs/protocol.md, section 21.7). Others are asked when one of them takes longer than usual.
+ * Which custodians take part in an operation: the smallest set with enough shares that is expected to answer first,
+ * above a floor of trust and bandwidth (docs/protocol/custody.md, section 21.7). Others are asked when one of them
+ * takes longer than usual.
  */
 import { type KeyPlan, signersOf } from "./plan.js";
 import { TRUST_FLOOR } from "./trust.js";
 
-/** What a client knows of a custodian. */
+/** A custodian's trust score and measured performance. */
 export interface Standing {
   /** Score, 0 to 1. */
   readonly trust: number;
-  /** Mean time of an answer and its mean deviation in milliseconds; undefined before the first one, or if it is long ago. */
+  /** Mean response time and its mean deviation in milliseconds; undefined if there is no recent measurement. */
   readonly latency?: number | undefined;
   readonly deviation?: number | undefined;
   /** Bytes a second; undefined if not measured. */
   readonly bandwidth?: number | undefined;
 }
 
-/** In bytes a second: the largest message of an operation arrives within the 5 s that a client waits for an answer. */
+/**
+ * Minimum bandwidth in bytes per second, at which the largest message still arrives within the client's 5 s timeout.
+ */
 export const BANDWIDTH_FLOOR = 16_384;
-/** A new connection takes three round trips before the request. */
+/** Round trips for a request on a new connection: three to connect, and one for the request. */
 const ROUND_TRIPS = 4;
-/** Deviations from the mean before another custodian is asked too (RFC 6298, section 2). */
+/**
+ * Another custodian is asked too once a response is this many mean deviations later than usual (RFC 6298, section 2).
+ */
 const DEVIATIONS = 4;
-/** Gateways need this long for a handshake, whatever the latency. */
+/**
+ * Shortest wait before another custodian is asked. Gateways need this long for a TLS handshake, whatever the latency.
+ */
 const MINIMUM_PATIENCE_MILLISECONDS = 250;
 const DEFAULT_PATIENCE_MILLISECONDS = 1_500;
 
 export interface Selection {
-  /** Positions in the plan of the custodians to ask, those to ask first at the beginning. */
+  /** The custodians' indexes in the plan, in the order in which to ask them. */
   readonly order: readonly number[];
-  /** How many of them are the chosen set. */
+  /** Number of leading entries of `order` that together hold enough shares. */
   readonly chosen: number;
   /**
-   * Further shares to ask at once: one while nothing is known of the chosen set. With any more, custodians to which there is no connection
-   * yet would always be late, and never become known.
+   * Number of extra shares to ask immediately: 1 if no chosen custodian has been measured, otherwise 0. With more,
+   * custodians without an open connection would always lose the race and never be measured.
    */
   readonly spare: number;
-  /** Milliseconds after which another share is asked as well. @param position of the custodian in the plan */
+  /** Milliseconds after which another share is asked as well. @param position the custodian's index in the plan */
   patienceWith(position: number): number;
 }
 
-/** Expected milliseconds until a custodian has received a message and answered. Unknown ones come first, so that they become known. */
+/** Estimates a custodian's response time in milliseconds. Returns 0 if it is unmeasured, so that it is tried first. */
 export function expectedTime({ latency, bandwidth }: Standing, bytes: number): number {
   return latency === undefined ? 0 : latency + (bandwidth === undefined ? 0 : (1_000 * bytes) / bandwidth);
 }
@@ -50,10 +57,10 @@ export function isAboveFloor({ trust, bandwidth = Infinity }: Standing): boolean
 }
 
 /**
- * Custodians below the floor are asked last, and not never: the result is verified, so that they can only delay it, and without them
- * the key might be unusable.
- * @param standings of the plan's custodians, in its order
- * @param bytes length of the message that each of them is sent
+ * Orders the custodians for an operation. Those below the trust or bandwidth floor come last but are not excluded:
+ * results are verified, so they can only cause delay, and the key may need them.
+ * @param standings one for each custodian, in the plan's order
+ * @param bytes length of the message sent to each custodian
  */
 export function selectCustodians(
   plan: Pick<KeyPlan, "custodians" | "threshold"> & Partial<Pick<KeyPlan, "kind">>,
@@ -66,7 +73,8 @@ export function selectCustodians(
     return { position, shares, standing, time: expectedTime(standing, bytes), isGood: isAboveFloor(standing) };
   });
   const byTime = all.toSorted((a, b) => Number(b.isGood) - Number(a.isGood) || a.time - b.time);
-  // The answer is complete when the slowest of the set has answered: nothing is gained by asking only faster ones.
+  // The slowest required custodian determines the total time. Among all that are at least as fast, prefer those with
+  // most shares.
   const slowest = byTime[countUntil(byTime, needed) - 1];
   const fastest = byTime.filter(({ isGood, time }) => isGood !== slowest?.isGood || time <= slowest.time);
   const bySize = fastest.toSorted((a, b) => Number(b.isGood) - Number(a.isGood) || b.shares - a.shares);
@@ -80,7 +88,7 @@ export function selectCustodians(
   };
 }
 
-/** Custodians from the beginning that together have enough shares. */
+/** Counts how many leading custodians are needed to reach `threshold` shares. */
 function countUntil(custodians: readonly { readonly shares: number }[], threshold: number): number {
   let shares = 0;
   const last = custodians.findIndex((one) => (shares += one.shares) >= threshold);

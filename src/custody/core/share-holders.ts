@@ -1,4 +1,4 @@
-/** Holders of the shares of a key, in the order of requests, and the error if too few of them take part in an operation. */
+/** Orders a key's share holders for an operation, and builds the error for when too few of them take part. */
 import { CryptoError } from "../../base/crypto/errors.js";
 import { GatherError, type GatherOptions } from "../../committee/core/gather.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -40,8 +40,8 @@ export function wrongPart({ seat }: ShareHolder): CryptoError {
 }
 
 /**
- * Converts the error of `gather`: a refusal that enough custodians agree on is the answer; for all else, `custody-too-few`
- * names the custodians that are missing.
+ * Converts a `gather` error. If a threshold of shares were refused for the same reason, returns that refusal. Otherwise
+ * returns `custody-too-few`, naming the missing custodians.
  * @param earlier failures of previous rounds
  */
 export function asTooFew({ plan }: KeyRecord, error: unknown, earlier: readonly ShareFailure[] = []): unknown {

@@ -1,4 +1,7 @@
-/** Parts of an operation by `threshold` shares, in two rounds: custodians first admit the operation, and then perform it. */
+/**
+ * Collects partial results ("parts") from `threshold` shares in two rounds: custodians first authorise the operation,
+ * and then perform it. A seat here is the number of one share; a custodian may hold several.
+ */
 import { gather } from "../../committee/core/gather.js";
 import type { KeyRecord } from "./record.js";
 import type { Selection } from "./selection.js";
@@ -27,7 +30,7 @@ export class ShareParts<Part> {
 
   /**
    * Returns the parts by seat. If a custodian fails in the second round, both rounds start again without it.
-   * @throws SwarmkeepError `custody-too-few`; the signal's reason
+   * @throws SwarmkeepError `custody-too-few`; the signal's abort reason
    */
   async collect(): Promise<ReadonlyMap<number, Part>> {
     const { begin, perform, selection, signal } = this.#rounds;

@@ -1,6 +1,7 @@
 /**
- * Parts of operations as custodians sign them (docs/protocol.md, section 21.4). A wrong part with its signature proves to all others that
- * the custodian is dishonest: an honest one signs only what it has computed.
+ * Custodians sign each partial result ("part") of an operation (docs/protocol/custody.md, section 21.4). An honest
+ * custodian signs only what it computed, so a signed wrong part proves to everyone that its sender is dishonest. In an
+ * operation's round one the client sends the input, and in round two the custodian returns its part.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -41,12 +42,12 @@ import {
   decodeSignRequest,
 } from "./requests.js";
 
-/** Which part it is. */
+/** Identifies the share and the request that a partial result belongs to. */
 export interface PartSubject {
   /** Digest of the record whose share was used. */
   readonly record: Uint8Array;
   readonly seat: number;
-  /** The input of the operation: the message, point or element of round one; for ECDSA the statement of an account. */
+  /** The message, point or element from round one. For ECDSA, an encoded `AccountStatement`. */
   readonly input: Uint8Array;
   /** Body of the request of round two. */
   readonly request: Uint8Array;
@@ -56,7 +57,7 @@ export interface PartSubject {
 export interface SignedPart {
   /** Encoded; its format depends on the kind of the key. */
   readonly part: Uint8Array;
-  /** The custodian's, 33 bytes. */
+  /** The custodian's compressed P-256 key, 33 bytes. */
   readonly key: Uint8Array;
   readonly signature: Uint8Array;
 }
@@ -66,7 +67,7 @@ export type PartProof = PartSubject & SignedPart;
 
 const MAXIMUM_PART = 256;
 const MAXIMUM_REQUEST = 4_096;
-/** Bytes of the largest proof. */
+/** Size in bytes of the largest proof. */
 export const PROOF_BYTES = MAXIMUM_MESSAGE_BYTES + MAXIMUM_REQUEST + 1_024;
 
 const SIGNED = { part: bytes(1, MAXIMUM_PART), key: bytes(33), signature: bytes(64) };
@@ -92,7 +93,7 @@ export function encodeSignedPart({ part, key, signature }: SignedPart): Uint8Arr
   return encodeCbor([part, key, signature]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `SignedPart`. @throws Refusal `malformed` */
 export function decodeSignedPart(encoded: Uint8Array): SignedPart {
   return readSigned(decodeCbor(encoded, "part", { maximumLength: 1_024, maximumDepth: 1 }), "part");
 }
@@ -102,7 +103,7 @@ export function encodePartProof(proof: PartProof): Uint8Array {
   return encodeCbor([record, seat, input, request, part, key, signature]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `PartProof`. @throws Refusal `malformed` */
 export function decodePartProof(encoded: Uint8Array): PartProof {
   return readProof(decodeCbor(encoded, "proof", { maximumLength: PROOF_BYTES, maximumDepth: 1 }), "proof");
 }
@@ -111,7 +112,7 @@ export function decodePartProof(encoded: Uint8Array): PartProof {
 export interface Report {
   readonly keyId: Uint8Array;
   readonly proof: PartProof;
-  /** The earlier version that the proof is about, for custodians that came from standby since. */
+  /** The older record that the proof refers to, for custodians that joined from standby later and never had it. */
   readonly record?: KeyRecord;
 }
 
@@ -126,7 +127,7 @@ export function encodeReport({ keyId, proof, record }: Report): Uint8Array {
   return encodeCbor([keyId, encodePartProof(proof), ...(record === undefined ? [] : [encodeRecord(record)])]);
 }
 
-/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
+/** Decodes a CBOR-encoded `Report`. @throws Refusal `malformed`; SwarmkeepError from `checkPlan` */
 export function decodeReport(encoded: Uint8Array): Report {
   const { keyId, proof, record } = readReport(
     decodeCbor(encoded, "report", { maximumLength: REPORT_BYTES, maximumDepth: 1 }),
@@ -143,8 +144,8 @@ export interface ProofTools {
 }
 
 /**
- * The position of the custodian that a proof shows to be dishonest; undefined if it proves nothing: the part is right, another party has
- * signed it, or it belongs to another record.
+ * The position of the custodian that a proof shows to be dishonest; undefined if it proves nothing: the part is right,
+ * another party has signed it, or it belongs to another record.
  */
 export function culpritOfPart(record: KeyRecord, proof: PartProof, tools: ProofTools): number | undefined {
   const custodian = seatsOf(record.plan).findIndex((seats) => seats.includes(proof.seat));
@@ -156,7 +157,10 @@ export function culpritOfPart(record: KeyRecord, proof: PartProof, tools: ProofT
   return isRight(record, proof, tools) ? undefined : custodian;
 }
 
-/** Also true for a request that an honest custodian refuses: its signature below it proves nothing that concerns the share. */
+/**
+ * Verifies a partial result. Also returns true if the request itself is invalid, since the result then proves nothing
+ * about the share.
+ */
 function isRight(
   record: KeyRecord,
   { seat, input, request, part }: PartProof,
@@ -187,7 +191,7 @@ function isRight(
   return signature !== undefined && verifyPartial(bls, blsKey(record), input, { seat, signature });
 }
 
-/** Undefined for a part that cannot be read, which is wrong too. */
+/** Returns undefined for a malformed partial result, which callers treat as wrong. */
 function decoded<T>(decode: (encoded: Uint8Array) => T, part: Uint8Array): T | undefined {
   try {
     return decode(part);

@@ -22,8 +22,10 @@ export interface SigningRounds {
 }
 
 /**
- * Signs `message` and verifies the signature, 64 bytes. A custodian that does not answer or sends an invalid part costs another round.
- * @throws SwarmkeepError `custody-kind`; `custody-too-few` with what each custodian that did not sign has said; the signal's reason
+ * Signs `message` and verifies the signature, 64 bytes. A custodian that does not answer or sends an invalid part costs
+ * another round.
+ * @throws SwarmkeepError `custody-kind`; `custody-too-few` with what each custodian that did not sign has said; the
+ *   signal's abort reason
  */
 export async function signWithShares(
   record: KeyRecord,
@@ -58,6 +60,6 @@ export async function signWithShares(
   throw new SwarmkeepError("the combined signature does not verify", {
     kind: "internal",
     code: "custody-signature",
-    advice: "Report this error: each part of the signature was valid.",
+    advice: "Report this error: each partial signature was valid.",
   });
 }

@@ -1,6 +1,6 @@
 /**
- * The parts of SSH's wire format (RFC 4251, section 5) that custody needs: the public key of a custody key, and which kind of
- * message an SSH client asks to have signed.
+ * The parts of SSH's wire format (RFC 4251, section 5) that custody needs: the public key of a custody key, and which
+ * kind of message an SSH client asks to have signed.
  */
 import { base64 } from "@scure/base";
 
@@ -40,7 +40,7 @@ export function sshP256Key(point: Uint8Array): Uint8Array {
   return concatBytes(sshString(SSH_P256), sshString("nistp256"), sshString(point));
 }
 
-/** The line of a key blob in `authorized_keys` and in a `.pub` file. */
+/** Formats a public key in SSH wire format as a line for `authorized_keys` or a `.pub` file. */
 export function sshKeyLine(blob: Uint8Array, comment: string): string {
   return `${new SshReader(blob).text()} ${base64.encode(blob)} ${comment}`;
 }
@@ -60,7 +60,9 @@ function positiveInteger(digits: Uint8Array): Uint8Array {
   return sshString(start < 0 ? new Uint8Array() : padded.subarray(start));
 }
 
-/** What SSH clients sign to log in (RFC 4252, section 7). @param session of the connection */
+/**
+ * Builds the message that SSH clients sign to log in (RFC 4252, section 7). @param session the SSH session identifier
+ */
 export function sshLoginMessage(session: Uint8Array, user: string, publicKey: Uint8Array): Uint8Array {
   return concatBytes(
     sshString(session),
@@ -74,12 +76,14 @@ export function sshLoginMessage(session: Uint8Array, user: string, publicKey: Ui
   );
 }
 
-/** What `ssh-keygen -Y sign` signs (PROTOCOL.sshsig). @param digest SHA-512 of the content */
+/** Builds the message that `ssh-keygen -Y sign` signs (PROTOCOL.sshsig). @param digest SHA-512 of the content */
 export function sshSignatureMessage(namespace: string, digest: Uint8Array): Uint8Array {
   return concatBytes(SIGNATURE_MAGIC, sshString(namespace), sshString(""), sshString("sha512"), sshString(digest));
 }
 
-/** The signed content of a user's certificate for the CA's own key. It expired in 1970, so its signature is of no use. */
+/**
+ * The signed content of a user's certificate for the CA's own key. It expired in 1970, so its signature is of no use.
+ */
 export function expiredSshCertificate(nonce: Uint8Array, name: string, publicKey: Uint8Array): Uint8Array {
   return concatBytes(
     ...[SSH_ED25519 + CERTIFICATE, nonce, publicKey].map(sshString),
@@ -106,7 +110,10 @@ export class SshReader {
     return this.#at === this.#bytes.length;
   }
 
-  /** @throws SwarmkeepError `ssh-malformed` */
+  /**
+   * Reads the next `length` bytes.
+   * @throws SwarmkeepError `ssh-malformed`
+   */
   take(length: number): Uint8Array {
     const end = this.#at + length;
     if (end > this.#bytes.length) {
@@ -159,25 +166,25 @@ export function readSshCertificate(reader: SshReader): SshCertificate | undefine
   if (count === undefined) return undefined;
   const strings = (length: number): Uint8Array[] => Array.from({ length }, () => reader.string());
   const [, ...key] = strings(1 + count);
-  // Serial and kind, then identifier and principals, then the beginning of its validity.
+  // Skip the serial and type, the key id and principals, and the start of validity.
   reader.take(12);
   strings(2);
   reader.take(8);
   const validBefore = Number(bytesToNumberBE(reader.take(8)));
-  // Options, extensions, a reserved field, and the authority's key.
+  // Skip the critical options, the extensions, a reserved field and the CA's key.
   strings(4);
   return { key: concatBytes(...[keyType, ...key].map(sshString)), validBefore };
 }
 
 /**
- * `login`: a request for authentication (RFC 4252, section 7). `signature`: OpenSSH's signature format (PROTOCOL.sshsig).
- * `certificate`: the content of a user's or a host's certificate.
+ * `login`: a request for authentication (RFC 4252, section 7). `signature`: OpenSSH's signature format
+ * (PROTOCOL.sshsig). `certificate`: the content of a user's or a host's certificate.
  */
 export type SshMessageKind = "login" | "signature" | "certificate";
 
 /**
- * The kind of an SSH message; undefined for all other bytes. No message is of two kinds: the first string is followed by the byte 50 in a
- * login, and by the highest byte of a length in a certificate.
+ * The kind of an SSH message; undefined for all other bytes. No message is of two kinds: the first string is followed
+ * by the byte 50 in a login, and by the highest byte of a length in a certificate.
  */
 export function sshMessageKind(message: Uint8Array): SshMessageKind | undefined {
   try {
@@ -201,7 +208,7 @@ export function sshMessageKind(message: Uint8Array): SshMessageKind | undefined 
     const method = reader.text();
     if (reader.byte() !== 1 || !LOGIN_ALGORITHMS.includes(reader.text())) return undefined;
     reader.string();
-    // The second method names the server's key as well (OpenSSH's PROTOCOL).
+    // OpenSSH's host-bound method has one more field, the server's host key (OpenSSH's PROTOCOL).
     if (method === "publickey-hostbound-v00@openssh.com") reader.string();
     else if (method !== "publickey") return undefined;
     return reader.isAtEnd ? "login" : undefined;

@@ -1,6 +1,7 @@
 /**
- * Subkeys: the later versions of a transit key, and the keys of its authentication codes. Each is a custody key whose id names its main key
- * and its slot (docs/protocol.md, section 21.13). The id is in every plan and never changes, so nobody can move a subkey or renumber it.
+ * A key of the Vault transit API consists of a main key and subkeys: its later versions and its MAC keys. Each subkey
+ * is a custody key whose id encodes its main key and its slot (docs/protocol/custody.md, section 21.13). The id is part
+ * of every plan and never changes, so nobody can reassign or renumber a subkey.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -13,13 +14,13 @@ import { type KeyPlan, termsOf } from "./plan.js";
 import { OPERATION } from "./policy.js";
 import { type KeyRecord, decodeRecord, encodeRecord } from "./record.js";
 
-/** The place of a custody key in a transit key. The main key has version 1, and makes no codes for another key. */
+/** The role of a custody key within a transit key. The main key is version 1 with `isMac` false. */
 export interface Slot {
   readonly version: number;
   readonly isMac: boolean;
 }
 
-/** The version and one bit take two bytes of an id. */
+/** The version and the `isMac` bit must fit into two bytes of the key id. */
 export const MAXIMUM_TRANSIT_VERSION = 0x7fff;
 const SALT_BYTES = 5;
 const SLOT_BYTES = 7;
@@ -49,26 +50,29 @@ export function subkeyId(mainId: Uint8Array, { version, isMac }: Slot, random: R
   return marked(ROLE.subkey, concatBytes(salt, masked(slot, mainId, salt)));
 }
 
-/** Earlier releases drew all 16 bytes at random: their ids are `unmarked`, also those of subkeys. */
+/**
+ * Reads the role that a key id encodes. Older software used fully random ids, even for subkeys; these are `unmarked`.
+ */
 export function roleOf(keyId: Uint8Array): "main" | "subkey" | "unmarked" {
   const has = (role: number): boolean => equalBytes(keyId, marked(role, keyId.subarray(0, BODY_BYTES)));
   return has(ROLE.main) ? "main" : has(ROLE.subkey) ? "subkey" : "unmarked";
 }
 
-/** Undefined unless the id is that of a subkey of this main key. */
+/** Decodes a subkey's slot from its id. Returns undefined if the id does not belong to this main key. */
 export function slotOf(keyId: Uint8Array, mainId: Uint8Array): Slot | undefined {
   const content = masked(keyId.subarray(SALT_BYTES, BODY_BYTES), mainId, keyId.subarray(0, SALT_BYTES));
   const number = Number(bytesToNumberBE(content));
-  // 0 to 2 are version 0 and the main key.
+  // Values 0 and 1 would mean version 0, and 2 the main key itself.
   if (number < 3 || number > 2 * MAXIMUM_TRANSIT_VERSION + 1 || roleOf(keyId) !== "subkey") return undefined;
   return { version: number >> 1, isMac: number % 2 === 1 };
 }
 
-/** The plan of the main key with the kind and the operations of a slot. A subkey is never imported. */
+/** Derives the plan that a subkey must match from its main key's plan. A subkey is never marked as imported. */
 export function termsForSlot(main: KeyPlan, { isMac }: Pick<Slot, "isMac">): KeyPlan {
   const { imported: _, ...plan } = main;
   if (!isMac) return plan;
-  // Nobody can approve what a `prf` key derives. A change still takes as many approvers as one of the main key.
+  // A `prf` key's inputs are blinded, so its operations cannot be approved. Changes still need as many approvals as for
+  // the main key.
   const { approvals = 0, changeApprovals = 0 } = plan.policy;
   const rules = { operations: [OPERATION.any], approvals: 0, changeApprovals: Math.max(approvals, changeApprovals) };
   return { ...plan, kind: "prf", policy: { ...plan.policy, ...rules } };
@@ -77,7 +81,8 @@ export function termsForSlot(main: KeyPlan, { isMac }: Pick<Slot, "isMac">): Key
 /** Whether a subkey has the customer, custodians, policy and mandate of its main key. */
 export function hasTermsOf(plan: KeyPlan, main: KeyPlan, slot: Slot): boolean {
   const expected = termsForSlot(main, slot);
-  // A main key without approvers is of an earlier release, and every new key needs them.
+  // A main key from older software may have no approvers. Every new key needs them, so accept the subkey's own in that
+  // case.
   const approvers = expected.policy.approvers ?? plan.policy.approvers;
   const mandate = expected.mandate && { ...expected.mandate, isListed: plan.mandate?.isListed === true };
   const policy = { ...expected.policy, ...(approvers && { approvers }) };
@@ -85,9 +90,9 @@ export function hasTermsOf(plan: KeyPlan, main: KeyPlan, slot: Slot): boolean {
 }
 
 export interface SubkeysRequest {
-  /** Of the main key. */
+  /** The main key's id. */
   readonly keyId: Uint8Array;
-  /** The last id of the previous answer. */
+  /** Pagination cursor: the last key id of the previous page. */
   readonly after: Uint8Array | null;
 }
 
@@ -97,7 +102,7 @@ export function encodeSubkeysRequest({ keyId, after }: SubkeysRequest): Uint8Arr
   return encodeCbor([keyId, after]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `SubkeysRequest`. @throws Refusal `malformed` */
 export function decodeSubkeysRequest(encoded: Uint8Array): SubkeysRequest {
   return readRequest(decodeCbor(encoded, "subkeys", { maximumLength: 64, maximumDepth: 1 }), "subkeys");
 }
@@ -105,12 +110,14 @@ export function decodeSubkeysRequest(encoded: Uint8Array): SubkeysRequest {
 /** A record whose shares a custodian has. */
 export interface HeldSubkey {
   readonly record: KeyRecord;
-  /** When the custodian stored them, in seconds since 1970. */
+  /** When the custodian stored the shares, in seconds since 1970. */
   readonly stored: number;
   readonly isComplete: boolean;
 }
 
-/** An answer ends with the key that brings it to this many records. A shorter one is the last. */
+/**
+ * Page size in records. A page may be longer, to include all records of its last key. A shorter page is the final one.
+ */
 export const SUBKEYS_PAGE = 32;
 const MAXIMUM_RECORDS = 2 * SUBKEYS_PAGE;
 export const SUBKEYS_ANSWER_BYTES = MAXIMUM_RECORDS * (32_768 + 16);
@@ -120,7 +127,10 @@ export function encodeSubkeys(held: readonly HeldSubkey[]): Uint8Array {
   return encodeCbor(held.map(({ record, stored, isComplete }) => [encodeRecord(record), stored, isComplete]));
 }
 
-/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
+/**
+ * Decodes one page of a custodian's list of subkeys.
+ * @throws Refusal `malformed`; SwarmkeepError from `checkPlan`
+ */
 export function decodeSubkeys(encoded: Uint8Array): readonly HeldSubkey[] {
   const limits = { maximumLength: SUBKEYS_ANSWER_BYTES, maximumDepth: 2 };
   const held = readAnswer(decodeCbor(encoded, "subkeys", limits), "subkeys");

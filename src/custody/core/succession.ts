@@ -1,6 +1,7 @@
 /**
- * Versions of a key that custodians create under its mandate, and how parties that missed some verify the newest one (docs/protocol.md,
- * section 21.8).
+ * Versions of a key that custodians create under its mandate, and how parties that missed some verify the newest one
+ * (docs/protocol/custody.md, section 21.8). A key version is complete once every one of its custodians has signed a
+ * receipt for its shares. A repair is a resharing in which custodians replace a failed peer with one on standby.
  */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, extendedTuple, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
@@ -12,13 +13,16 @@ import type { Mandate, Target } from "./mandate.js";
 import { type KeyPlan, encodePlan, needsApproval, positionOf, supersedes } from "./plan.js";
 import { type KeyRecord, decodeRecord, encodeRecord, haveSameKeys, recordDigest } from "./record.js";
 
-/** A record and the receipts of all its custodians, which show that it is complete (docs/protocol.md, section 21.3). */
+/**
+ * A record and the receipts of all its custodians, which show that it is complete (docs/protocol/custody.md, section
+ * 21.3).
+ */
 export interface CompleteRecord {
   readonly record: KeyRecord;
   readonly receipts: readonly Uint8Array[];
 }
 
-/** Bytes of the largest complete record. */
+/** Size in bytes of the largest complete record. */
 const COMPLETE_BYTES = 65_536;
 export const RECORD_REQUEST_BYTES = COMPLETE_BYTES + 64;
 
@@ -26,12 +30,15 @@ const readComplete = nullable(
   tuple({ record: bytes(1, 32_768), receipts: list(bytes(1, 1_024), 1, MAXIMUM_COMMITTEE) }),
 );
 
-/** Encodes null for a custodian that has no complete record. */
+/** Encodes a record with its receipts, or CBOR null if the custodian has no complete record. */
 export function encodeComplete(complete: CompleteRecord | undefined): Uint8Array {
   return encodeCbor(complete === undefined ? null : [encodeRecord(complete.record), [...complete.receipts]]);
 }
 
-/** @throws Refusal `malformed`; SwarmkeepError as `checkPlan` */
+/**
+ * Decodes a record with its receipts, without verifying them; undefined for CBOR null.
+ * @throws Refusal `malformed`; SwarmkeepError from `checkPlan`
+ */
 export function decodeComplete(encoded: Uint8Array): CompleteRecord | undefined {
   const found = readComplete(
     decodeCbor(encoded, "record", { maximumLength: COMPLETE_BYTES, maximumDepth: 2 }),
@@ -44,8 +51,8 @@ export function decodeComplete(encoded: Uint8Array): CompleteRecord | undefined 
 export interface RecordRequest {
   readonly keyId: Uint8Array;
   /**
-   * The complete record that the caller has, encoded, which proves that it was a custodian of the key. Or the version that the caller
-   * has, to get the next step from there.
+   * Either the caller's encoded complete record, which proves that it was a custodian of the key, or the caller's
+   * version number, to get the next record on the way from that version.
    */
   readonly known?: Uint8Array | number;
 }
@@ -59,7 +66,7 @@ export function encodeRecordRequest({ keyId, known }: RecordRequest): Uint8Array
   return encodeCbor(known === undefined ? [keyId] : [keyId, known]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `RecordRequest`. @throws Refusal `malformed` */
 export function decodeRecordRequest(encoded: Uint8Array): RecordRequest {
   return readRequest(
     decodeCbor(encoded, "request", { maximumLength: RECORD_REQUEST_BYTES, maximumDepth: 1 }),
@@ -108,8 +115,8 @@ export function replacedByMandate(next: KeyPlan, before: KeyRecord): readonly nu
 }
 
 /**
- * Whether a version can follow another one under its mandate, with any number of versions between them: the terms are the same, and each
- * place has its custodian or one that was on standby.
+ * Whether `next` can result from `before` through any number of refreshes and repairs: the settings are equal, and each
+ * position is held by its original custodian or by a former standby.
  */
 export function descendsByMandate(next: KeyPlan, before: KeyPlan): boolean {
   const { mandate, custodians, version, nonce, previous } = before;
@@ -127,8 +134,8 @@ export function descendsByMandate(next: KeyPlan, before: KeyPlan): boolean {
 }
 
 /**
- * Whether a version has the terms of another one, and only custodians that this one names, also on standby. Unlike `descendsByMandate`
- * it holds for rival repairs, which have given the places to different ones on standby.
+ * Whether `next` has the settings of `before`, and names only its current or standby custodians. Unlike
+ * `descendsByMandate`, this also accepts a competing repair that chose different standby custodians.
  */
 export function isWithinMandate(next: KeyPlan, before: KeyPlan): boolean {
   const { mandate, custodians } = before;
@@ -142,7 +149,10 @@ export function isWithinMandate(next: KeyPlan, before: KeyPlan): boolean {
   return isNamed && shares(next) === shares(before) && !needsApproval(withSamePlaces, before);
 }
 
-/** Whether a record is a version of the same key and customer as a known one, and has valid receipts. It may be an earlier one. */
+/**
+ * Whether a record is a version of the same key and customer as a known one, and has valid receipts. It may be an
+ * earlier one.
+ */
 export function isCompleteVersion(
   { record, receipts }: CompleteRecord,
   known: KeyRecord,
@@ -163,9 +173,9 @@ export function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
 }
 
 /**
- * Whether a complete record is a later version of one that the reader knows. Versions between them may be missing: custodians with a
- * threshold of the known shares have signed the later one.
- * @throws SwarmkeepError as `checkReceipts`
+ * Whether a complete record is an authentic later version of `known`. Intermediate versions may be skipped, provided
+ * that custodians with a threshold of the known shares signed the later record.
+ * @throws SwarmkeepError from `checkReceipts`
  */
 export function isSuccessor(
   { record, receipts }: CompleteRecord,
@@ -173,7 +183,8 @@ export function isSuccessor(
   signatures: DeviceSignatures,
 ): boolean {
   const [next, before] = [record.plan, known.plan];
-  // Otherwise a threshold of liars could name a customer of their own, whose directory they control.
+  // A change of customer needs receipts from all known custodians. Otherwise dishonest custodians with a threshold of
+  // shares could name their own client as the customer, and list any record in that customer's key directory.
   const isOfCustomer =
     equalBytes(next.customer, before.customer) ||
     before.custodians.every(({ pin }) => positionOf(next, pin) !== undefined);

@@ -1,9 +1,11 @@
 /**
- * The verifiable oblivious pseudo-random function of RFC 9497 (ristretto255-SHA512) with a secret key in shares. Each holder evaluates
- * the blinded input with its share and proves it; the results of t holders are interpolated to that of an ordinary key.
+ * The verifiable oblivious pseudo-random function of RFC 9497 (ristretto255-SHA512) with a secret key in shares. Each
+ * custodian evaluates the blinded input with its share and proves it; the results of t shares (the threshold) are
+ * interpolated to that of an ordinary key.
  *
- * Shares are scalars of edwards25519, whose prime-order subgroup has the order of ristretto255, so that its verification keys serve
- * here too. Inputs are blinded and finalised by @noble/curves.
+ * Shares are scalars of edwards25519, whose prime-order subgroup has the order of ristretto255, so that its
+ * verification keys serve here too. Inputs are blinded and finalised by @noble/curves. A seat here is the number of one
+ * share; a custodian may hold several.
  */
 import { ristretto255, ristretto255_oprf } from "@noble/curves/ed25519.js";
 
@@ -19,12 +21,12 @@ const { Point } = ristretto255;
 const { voprf, oprf } = ristretto255_oprf;
 const NONCE = new TextEncoder().encode(TAG.evaluationNonce);
 
-/** A client's input, and what it needs for the output. */
+/** A client's input, with the blinding factor that it needs to compute the output. */
 export interface BlindedInput {
   readonly input: Uint8Array;
   /** Secret scalar, 32 bytes. */
   readonly blind: Uint8Array;
-  /** Sent to the holders, and reveals nothing of the input: 32 bytes. */
+  /** The blinded input, 32 bytes. It is sent to the custodians, and reveals nothing about the input. */
   readonly element: Uint8Array;
 }
 
@@ -36,7 +38,10 @@ export interface PartialEvaluation {
   readonly proof: Uint8Array;
 }
 
-/** A public key or verification key of edwards25519 as an element of ristretto255, 32 bytes. @throws CryptoError `point` */
+/**
+ * A public key or verification key of edwards25519 as an element of ristretto255, 32 bytes.
+ * @throws CryptoError `point`
+ */
 export function ristrettoKey(key: Uint8Array): Uint8Array {
   return new Point(ed.decode(key)).toBytes();
 }
@@ -63,7 +68,7 @@ export function evaluateByShare(
   random: Randomness,
 ): PartialEvaluation {
   const given = decodeElement(element);
-  // Also depends on share and element, so that a broken random source alone does not reveal the share.
+  // Hash the share and the element into the nonce, so that a broken random source alone does not reveal the share.
   const nonce = modulo(bytesToNumberLE(edwards().hash(NONCE, random(32), share, element)), ed.order);
   return multiplyAndProve(decodeScalar(ed, share), verificationKey, given, nonce);
 }
@@ -84,8 +89,9 @@ export function verifyEvaluation(
 }
 
 /**
- * Whether the verification keys of t shares belong to a public key. With forged ones, proofs are worthless: the forger knows the shares
- * and can compute the output. @param verificationKeys by seat
+ * Whether the verification keys of t shares belong to a public key. With forged ones, proofs are worthless: the forger
+ * knows the shares and can compute the output.
+ * @param verificationKeys by seat
  */
 export function belongTo(publicKey: Uint8Array, verificationKeys: ReadonlyMap<number, Uint8Array>): boolean {
   const { combine, isValid } = edwards();
@@ -104,6 +110,6 @@ export function combineEvaluations(
 ): Uint8Array {
   const lambdas = lagrangeAtZero([...partials.keys()], ed.order);
   const points = [...partials.values()].map(({ element }) => decodeElement(element));
-  // The modes of RFC 9497 differ in the hash to the group, not in this step.
+  // The base mode's `finalize` works here too: the modes of RFC 9497 differ in hashing to the group, not in this step.
   return oprf.finalize(input, blind, combineElements(points, lambdas));
 }

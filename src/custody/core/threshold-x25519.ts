@@ -1,10 +1,12 @@
 /**
- * X25519 (RFC 7748) with a secret key in shares. Each holder multiplies the peer's point by its share, and the results of t
- * holders are interpolated to the shared secret, which equals that of an ordinary X25519 key.
+ * X25519 (RFC 7748) with a secret key in shares. Each custodian multiplies the peer's point by its share, and the
+ * results of t shares (the threshold) are interpolated to the shared secret, which equals that of an ordinary X25519
+ * key.
  *
- * Shares are scalars of edwards25519, where points can be added. The peer's u-coordinate belongs to two points P and -P; either
- * gives the same u-coordinate in the end. A point outside the prime-order subgroup would reveal a share modulo 8, and one on
- * the twist more, so both are refused before a share is used.
+ * Shares are scalars of edwards25519, where points can be added. The peer's u-coordinate belongs to two points P and
+ * -P; either gives the same u-coordinate in the end. A point outside the prime-order subgroup would reveal a share
+ * modulo 8, and one on the twist more, so both are refused before a share is used. A seat here is the number of one
+ * share; a custodian may hold several.
  */
 import { ed25519 } from "@noble/curves/ed25519.js";
 
@@ -46,7 +48,7 @@ export interface PartialSecret {
 export function edwardsPoint(u: Uint8Array): Uint8Array {
   expectLength(u, 32, "an X25519 public key");
   const value = bytesToNumberLE(u);
-  // -1 has no point, and larger values are not canonical.
+  // The conversion y = (u - 1) / (u + 1) is undefined for u = p - 1, and larger values are not canonical.
   if (value < Fp.ORDER - 1n) {
     const point = littleEndian(Fp.div(Fp.sub(value, 1n), Fp.add(value, 1n)));
     if (edwards().isValid(point)) return point;
@@ -69,7 +71,7 @@ export function multiplyByShare(share: Uint8Array, peer: Uint8Array, random: Ran
   if (!isValid(peer)) throw new CryptoError("point", "the peer's point is not in the prime-order subgroup");
   const secret = decodeScalar(ed, share);
   const point = multiply(peer, secret);
-  // Also depends on share and point, so that a broken random source alone does not reveal the share.
+  // Hash the share and the point into the nonce, so that a broken random source alone does not reveal the share.
   const nonce = modulo(bytesToNumberLE(hash(NONCE, random(32), share, peer)), ed.order);
   const announced = [multiplyBase(nonce), multiply(peer, nonce)];
   const challenge = challengeOf([multiplyBase(secret), peer, point, ...announced]);
@@ -91,8 +93,8 @@ export function verifyPartialSecret(verificationKey: Uint8Array, peer: Uint8Arra
 }
 
 /**
- * Interpolates the shared secret from the parts of t shares, by seat, 32 bytes. It is not verified: only decryption with it shows whether
- * it is right, and `verifyPartialSecret` identifies invalid parts.
+ * Interpolates the shared secret from the parts of t shares, by seat, 32 bytes. It is not verified: only decryption
+ * with it shows whether it is right, and `verifyPartialSecret` identifies invalid parts.
  * @returns undefined if a part is not a point of the subgroup
  */
 export function combineSecret(partials: ReadonlyMap<number, PartialSecret>): Uint8Array | undefined {
@@ -106,8 +108,8 @@ export function combineSecret(partials: ReadonlyMap<number, PartialSecret>): Uin
 }
 
 /**
- * Hides a peer's point from those that multiply it, who otherwise learn the shared secret once they have t parts.
- * @returns an X25519 public key to use in its place, and the function that turns the secret of that key into the peer's
+ * Blinds a peer's point. Without this, a coordinator that collects t partial results would learn the shared secret.
+ * @returns an X25519 public key to use instead, and a function that converts its shared secret into the real one
  */
 export function blindPeer(
   peer: Uint8Array,

@@ -1,8 +1,10 @@
 /**
- * Trust in custodians, computed from what parties observed of them (docs/protocol.md, section 21.7). The graph has an edge from each
- * observer to each custodian, and its scores follow EigenTrust (Kamvar, Schlosser and Garcia-Molina, 2003) with four changes:
+ * Trust in custodians, computed from what parties observed of them (docs/protocol/custody.md, section 21.7). The graph
+ * has an edge from each observer to each custodian, and its scores follow EigenTrust (Kamvar, Schlosser and
+ * Garcia-Molina, 2003) with four changes:
  *
- * - Only parties with a stake or an attestation (`seeds`) weigh in, so that a cluster without them gains nothing by praising itself.
+ * - Only parties with a stake or an attestation (`seeds`) weigh in, so that a cluster without them gains nothing by
+ *   praising itself.
  * - Opinions about a custodian count by their weighted median, so that a minority of liars changes nothing.
  * - Scores are absolute, from 0 to 1, so that one floor applies to all. They do not add up to 1.
  * - Opinions of others are a prior, which the client's own experience replaces within weeks.
@@ -10,14 +12,17 @@
  * All pins are in hexadecimal. The functions depend on their arguments alone, so that a choice can be explained later.
  */
 
-/** What `by` observed of the custodian `of`. The amounts are those at `time`, and decay from then on. */
+/** The experience of observer `by` with custodian `of`. The counts are as of `time`, and decay afterwards. */
 export interface Observation {
   readonly by: string;
   readonly of: string;
-  /** Hours in which it did its part, and in which it did not. An hour counts once, however many requests it had. */
+  /**
+   * Hours in which the custodian answered correctly, and hours in which it failed. An hour counts once, however many
+   * requests it saw.
+   */
   readonly correct: number;
   readonly failed: number;
-  /** Parts that its verification key proved wrong. */
+  /** Number of partial results that failed verification. */
   readonly wrong: number;
   /** Mean time of an answer, and its mean deviation, in milliseconds. */
   readonly latency: number;
@@ -28,15 +33,15 @@ export interface Observation {
 
 export type Outcome =
   | { readonly kind: "correct"; readonly milliseconds: number }
-  /** It did not do its part, or not in the time in which others did theirs. */
+  /** The custodian did not answer, or answered too late. */
   | { readonly kind: "failed"; readonly milliseconds?: number }
   | { readonly kind: "wrong" };
 
 export interface TrustInputs {
-  /** The party that decides. */
+  /** Pin of the client that computes the scores. */
   readonly self: string;
   readonly time: number;
-  /** At most one for each pair; of several, the last one counts. */
+  /** One observation per observer and custodian. If there are duplicates, the last one is used. */
   readonly observations: readonly Observation[];
   /** Weights of parties that have a stake or an attestation. Only their ratios matter. */
   readonly seeds: ReadonlyMap<string, number>;
@@ -45,36 +50,41 @@ export interface TrustInputs {
 export interface Trust {
   /** 0 to 1, in thousandths. */
   readonly score: number;
-  /** The part of it that is not the client's own experience. */
+  /** The score from others' opinions alone, before the client's own experience is applied. */
   readonly recommended: number;
 }
 
-/** A custodian below this score gets no shares of new keys, and is asked last for operations. One wrong part is enough. */
+/**
+ * A custodian below this score gets no shares of new keys, and is asked last. One wrong partial result puts it below.
+ */
 export const TRUST_FLOOR = 0.4;
-/** Scores of custodians of which nothing was observed. */
+/** Initial scores of unobserved custodians, without and with a stake or attestation. */
 export const NEWCOMER = { plain: 0.5, seeded: 0.7 } as const;
 
 const HOUR = 3_600;
 /** Half-lives in seconds. Wrong parts are remembered longer: honest custodians make none. */
 const HALF_LIFE = { hours: 14 * 24 * HOUR, wrong: 30 * 24 * HOUR } as const;
-/** Hours of experience that weigh as much as the prior. With fewer, a custodian that cheated would soon be trusted under a new identity. */
+/**
+ * How many hours of the client's own experience weigh as much as the prior, the score that a custodian starts with.
+ * With fewer, a cheater could quickly regain a high score under a new identity.
+ */
 const PRIOR_HOURS = 7 * 24;
 /** Trust falls faster than it grows: an hour of failures counts like this many hours of service. */
 const FAILURE_WEIGHT = 4;
 /** A wrong part divides the score by this. */
 const WRONG_DIVISOR = 4;
-/** An answer that did not come is expected after this time. */
+/** Latency that is assumed for a request that got no answer. */
 const FAILED_MILLISECONDS = 5_000;
-/** Shares of a new sample in the mean and in the deviation (RFC 6298, section 2). */
+/** Weights of a new sample in the moving mean and deviation (RFC 6298, section 2). */
 const GAIN = { latency: 1 / 8, deviation: 1 / 4 } as const;
 /**
- * Share of the seeds in each round of the iteration. With 1/2, a cluster never weighs more than its seeds and what others give it
- * together, however much it praises itself; 40 rounds are exact to 1e-12.
+ * Weight of the seeds in each EigenTrust iteration. At 1/2, a cluster that praises itself never weighs more than its
+ * own seeds plus what outsiders give it. 40 iterations converge to within 1e-12.
  */
 const SEED_SHARE = 0.5;
 const ROUNDS = 40;
 
-/** The observation after another outcome. */
+/** Returns an observation updated with one more outcome. */
 export function observe(
   { by, of }: Pick<Observation, "by" | "of">,
   before: Observation | undefined,
@@ -99,7 +109,7 @@ function timesAfter(before: Observation | undefined, outcome: Outcome): Pick<Obs
   const sample = outcome.kind === "wrong" ? 0 : (outcome.milliseconds ?? FAILED_MILLISECONDS);
   if (before === undefined) return { latency: sample, deviation: sample / 2 };
   const { latency, deviation } = before;
-  // An answer would have taken longer than the client waited.
+  // After a failure, the time waited is only a lower bound on the latency.
   if (outcome.kind !== "correct") return { latency: Math.max(latency, sample), deviation };
   return {
     latency: latency + GAIN.latency * (sample - latency),
@@ -138,7 +148,10 @@ function amountsAt({ correct, failed, wrong, time }: Observation, now: number): 
   return { correct: correct * hours, failed: failed * hours, wrong: wrong * 2 ** (-age / HALF_LIFE.wrong) };
 }
 
-/** Expected share of correct parts after an experience that begins with a prior, divided for each wrong part. */
+/**
+ * Estimates the success rate from the observed hours and a prior, then divides it by `WRONG_DIVISOR` for each wrong
+ * result.
+ */
 function reliability({ correct, failed, wrong }: Amounts, prior: number): number {
   const expected = (correct + PRIOR_HOURS * prior) / (correct + FAILURE_WEIGHT * failed + PRIOR_HOURS);
   return expected * WRONG_DIVISOR ** -wrong;
@@ -153,7 +166,7 @@ function medianOf(votes: readonly { readonly weight: number; readonly value: num
 
 type Opinions = ReadonlyMap<string, ReadonlyMap<string, Amounts>>;
 
-/** What the client and the seeds observed. Observations of others are ignored. */
+/** Groups the observations of the client and the seeds by observer. All other observers are ignored. */
 function opinionsByObserver({ self, time, observations, seeds }: TrustInputs): Opinions {
   const opinions = new Map<string, Map<string, Amounts>>();
   for (const observation of observations) {
@@ -166,15 +179,15 @@ function opinionsByObserver({ self, time, observations, seeds }: TrustInputs): O
 }
 
 /**
- * Weights of the seeds' opinions, which add up to 1: the fixed point of EigenTrust, with each seed's own weight multiplied by what the
- * client itself has observed of it.
+ * Weights of the seeds' opinions, which add up to 1: the fixed point of EigenTrust, with each seed's own weight
+ * multiplied by what the client itself has observed of it.
  */
 function weightsOf(
   seeds: ReadonlyMap<string, number>,
   opinions: Opinions,
   own: ReadonlyMap<string, Amounts>,
 ): ReadonlyMap<string, number> {
-  // In a fixed order, since sums of floating-point numbers depend on it.
+  // Sort the parties, because floating-point sums depend on their order.
   const parties = [...seeds].filter(([, weight]) => weight > 0).toSorted(([a], [b]) => (a < b ? -1 : 1));
   const start = asShares(
     new Map(parties.map(([pin, weight]) => [pin, weight * reliability(own.get(pin) ?? NOTHING, NEWCOMER.seeded)])),
@@ -190,7 +203,7 @@ function weightsOf(
     const next = new Map([...start].map(([pin, share]) => [pin, SEED_SHARE * share]));
     for (const [by, weight] of weights) {
       const row = given.get(by);
-      // A party that praises nobody leaves its weight to all seeds.
+      // If a seed has no positive opinion of anybody, its weight is distributed among all seeds.
       for (const [of, share] of row === undefined || row.size === 0 ? start : row) {
         next.set(of, (next.get(of) ?? 0) + (1 - SEED_SHARE) * weight * share);
       }
@@ -209,7 +222,7 @@ function asShares(amounts: ReadonlyMap<string, number>): ReadonlyMap<string, num
   return new Map(sum > 0 ? [...amounts].map(([pin, amount]) => [pin, amount / sum]) : []);
 }
 
-/** To thousandths, so that a score does not depend on how a processor computes powers. */
+/** Rounds to thousandths, so that a score does not depend on how a processor computes powers. */
 function rounded(value: number): number {
   return Math.round(1_000 * value) / 1_000;
 }

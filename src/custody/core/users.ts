@@ -1,6 +1,7 @@
 /**
- * Users of a key (docs/protocol.md, section 21.11). A policy names each by 32 bytes: the pin of a client's key, a device of the swarm, or
- * an account. The last two begin with a word, so that finding a key with such a pin takes a preimage of SHA-256.
+ * User ids in key policies (docs/protocol/custody.md, section 21.11). A 32-byte id is a client's TLS pin, a device of
+ * the mesh, or an Ethereum account. Device and account ids have a fixed prefix, so finding a TLS key whose pin equals
+ * one would need a SHA-256 preimage.
  */
 import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
@@ -17,17 +18,17 @@ const DEVICE = prefixOf("device", 28);
 const ACCOUNT = prefixOf("account", 12);
 const LAST_DEVICE = 0xffff_ffff;
 
-/** The device with this index, which shows its X.509 certificate in the handshake. */
+/** Returns the user id of a device, which authenticates with its X.509 certificate in the TLS handshake. */
 export function deviceUser(index: number): Uint8Array {
   return concatBytes(DEVICE, toBytes(index, 4));
 }
 
-/** The account with this address of 20 bytes, which signs grants for clients. */
+/** Returns the user id of an Ethereum account (a 20-byte address), which authorises clients by signing a `Grant`. */
 export function accountUser(address: Uint8Array): Uint8Array {
   return concatBytes(ACCOUNT, address);
 }
 
-/** As `parseUser` reads it. */
+/** Formats a user id in the syntax that `parseUser` reads. */
 export function describeUser(user: Uint8Array): string {
   if (equalBytes(user.subarray(0, DEVICE.length), DEVICE)) {
     return `device:${bytesToNumberBE(user.subarray(DEVICE.length))}`;
@@ -54,11 +55,11 @@ export function parseUser(text: string): Uint8Array {
 export interface Grant {
   /** Seconds since 1970. */
   readonly until: number;
-  /** Of `grantText` by the account (EIP-191), r | s | v. */
+  /** The account's EIP-191 signature on `grantText`: r | s | v. */
   readonly signature: Uint8Array;
 }
 
-/** A grant cannot be withdrawn, so that it is valid for a year at most. */
+/** A grant cannot be revoked, so its lifetime is limited to a year. */
 export const GRANT_SECONDS = 366 * 86_400;
 export const GRANT_BYTES = 80;
 const LATEST = 253_402_300_799;
@@ -74,12 +75,15 @@ export function encodeGrant({ until, signature }: Grant): Uint8Array {
   return encodeCbor([until, signature]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `Grant`. @throws Refusal `malformed` */
 export function decodeGrant(encoded: Uint8Array): Grant {
   return readGrant(decodeCbor(encoded, "grant", { maximumLength: GRANT_BYTES, maximumDepth: 1 }), "grant");
 }
 
-/** @throws SwarmkeepError `custody-grant` */
+/**
+ * Checks that a grant has not expired, and ends within a year.
+ * @throws SwarmkeepError `custody-grant`
+ */
 export function expectValidGrant({ until }: Pick<Grant, "until">, nowSeconds: number): void {
   if (until < nowSeconds) throw invalidGrant(`ended at ${when(until)}`);
   if (until > nowSeconds + GRANT_SECONDS) throw invalidGrant(`is valid until ${when(until)}, which is over a year`);

@@ -1,20 +1,20 @@
 /**
- * Divides the shares of a key among its custodians by trust (docs/protocol.md, section 21.7). The result depends on its inputs alone, which
- * the client keeps, so that it can be explained later.
+ * Divides the shares of a key among its custodians by trust (docs/protocol/custody.md, section 21.7). The result
+ * depends on its inputs alone, which the client keeps, so that it can be explained later.
  */
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { TRUST_FLOOR, type TrustInputs, trustIn } from "./trust.js";
 
 export interface WeighedCustodian {
-  /** In hexadecimal. */
+  /** The custodian's TLS pin, in hexadecimal. */
   readonly pin: string;
   readonly endpoint: string;
-  /** Who runs it, if that is known. */
+  /** The organisation that runs the custodian, if known. */
   readonly operator?: string | undefined;
 }
 
 export interface WeightInputs {
-  /** Shares in all. */
+  /** Total number of shares. */
   readonly shares: number;
   readonly threshold: number;
   readonly custodians: readonly WeighedCustodian[];
@@ -33,13 +33,14 @@ export function fewestWith(shares: readonly number[], needed: number): number {
 }
 
 /**
- * Gives each custodian one share, and each further one to the custodian with the most trust for each share that it would then have
- * (D'Hondt). Two limits hold whatever the scores are, since liars can influence these:
+ * Gives each custodian one share, and each further one to the custodian with the most trust for each share that it
+ * would then have (D'Hondt). Two limits hold whatever the scores are, since liars can influence these:
  *
- * - No operator gets a further share beyond min(t - 1, n - t).
+ * - No operator gets a further share beyond min(t - 1, n - t), where t is the threshold and n the total.
  * - It takes as many custodians to use the key, and as many to block it, as if the shares were divided evenly.
  *
- * @returns in the order of the inputs. @throws SwarmkeepError `custody-weights`
+ * @returns in the order of the inputs.
+ * @throws SwarmkeepError `custody-weights`
  */
 export function weighCustodians({ shares: total, threshold, custodians, trust }: WeightInputs): readonly Weight[] {
   const scores = trustIn(
@@ -51,7 +52,9 @@ export function weighCustodians({ shares: total, threshold, custodians, trust }:
   const ownerOf = ({ operator, pin }: WeighedCustodian): string => (operator === undefined ? pin : `of ${operator}`);
   const heldWith = (one: Weight): number =>
     weights.reduce((sum, other) => sum + (ownerOf(other) === ownerOf(one) ? other.shares : 0), 0);
-  /** Custodians that it takes to use and to block the key, if the remaining shares are divided evenly. */
+  /**
+   * Returns how many custodians are needed to use the key and to block it, if the remaining shares are divided evenly.
+   */
   const resistance = (gaining?: Weight): readonly number[] => {
     const shares = evenlyCompleted(
       weights.map((one) => one.shares + Number(one === gaining)),

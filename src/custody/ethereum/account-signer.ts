@@ -45,7 +45,7 @@ export interface AccountOwner {
   sign(message: Uint8Array): Promise<Uint8Array>;
 }
 
-/** A batch of calls that fails as a whole (ERC-7821). */
+/** ERC-7821 execution mode for a batch of calls that reverts as a whole. */
 export const BATCH_MODE = `0x01${"00".repeat(31)}`;
 const DOMAIN = { name: "SwarmkeepAccount", version: "1" } as const;
 const SIGNED_CALLS: Record<string, TypedDataField[]> = {
@@ -61,14 +61,14 @@ const SIGNED_CALLS: Record<string, TypedDataField[]> = {
 const GET_NONCE = id("getNonce(address,uint192)").slice(0, 10);
 /** Gas to verify a BLS signature, with a margin for chains where precompiles cost more. */
 const VERIFICATION_GAS = 400_000;
-/** Time for a transaction to be mined. */
+/** How long a transaction may take to be mined, in seconds. */
 const DEFAULT_SECONDS = 3_600;
 const coder = AbiCoder.defaultAbiCoder();
 
 /**
  * Deploys an account that obeys a custody key.
  * @param payer pays for the transaction, and has no rights
- * @param entryPoint of ERC-4337 that may send user operations; none by default
+ * @param entryPoint the ERC-4337 entry point that may send user operations; none by default
  * @example
  * ```ts
  * await keys.create("owner", { kind: "bls", custodians });
@@ -93,13 +93,13 @@ export interface AccountSignerOptions {
   /** Submits transactions and pays their gas; it has no rights. Not needed for signatures. */
   readonly payer?: Signer;
   readonly provider?: Provider;
-  /** Of the account's entry point, if that is not a published one. */
+  /** Version of the account's ERC-4337 entry point. Needed only if that is not a canonical deployment. */
   readonly entryPointVersion?: EntryPointVersion;
 }
 
 /**
- * Signs messages and typed data for contracts that accept ERC-1271, in the nested form of ERC-7739, and sends transactions from the
- * account. The account itself has no transactions: those are calls that `payer` submits.
+ * Signs messages and typed data for contracts that accept ERC-1271, in the nested form of ERC-7739, and sends
+ * transactions from the account. The account itself has no transactions: those are calls that `payer` submits.
  * @example
  * ```ts
  * await keys.create("treasury", { kind: "bls", custodians });
@@ -132,9 +132,12 @@ export class CustodyAccountSigner extends AbstractSigner {
     return new CustodyAccountSigner(provider === null ? options : { ...options, provider });
   }
 
-  /** @throws SwarmkeepError `account-transaction` */
+  /**
+   * Always fails: a contract account cannot sign transactions. Use `sendTransaction`.
+   * @throws SwarmkeepError `account-transaction`
+   */
   async signTransaction(): Promise<string> {
-    throw new SwarmkeepError("an account contract signs no transactions", {
+    throw new SwarmkeepError("an account contract cannot sign transactions", {
       kind: "usage",
       code: "account-transaction",
       advice: "Call sendTransaction, which has the signer's `payer` submit the call.",
@@ -165,20 +168,21 @@ export class CustodyAccountSigner extends AbstractSigner {
     );
     const struct = keccak256(concat([id(nested + described), contents, own]));
     const signature = await this.#sign(keccak256(concat(["0x1901", separator, struct])));
-    // The name after the types: they need not begin with it.
+    // Append the primary type's name explicitly (ERC-7739), because the sorted types need not start with it.
     const description = toUtf8Bytes(described + primaryType);
     return concat([signature, separator, contents, description, toBeHex(description.length, 2)]);
   }
 
   /**
-   * Has `payer` submit a call of the account. Waits until the previous call of this signer is mined, since each signs the next number.
+   * Signs a call from the account, which `payer` submits. Waits for this signer's previous call to be mined, since each
+   * call signs the next nonce.
    * @throws SwarmkeepError `account-payer`, `account-call`
    */
   override sendTransaction(request: TransactionRequest): Promise<TransactionResponse> {
     return this.#sending.run(async () => {
       const previous = this.#previous;
       this.#previous = undefined;
-      // One that failed, was replaced or is lost has not used its number.
+      // Continue if the previous transaction failed, was replaced or was dropped: it has not used its nonce.
       const isKnown = previous !== undefined && (await previous.provider.getTransaction(previous.hash)) !== null;
       if (isKnown) await previous.wait(1, 1_000 * DEFAULT_SECONDS).catch(() => undefined);
       this.#previous = await this.#send(request);
@@ -205,8 +209,9 @@ export class CustodyAccountSigner extends AbstractSigner {
   }
 
   /**
-   * A user operation that makes these calls, all or none, with its gas estimated and a signature that only serves for estimates of a
-   * bundler (`eth_estimateUserOperationGas`). The account pays from its deposit at the entry point, or from its balance.
+   * A user operation that makes these calls, all or none, with its gas estimated and a signature that only serves for
+   * estimates of a bundler (`eth_estimateUserOperationGas`). The account pays from its deposit at the entry point, or
+   * from its balance.
    * @param changes fields that replace the estimated ones
    * @throws SwarmkeepError `account-entry-point`, `account-call`, `account-provider`
    */
@@ -243,13 +248,16 @@ export class CustodyAccountSigner extends AbstractSigner {
     return { ...operation, preVerificationGas: preVerificationGas(operation), ...changes };
   }
 
-  /** The operation with the owner's signature, for `eth_sendUserOperation`. @throws SwarmkeepError as `userOperationHash` */
+  /**
+   * The operation with the owner's signature, for `eth_sendUserOperation`.
+   * @throws SwarmkeepError from `userOperationHash`
+   */
   async signUserOperation(operation: UserOperation): Promise<UserOperation> {
     return { ...operation, signature: await this.#sign(await this.userOperationHash(operation)) };
   }
 
   /**
-   * What the owner signs, and by which bundlers find the operation.
+   * Returns the hash that the owner signs, and by which bundlers identify the operation.
    * @throws SwarmkeepError `account-entry-point`, `entry-point-version`, `account-provider`
    */
   async userOperationHash(operation: UserOperation): Promise<string> {
@@ -262,14 +270,17 @@ export class CustodyAccountSigner extends AbstractSigner {
   async #entryPoint(): Promise<string> {
     const address = await this.#account(this.#provider()).entryPoint();
     if (address !== ZeroAddress) return address;
-    throw new SwarmkeepError("the account obeys no entry point", {
+    throw new SwarmkeepError("the account contract has no ERC-4337 entry point", {
       kind: "usage",
       code: "account-entry-point",
       advice: "Deploy another account with `deployCustodyAccount(owner, payer, entryPoint)`, or use sendTransaction.",
     });
   }
 
-  /** @throws SwarmkeepError `account-call` */
+  /**
+   * Encodes transaction requests as a batch of calls for the account contract.
+   * @throws SwarmkeepError `account-call`
+   */
   async #encodeCalls(requests: readonly TransactionRequest[]): Promise<string> {
     const calls = requests.map(async ({ to, value, data }) => {
       if (to !== null && to !== undefined) return [await resolveAddress(to, this), value ?? 0n, data ?? "0x"];
@@ -286,7 +297,10 @@ export class CustodyAccountSigner extends AbstractSigner {
     return CustodyAccount__factory.connect(this.#options.account, runner);
   }
 
-  /** @throws SwarmkeepError `account-provider` */
+  /**
+   * Returns this signer's provider, or else the payer's.
+   * @throws SwarmkeepError `account-provider`
+   */
   #provider(): Provider {
     const provider = this.provider ?? this.#options.payer?.provider;
     if (provider !== null && provider !== undefined) return provider;

@@ -1,6 +1,6 @@
 /**
- * User operations of ERC-4337 as bundlers take them, and their hashes. Hashes are computed here, because a node that is asked for one
- * could return that of another operation.
+ * User operations of ERC-4337 as bundlers take them, and their hashes. Hashes are computed here, because a node that is
+ * asked for one could return that of another operation.
  */
 import {
   AbiCoder,
@@ -46,7 +46,7 @@ export interface PackedUserOperation {
   readonly signature: string;
 }
 
-/** Versions of the entry point with the same operations and other hashes. */
+/** Supported entry point versions. They share the operation format but hash it differently. */
 export type EntryPointVersion = "0.7" | "0.8";
 
 /** Addresses of the published entry points, the same on all chains. */
@@ -69,7 +69,10 @@ const TYPES: Record<string, TypedDataField[]> = {
 };
 const coder = AbiCoder.defaultAbiCoder();
 
-/** @throws SwarmkeepError `entry-point-version` */
+/**
+ * Returns the version of a canonical ERC-4337 entry point, by its address.
+ * @throws SwarmkeepError `entry-point-version`
+ */
 export function versionOfEntryPoint(address: string): EntryPointVersion {
   const version = PUBLISHED[address.toLowerCase()];
   if (version !== undefined) return version;
@@ -129,11 +132,14 @@ export function userOperationHash(operation: UserOperation, { address, chainId, 
   return keccak256(coder.encode(["bytes32", "address", "uint256"], [keccak256(fields), address, chainId]));
 }
 
-/** Gas of a bundle for one operation: that of the transaction, and 16 for each byte, which is all that calldata costs at most. */
+/** Gas overhead of a bundle with one operation: a fixed amount for the transaction, plus 16 per calldata byte. */
 const BUNDLE_GAS = 60_000;
 const BYTE_GAS = 16;
 
-/** An upper estimate for chains that charge nothing but gas for calldata; others need that of their bundler. */
+/**
+ * Estimates `preVerificationGas` from above. On chains with an extra fee for calldata, use the bundler's estimate
+ * instead.
+ */
 export function preVerificationGas(operation: Pick<UserOperation, "callData" | "signature">): string {
   return toQuantity(BUNDLE_GAS + BYTE_GAS * (dataLength(operation.callData) + dataLength(operation.signature)));
 }

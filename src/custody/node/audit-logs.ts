@@ -1,12 +1,14 @@
 /**
- * The logs of a custodian, one for each key: `audit/<key>/` is a journal of chained entries (`src/custody/core/audit.ts`). An entry is on disk
- * before the custodian answers. Operations at the same time share one synchronisation of the disk.
+ * A custodian's audit logs. Each key has a journal of hash-chained entries in `audit/<key>/`
+ * (`src/custody/core/audit.ts`). An entry is on disk before the custodian answers, and concurrent operations share one
+ * fsync.
  */
 import { join } from "node:path";
 import { readdir, rm, stat, utimes } from "node:fs/promises";
 
 import { hexToBytes } from "@noble/hashes/utils.js";
 
+import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-time.js";
 import {
   ANSWER_ENTRIES,
   type AuditAnswer,
@@ -22,21 +24,24 @@ import { type Journal, openJournal } from "../../base/runtime/journal.js";
 
 const PRUNED_AT_ONCE = 1_024;
 const SEGMENT_BYTES = 1 << 18;
-/** Journals that stay open while they are not used. */
+/** Idle journals are closed once more than this many are open. */
 const MAXIMUM_OPEN = 128;
-/** Refusals in an hour that have an entry of their own. More would let a stranger push older entries out of the log. */
+/**
+ * Refusals logged per key and hour. The rest are only counted, so that a stranger cannot flush older entries out of the
+ * log.
+ */
 const HOURLY_REFUSALS = 60;
 const HOUR = 3_600;
 const RETIRED_MILLISECONDS = 90 * 86_400_000;
 
-/** What an entry says, apart from the count of refusals. */
+/** A log entry without its count of unlogged refusals, which `AuditLogs` adds. */
 export type Recorded = Omit<AuditEntry, "omitted">;
 
 export class AuditLogs {
   readonly #folder: string;
-  /** Open logs by key, the one that was used last at the end. */
+  /** Open logs by key id, least recently used first. */
   readonly #open = new Map<string, Promise<KeyLog>>();
-  /** Calls that use the log of a key now, and keep it open. */
+  /** Number of calls in progress for each log. A log in use is not closed. */
   readonly #users = new Map<string, number>();
   readonly #refusals = new Map<string, { readonly hour: number; recorded: number; omitted: number }>();
 
@@ -44,7 +49,7 @@ export class AuditLogs {
     this.#folder = folder;
   }
 
-  /** Adds an entry, and resolves once it is on disk. @param id of the key, in hexadecimal */
+  /** Adds an entry, and resolves once it is on disk. @param id the key's id, in hexadecimal */
   async record(id: string, entry: Recorded): Promise<void> {
     const omitted = this.#omittedBefore(id, entry);
     if (omitted === undefined) return;
@@ -54,7 +59,7 @@ export class AuditLogs {
       try {
         await log.append({ ...entry, omitted });
       } catch (error) {
-        // Its hashes are those of entries that were not stored.
+        // Discard the open log: its in-memory hash now covers an entry that was not stored.
         this.#open.delete(id);
         await log.close();
         throw error;
@@ -62,12 +67,15 @@ export class AuditLogs {
     });
   }
 
-  /** Entries from `from` on, as many as an answer has, and the newest position. */
+  /** Returns one page of entries starting at `from`, and the log's length and latest hash. */
   async page(id: string, from: number): Promise<Omit<AuditAnswer, "head"> & AuditPosition> {
     return this.#using(id, async () => (await this.#log(id)).page(from));
   }
 
-  /** Keeps the log of a key that is gone for some time: the key may return to this custodian, whose chain then has to go on. */
+  /**
+   * Closes an erased key's log and starts its retention period. The log is not erased at once, because its hash chain
+   * must continue if this custodian gets shares of the key again.
+   */
   async retire(id: string): Promise<void> {
     const log = this.#open.get(id);
     this.#open.delete(id);
@@ -77,12 +85,13 @@ export class AuditLogs {
     await utimes(join(this.#folder, id), now, now).catch(ignoreMissing);
   }
 
-  /** Erases the logs of keys that have been gone for long enough. @param keys that are here */
-  async eraseRetired(keys: readonly string[]): Promise<void> {
+  /** Erases retired logs whose retention period is over. @param keys ids of the keys still held, whose logs are kept */
+  async eraseRetired(keys: readonly string[], erasing: ErasingOptions = {}): Promise<void> {
+    const now = 1_000 * erasureTime(erasing, Date.now() / 1_000);
     const kept = new Set(keys);
     for (const id of (await readdir(this.#folder)).filter((name) => !kept.has(name))) {
       const folder = join(this.#folder, id);
-      if (Date.now() - (await stat(folder)).mtimeMs > RETIRED_MILLISECONDS) await rm(folder, { recursive: true });
+      if (now - (await stat(folder)).mtimeMs > RETIRED_MILLISECONDS) await rm(folder, { recursive: true });
     }
   }
 
@@ -92,7 +101,10 @@ export class AuditLogs {
     await Promise.allSettled(open.map(async (log) => (await log).close()));
   }
 
-  /** Refusals to add to an entry; undefined for a refusal that is only counted. */
+  /**
+   * Returns the number of unlogged refusals to report in this entry, or undefined if the entry is itself a refusal over
+   * the limit.
+   */
   #omittedBefore(id: string, { time, refusal }: Recorded): number | undefined {
     const hour = Math.floor(time / HOUR);
     const before = this.#refusals.get(id);
@@ -108,7 +120,10 @@ export class AuditLogs {
     return omitted;
   }
 
-  /** @param again reads it from the disk */
+  /**
+   * Returns a key's open log, opening it if necessary.
+   * @param again reopen the log from disk even if it is cached
+   */
   async #log(id: string, again = false): Promise<KeyLog> {
     const known = again ? undefined : this.#open.get(id);
     const log = known ?? KeyLog.open(join(this.#folder, id), firstHash(hexToBytes(id)));
@@ -147,7 +162,7 @@ function ignoreMissing(error: unknown): void {
 class KeyLog {
   readonly #journal: Journal;
   #hash: Uint8Array;
-  /** Number of the entry after that hash. */
+  /** Sequence number of the next entry. */
   #next: number;
   #first: number;
 
@@ -168,7 +183,7 @@ class KeyLog {
     return new KeyLog(journal, first === undefined ? hash : hashOfEntry(hash), first ?? 1);
   }
 
-  /** False after an entry could not be stored: the journal gives its number to the next one. */
+  /** False after a failed append, when the in-memory chain is ahead of the journal. */
   get isComplete(): boolean {
     return this.#next === this.#journal.nextSequence;
   }

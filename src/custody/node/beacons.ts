@@ -1,4 +1,7 @@
-/** This custodian's trust beacons (docs/protocol.md, section 21.7): a new one for each request, which costs one signature. */
+/**
+ * Serves this custodian's trust beacon, a signed status report (docs/protocol/custody.md, section 21.7). Each request
+ * gets a freshly signed one.
+ */
 import { availableParallelism, freemem, loadavg } from "node:os";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -16,7 +19,7 @@ import type { Observation } from "../core/trust.js";
 import { readIfPresent } from "../../base/runtime/atomic-file.js";
 import { packageVersion } from "../../base/runtime/version.js";
 
-/** What a custodian says about itself besides its load. */
+/** The contents of a beacon other than the machine's load. */
 export interface About {
   readonly region?: string;
   /** File with the record of the machine's attestation, which another process renews. */
@@ -43,7 +46,10 @@ export class Beacons {
     this.#options = options;
   }
 
-  /** @param user pin of the caller's TLS key */
+  /**
+   * Answers a beacon request with a signed beacon and the requested padding.
+   * @param user pin of the caller's TLS key
+   */
   async answer(body: Uint8Array, user: Uint8Array): Promise<Uint8Array> {
     const padding = decodeBeaconRequest(body);
     const { signer, customers } = this.#options;
@@ -59,12 +65,12 @@ export class Beacons {
     const { region = "", attestation, observations = async () => [] } = about;
     const known = await observations();
     const now = nowMilliseconds();
-    // Rises also after a restart, without a number on the disk.
+    // Base the sequence number on the clock, so that it keeps increasing after a restart without being stored.
     this.#number = Math.max(this.#number + 1, now);
     return {
       version: this.#version,
       region,
-      // Averaged over a minute; 0 on Windows, which does not have it.
+      // The one-minute load average per processor. Windows always reports 0.
       load: Math.min(1, (loadavg()[0] as number) / availableParallelism()),
       freeMemory: Math.floor(freemem() / MEBIBYTE),
       attestation: attestation === undefined ? null : await recordIn(attestation),
@@ -75,7 +81,9 @@ export class Beacons {
   }
 }
 
-/** Null if there is no record yet: then the custodian counts as one that was not attested. */
+/**
+ * Reads the attestation record. Returns null if there is none yet, and clients then treat the custodian as unattested.
+ */
 async function recordIn(path: string): Promise<Uint8Array | null> {
   const record = await readIfPresent(path, MAXIMUM_ATTESTATION_BYTES).catch(() => undefined);
   return record === undefined || record.length === 0 ? null : Uint8Array.from(record);

@@ -1,4 +1,7 @@
-/** Identifies the user of a request: by the key or the swarm's certificate in the handshake, or by the grant of an account. */
+/**
+ * Identifies the user of a request by its TLS client key, its device certificate, or an Ethereum account's signed
+ * authorisation of the client (its "grant").
+ */
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { verifyMessage } from "ethers";
 
@@ -13,12 +16,13 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type CallerOptions, expectClientKey } from "../../committee/node/published.js";
 import { callerOf } from "../../ca/node/published.js";
 
-/** The owner of a certificate. The caller has to check that the client has its key. */
+/** Returns the user id for a certificate. The caller must check that the client holds the certificate's private key. */
 export type Identify = (certificate: Uint8Array | undefined) => Uint8Array;
 
 /**
- * Identifies devices by the swarm's certificates, which must be valid and not revoked, and all others by the pins of their keys.
- * @param calling without a ledger, no device is known
+ * Identifies devices by their mesh certificates, which must be valid and unrevoked, and all other clients by their TLS
+ * pins.
+ * @param calling verifies device certificates against the ledger; if undefined, no client is recognised as a device
  */
 export function identifier(calling?: CallerOptions): Identify {
   return (certificate) => {
@@ -27,7 +31,10 @@ export function identifier(calling?: CallerOptions): Identify {
   };
 }
 
-/** Identifies clients by their keys. @throws SwarmkeepError `ledger-away` for a certificate of the swarm, which may be revoked */
+/**
+ * Identifies clients with self-signed certificates by their pins.
+ * @throws SwarmkeepError `ledger-away` for any other certificate, whose revocation cannot be checked without the ledger
+ */
 export function identifyWithoutLedger(certificate: Uint8Array | undefined): Uint8Array {
   const shown = certificate && decodeX509Certificate(certificate, "client");
   if (shown !== undefined && !equalBytes(shown.issuer, shown.subject)) throw ledgerAway();
@@ -42,10 +49,13 @@ export function ledgerAway(): SwarmkeepError {
   });
 }
 
-/** By the certificate of a connection, which is one object for all its requests (`peerCertificate`). */
+/** Caches pins by certificate object, which `peerCertificate` reuses for all requests on a connection. */
 const pins = new WeakMap<Uint8Array, Uint8Array>();
 
-/** @throws SwarmkeepError `client-key-needed`; Refusal for a certificate that cannot be read */
+/**
+ * Returns the pin of the key in a client certificate.
+ * @throws SwarmkeepError `client-key-needed`; Refusal for a certificate that cannot be read
+ */
 function pinOf(shown: Uint8Array | undefined): Uint8Array {
   const certificate = expectClientKey(shown);
   const pin =
@@ -54,11 +64,12 @@ function pinOf(shown: Uint8Array | undefined): Uint8Array {
   return pin.slice();
 }
 
-/** Recovering an address takes longer than an operation. */
+/** Caches the signers of grants, because recovering an address takes longer than a key operation. */
 const accounts = new BoundedMap<string, Uint8Array>(1_024);
 
 /**
- * The account that has signed a grant for this client. A grant for another client yields an account that no policy names.
+ * Recovers the account that signed a grant for this client. The signed text contains the client's pin, so another
+ * client's grant recovers to an unrelated address that no policy names.
  * @throws SwarmkeepError `custody-grant`; Refusal `malformed`
  */
 export function grantingAccount(encoded: Uint8Array, client: Uint8Array, nowSeconds: number): Uint8Array {

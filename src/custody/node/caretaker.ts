@@ -1,12 +1,15 @@
 /**
- * Replaces the shares of keys with a mandate, without a person (docs/protocol.md, section 21.8): on schedule, and when a custodian is to be
- * replaced. Each custodian runs one. The first in the plan begins, and the next ones take over if nothing happens.
+ * Reshares keys automatically, as their mandate from the customer allows (docs/protocol/custody.md, section 21.8): on
+ * schedule, and to replace a faulty custodian. Every custodian runs a caretaker. The first custodian in the plan
+ * starts, and the others take over in turn if nothing happens. A key version is complete once every one of its
+ * custodians has signed a receipt for its shares.
  */
 import { randomBytes } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-time.js";
 import { type Coordination, dealKey, storeKey } from "../core/ceremony.js";
 import type { Target } from "../core/mandate.js";
 import { type KeyPlan, checkPlan, custodianNonce, encodePlan, positionOf } from "../core/plan.js";
@@ -15,7 +18,7 @@ import { type KeyRecord, encodeRecord, recordDigest } from "../core/record.js";
 import { type CompleteRecord, isSuccessor, mandatedPlan } from "../core/succession.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { CustodianClient } from "../client/custodian-client.js";
-import type { TrustBook } from "../client/trust-book.js";
+import type { ReputationStore } from "../client/reputation-store.js";
 import { type Clock, pause, seconds } from "../../base/runtime/clock.js";
 import { RemoteError } from "../../base/net/error-body.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
@@ -28,26 +31,26 @@ import { Leftovers } from "./leftovers.js";
 import type { Mandates } from "./mandates.js";
 import type { HeldVersion, ShareVault } from "./share-vault.js";
 
-export interface CaretakerOptions {
+export interface CaretakerOptions extends ErasingOptions {
   readonly custodian: Pick<Custodian, "run" | "finish">;
   readonly vault: ShareVault;
   readonly mandates: Mandates;
   readonly identity: TlsIdentity;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Where it notes what it observes of other custodians. */
-  readonly trust?: TrustBook;
+  /** Records this custodian's observations of its peers. */
+  readonly trust?: ReputationStore;
 }
 
-/** Between two looks at all keys. */
+/** Interval between checks of all keys. */
 const LOOK_SECONDS = 60;
-/** Between two contacts with the same custodian. */
+/** Interval between liveness probes of the same custodian. */
 const CONTACT_SECONDS = 300;
-/** How long a custodian waits for each one before it in the plan. */
+/** Before starting a resharing, a custodian waits this long for each healthy custodian that precedes it in the plan. */
 const TURN_SECONDS = 60;
-/** Between two attempts at the same change. */
+/** Interval between attempts at the same resharing. */
 const RETRY_SECONDS = 300;
-/** Between two searches for the leftovers of a customer. */
+/** Interval between clean-ups of a customer's stale shares and records (`leftovers.ts`). */
 const SWEEP_SECONDS = 86_400;
 /** Custodians that are contacted at once for one customer. */
 const CONTACTS_AT_ONCE = 32;
@@ -56,9 +59,9 @@ export class Caretaker {
   readonly #options: CaretakerOptions;
   readonly #client: CustodianClient;
   readonly #leftovers: Leftovers;
-  /** When leftovers were last looked for, by customer. */
+  /** Time of the last clean-up, by customer. */
   readonly #swept = new Map<string, number>();
-  /** Since when the next version of a key is due, by id, and the changes for which it is. */
+  /** Keys that are due for resharing, by id: since when, for which change, and when it was last tried. */
   readonly #due = new Map<string, { readonly since: number; readonly change: string; readonly tried?: number }>();
   #pause = new AbortController();
 
@@ -70,17 +73,20 @@ export class Caretaker {
     this.#leftovers = new Leftovers({ ...options, client: this.#client, pin: identity.pin, finish });
   }
 
-  /** Looks after all keys until the signal is aborted. No customer waits for another, whose custodians may take minutes to answer. */
+  /**
+   * Maintains all keys until the signal aborts. Customers are served concurrently, since one's custodians may take
+   * minutes to answer.
+   */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
-    // A silent custodian would delay the end of the process for a minute.
+    // Abort in-flight requests, or an unresponsive custodian would delay shutdown by a minute.
     signal.addEventListener("abort", () => this.#client.abort(), { once: true });
     const busy = new Map<string, Promise<void>>();
     const waiting = new Set<string>();
     const serve = async (customer: string): Promise<void> => {
       while (waiting.delete(customer) && !signal.aborted) {
         await this.#lookAfter(customer).catch((error: unknown) =>
-          log.error({ error }, "custody keys could not be looked after"),
+          log.error({ error }, "maintenance of custody keys failed"),
         );
       }
       busy.delete(customer);
@@ -97,17 +103,20 @@ export class Caretaker {
     this.#client.close();
   }
 
-  /** Looks at once instead of after the pause. */
+  /** Starts the next check immediately. */
   wake(): void {
     this.#pause.abort();
   }
 
-  /** Contacts other custodians, replaces the shares of all keys for which it is due, and removes leftovers. */
+  /**
+   * Contacts other custodians, replaces the shares of all keys for which it is due, and erases obsolete shares and
+   * records.
+   */
   async look(): Promise<void> {
     await Promise.all([...this.#customers()].map((customer) => this.#lookAfter(customer)));
   }
 
-  /** Pins in hexadecimal. */
+  /** Returns the hexadecimal pins of all customers for which this custodian holds any state. */
   #customers(): ReadonlySet<string> {
     const { vault, mandates } = this.#options;
     const holding = [...vault.known.values()].map(({ customer }) => customer);
@@ -139,14 +148,15 @@ export class Caretaker {
     for (const [id, { customer: owner, chosen, creation }] of vault.known) {
       if (owner !== customer) continue;
       if (chosen !== undefined) await attempt(id, this.#leftovers.eraseRivals(id, chosen));
-      if (isDue && creation !== undefined) await attempt(id, this.#leftovers.eraseGivenUp(id, creation, now));
+      if (isDue && creation !== undefined)
+        await attempt(id, this.#leftovers.eraseGivenUp(id, creation, erasureTime(this.#options, now)));
     }
     for (const [id, owner] of isDue ? mandates.followed : []) {
       if (owner === customer) await attempt(id, this.#leftovers.follow(id));
     }
   }
 
-  /** Asks each other custodian of a customer for its newest record of a key that both have, which also shows that it answers. */
+  /** Probes each peer that holds keys of this customer by asking for its newest record of a shared key. */
   async #contact(customer: string): Promise<void> {
     const { vault, identity, clock, mandates, trust } = this.#options;
     const { contacts } = mandates;
@@ -164,7 +174,7 @@ export class Caretaker {
     contacts.retain(customer, others);
     const due = [...others.values()].filter(({ target }) => now - contacts.last(customer, target) >= CONTACT_SECONDS);
     await inParallel(due, CONTACTS_AT_ONCE, async ({ target, keys }) => {
-      // Another key each time, so that a missed version of any is found.
+      // Cycle through the keys, so that a missed version of any key is eventually found.
       const known = keys[Math.floor(now / CONTACT_SECONDS) % keys.length] as HeldVersion;
       const start = performance.now();
       try {
@@ -174,16 +184,20 @@ export class Caretaker {
         if (newest !== undefined)
           await this.#catchUp(known, newest).catch((error: unknown) => this.#refused(known, error));
       } catch (error) {
-        // An error that it has sent is an answer.
+        // An error response still shows that the peer is alive.
         if (isAnswer(error)) return contacts.answered(customer, target, now);
         contacts.missed(customer, target, now);
-        // Clients of all customers read this in beacons.
+        // This observation is published to all customers, so record it only if the failure is not due to a wrong
+        // address.
         if (contacts.hasFailed(customer, target)) trust?.note(target.pin, { kind: "failed" });
       }
     });
   }
 
-  /** The customer has to confirm some changes itself, and does so when it can reach this custodian. */
+  /**
+   * Logs a rejected newer version at debug level only. Some changes are accepted only from the customer, who sends them
+   * later.
+   */
   #refused({ record }: HeldVersion, error: unknown): void {
     this.#options.log.debug(
       { key: bytesToHex(record.plan.keyId), error },
@@ -191,7 +205,10 @@ export class Caretaker {
     );
   }
 
-  /** Completes a version of which this custodian missed the end, or erases its shares if it was replaced. */
+  /**
+   * Applies a complete version whose receipts this custodian missed. If it was replaced in that version, this erases
+   * its shares.
+   */
   async #catchUp({ record }: HeldVersion, newest: CompleteRecord): Promise<void> {
     if (!isSuccessor(newest, record, nativeSignatures)) return;
     await this.#finish(this.#options.identity, newest);
@@ -228,7 +245,8 @@ export class Caretaker {
       return;
     }
 
-    // One that missed the end of the key's creation has no mandate yet, and would refuse. It finds the end of later versions itself.
+    // Resend a new key's receipts: a custodian that missed them does not know that the key is complete, and would
+    // refuse to reshare it. For later versions, custodians catch up by themselves.
     if (held.record.plan.previous === null)
       await Promise.allSettled(custodians.filter((_, i) => !reasons.has(i)).map((one) => this.#finish(one, held)));
     const standby = reasons.size === 0 ? [] : await this.#prepare(id, held, [...reasons.keys()]);
@@ -248,13 +266,13 @@ export class Caretaker {
         version: record.plan.version,
         replaced: [...reasons].map(([at, reason]) => ({ custodian: custodians[at]?.endpoint, reason })),
       },
-      "the shares of a custody key were dealt anew",
+      "a custody key was reshared",
     );
   }
 
   /**
-   * Whether other custodians still have the previous version, and so refuse a refresh. One that came from standby cannot see that in its own
-   * files.
+   * Whether peers still hold the previous version, which means that the customer has not listed this one on the ledger
+   * and they would refuse a refresh. A custodian that joined from standby cannot tell from its own files.
    */
   async #awaitsListing({ plan: { keyId, previous, custodians } }: KeyRecord): Promise<boolean> {
     if (previous === null) return false;
@@ -265,7 +283,10 @@ export class Caretaker {
     );
   }
 
-  /** Gives the other custodians the proofs, and finds custodians on standby that know the newest record. */
+  /**
+   * Sends proofs of misbehaviour to the remaining custodians, and returns standby custodians that accept the current
+   * record.
+   */
   async #prepare(id: string, { record, receipts }: HeldVersion, replaced: readonly number[]): Promise<Target[]> {
     const { plan } = record;
     const { identity, vault } = this.#options;
@@ -277,7 +298,7 @@ export class Caretaker {
       const isEarlier = about !== undefined && about.plan.version < plan.version;
       return { keyId: plan.keyId, proof, ...(isEarlier && { record: about }) };
     });
-    // A proof can be about an older version that they do not have any more.
+    // Ignore failures: a proof may concern an older version that a peer has already erased.
     await Promise.allSettled(staying.flatMap((target) => reports.map((report) => this.#client.report(target, report))));
     const ready = await Promise.all(
       (plan.mandate?.standby ?? []).map((target) =>
@@ -298,7 +319,7 @@ export class Caretaker {
     const agreed = await dealKey({ plan, previous: before }, coordination);
     const receipts = await storeKey(agreed, coordination);
     const left = before.plan.custodians.filter((_, i) => replaced.has(i));
-    // Those that cannot be reached find out from the others.
+    // Ignore failures: unreachable custodians learn of the new version from their peers.
     await Promise.allSettled(
       [...plan.custodians, ...plan.mandate.standby, ...left].map((target) =>
         this.#finish(target, { record: agreed.record, receipts }),
@@ -307,7 +328,7 @@ export class Caretaker {
     return agreed.record;
   }
 
-  /** This custodian may not be able to reach its own public address. */
+  /** Returns a transport that calls this custodian directly, since it may be unable to reach its own public address. */
   #coordination(plan: KeyPlan, before: KeyRecord): Coordination {
     const { custodian, identity } = this.#options;
     const others = this.#client.coordination(plan, before);

@@ -1,4 +1,8 @@
-/** The end of a run at a custodian (docs/protocol.md, section 21.3): what a complete record erases, and who may send it. */
+/**
+ * Handles a complete record, which carries every custodian's receipt for a new key version: checks who may send it, and
+ * erases the shares that it supersedes (docs/protocol/custody.md, section 21.3). A repair is a resharing in which
+ * custodians replace a failed peer with one on standby.
+ */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
@@ -20,19 +24,20 @@ export interface CompletionOptions {
   readonly vault: ShareVault;
   readonly mandates: Mandates;
   readonly operations: Pick<ShareOperations, "withdraw">;
-  /** Of this custodian. */
+  /** This custodian's TLS pin. */
   readonly pin: Uint8Array;
   /** Pins of the clients that may create keys here, in hexadecimal. */
   readonly customers: readonly string[];
   readonly signatures: DeviceSignatures;
-  /** Called before a key takes a place of its customer. */
-  readonly expectPlace: (customer: Uint8Array) => void;
+  /** Throws if the customer has reached its key limit. Called before another key is stored. */
+  readonly assertBelowKeyLimit: (customer: Uint8Array) => void;
 }
 
 /**
- * Erases older shares once every custodian of the record has signed that it stored its own. A custodian that is not in the record
- * erases the key, and one on standby keeps the record.
- * @throws SwarmkeepError `custody-customer`, `custody-handover`, `custody-key-exists`, `custody-stranger`, `custody-version`
+ * Erases older shares once every custodian of the record has signed that it stored its own. A custodian that is not in
+ * the record erases the key, and one on standby keeps the record.
+ * @throws SwarmkeepError `custody-customer`, `custody-handover`, `custody-key-exists`, `custody-stranger`,
+ *   `custody-version`
  */
 export function complete(options: CompletionOptions, next: CompleteRecord, user: Uint8Array): Promise<void> {
   const { vault, mandates, operations, pin, customers, signatures } = options;
@@ -45,15 +50,16 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
   const isListed = plan.mandate?.isListed === true;
   const isOwn = positionOf(plan, pin) !== undefined;
   const follow = (): Promise<void> =>
-    mandates.follow(next, pin, isOfCustomer && customers.includes(bytesToHex(user)), options.expectPlace);
+    mandates.follow(next, pin, isOfCustomer && customers.includes(bytesToHex(user)), options.assertBelowKeyLimit);
   return vault.inTurn(id, async () => {
     const kept = await vault.key(id);
     if (kept === undefined) {
       if (isOwn) throw versionUnknown(plan.version);
-      // Asked again after the key is gone, or on standby.
+      // This custodian has no shares of the key. Either it erased them and the request is repeated, or it is on
+      // standby.
       return follow();
     }
-    // Ids are not secret.
+    // Key ids are public, so anybody can send a record with this id. Require the same public key.
     if (!isOwn && !kept.versions.some((one) => isSameKey(one.record, record))) throw keyExists();
     expectStaying(plan, kept, isOfCustomer);
     const own = versionOf(kept, recordDigest(record));
@@ -67,22 +73,26 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
       : isHandedOver ||
         kept.versions.some(
           (one) =>
-            // Otherwise a threshold of dishonest custodians could have the others erase their shares, and destroy the key.
+            // Accept changes outside the mandate only from the customer. Otherwise dishonest custodians with a
+            // threshold of shares could make the other custodians erase their shares, and so destroy the key.
             (isOfCustomer || descendsByMandate(plan, one.record.plan)) && isSuccessor(next, one.record, signatures),
         );
-    // The first choice stands. With a second one, custodians could erase different rivals, and so the key.
+    // The customer may choose among competing repairs only once per version number. After a second choice, custodians
+    // could erase different versions and lose the key.
     const isChoice = isOfCustomer && isListed && (kept.chosen?.plan.version ?? 0) < plan.version;
     if (!isKnown) {
-      // It stays on standby while it has a version that was never completed.
+      // This custodian may hold only shares from a repair that never completed. It is then still on standby, so update
+      // the record that it keeps for that role.
       if (!isOwn && kept.versions.some((one) => equalBytes(one.record.plan.customer, plan.customer))) await follow();
-      // It has only versions that were completed beside this one, or after it.
+      // This custodian holds only versions that compete with this one or supersede it.
       if (isOwn || kept.versions.some((one) => supersedes(plan, one.record.plan))) throw versionUnknown(plan.version);
       if (isChoice && kept.versions.some((one) => isBeside(record, one.record)))
         await vault.keep(id, { ...kept, chosen: record });
       return;
     }
     await follow().catch((error: unknown) => {
-      // A record on standby that the former customer has invented must not keep its shares here.
+      // In a handover, ignore a conflict with the record that this custodian keeps as a standby. The former customer
+      // may have forged that record to keep the shares from being erased.
       if (!isHandedOver || !(error instanceof SwarmkeepError) || error.code !== "custody-stranger") throw error;
     });
     const earlier = kept.versions.filter(isComplete) as readonly CompleteRecord[];
@@ -96,7 +106,8 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
     } else {
       const isNew = erased.length > 0 || (own !== undefined && !isComplete(own));
       if (isNew || rivalsOf(after).length > rivalsOf(kept).length) await vault.keep(id, after);
-      // A run from an erased version has its shares from the step `judge` on, and could still store them.
+      // Also erase runs that started from an erased version: after the step `judge` they hold new shares, and could
+      // still store them.
       const isOrphan = (previous: Uint8Array | null): boolean =>
         erased.some((one) => previous !== null && equalBytes(recordDigest(one.record), previous));
       await vault.runs.erase(id, (run) => run.plan.version <= plan.version || isOrphan(run.plan.previous));
@@ -109,8 +120,10 @@ export function complete(options: CompletionOptions, next: CompleteRecord, user:
 }
 
 /**
- * Whether a handover ends the shares of a custodian that has no place in it. They would otherwise serve the former customer, and complete a
- * threshold of dishonest custodians. Receipts alone do not end a version in force, since a threshold of liars could destroy the key by them.
+ * Whether this custodian, which a handover to a new customer leaves out, must erase its shares. If kept, the former
+ * customer could still use them, and reach the threshold together with dishonest custodians. Erasing a complete version
+ * also needs the approvals recorded here, because dishonest custodians with a threshold of shares could produce
+ * receipts to destroy the key.
  */
 function endsFormerCustomer(kept: KeptKey, next: KeyRecord): boolean {
   const { plan } = next;
@@ -124,16 +137,18 @@ function endsFormerCustomer(kept: KeptKey, next: KeyRecord): boolean {
     );
   };
   const inForce = newestComplete(kept);
-  // It came from standby for a repair that was withheld, or lost against a rival.
+  // With no complete version, this custodian joined from standby for a repair whose receipts were never sent, or that
+  // lost to a competing repair.
   if (inForce === undefined) return kept.versions.every((one) => one.record.plan.previous !== null && isReplaced(one));
   const change = requestedChange(kept.changes ?? [], plan);
   return change !== undefined && missingApprovals(change, inForce.record.plan) === 0 && kept.versions.some(isReplaced);
 }
 
 /**
- * Versions that a custodian keeps once a version is complete. A new customer's version also replaces all that the previous customer has withheld,
- * whatever their numbers and nonces. Requested changes outlast a refresh.
- * @param own the complete version with its receipts, if the custodian has shares of it
+ * Returns the key's state after a version completes. A new customer's version also removes all versions that the
+ * previous customer had custodians store without ever sending the receipts, whatever their numbers. Requested changes
+ * survive a plain refresh.
+ * @param own the complete version with its receipts, if this custodian holds shares of it
  * @param mayErase false while the ledger may still list an older version
  */
 function afterCompletion(kept: KeptKey, { plan }: KeyRecord, own: HeldKey | undefined, mayErase: boolean): KeptKey {

@@ -1,27 +1,31 @@
 /**
- * When other custodians last answered this one. Only in memory: after a restart the observation begins anew, since this custodian may have
- * been the one that was away. Each customer and address has its own observation, since any customer can name a wrong address for a pin.
+ * Tracks when other custodians last answered. The state is not persisted, because after a restart this custodian may be
+ * the one that was offline. Tracking is per customer and address, because any customer can give a wrong address for a
+ * pin.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { Target } from "../core/mandate.js";
 
-/** Attempts without an answer that silence takes, however long ago the first one was. */
+/** Minimum number of consecutive failed probes before a custodian counts as silent, however much time has passed. */
 const ATTEMPTS = 3;
 
 interface Contact {
   readonly pin: string;
-  /** Times are in seconds since 1970. */
+  /** Time of the last probe. All times are in seconds since 1970. */
   readonly last: number;
   readonly hasAnswered: boolean;
   readonly silence?: { readonly since: number; readonly attempts: number };
 }
 
 export class Contacts {
-  /** By customer, and by pin and address. */
+  /** The contact state of each peer, keyed first by customer and then by the peer's pin and address. */
   readonly #customers = new Map<string, Map<string, Contact>>();
 
-  /** @param customer its pin in hexadecimal, as in all methods */
+  /**
+   * Records that a peer has answered, which ends its silence.
+   * @param customer the customer's pin in hexadecimal, as in all methods
+   */
   answered(customer: string, target: Target, nowSeconds: number): void {
     this.#of(customer).set(addressOf(target), { pin: bytesToHex(target.pin), last: nowSeconds, hasAnswered: true });
   }
@@ -47,7 +51,10 @@ export class Contacts {
     return attempts >= ATTEMPTS && nowSeconds - since >= seconds;
   }
 
-  /** Whether a failure is the custodian's and not that of a wrong address: it has answered at this one, and answers at no other. */
+  /**
+   * Whether a failure is the custodian's fault rather than a wrong address: it once answered at this address, and now
+   * answers at no other.
+   */
   hasFailed(customer: string, target: Target): boolean {
     if (this.#find(customer, target)?.hasAnswered !== true) return false;
     const [pin, address] = [bytesToHex(target.pin), addressOf(target)];

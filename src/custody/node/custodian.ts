@@ -1,6 +1,8 @@
 /**
- * A custodian: holds shares of customers' keys and takes part in their operations (docs/protocol.md, section 21). It trusts neither
- * clients nor other custodians: it checks every plan, message and operation, and stores its state before it responds.
+ * A custodian: holds shares of customers' keys and takes part in their operations (docs/protocol/custody.md, section
+ * 21). It trusts neither clients nor other custodians: it checks every plan, message and operation, and stores its
+ * state before it responds. A key version is complete once every one of its custodians has signed a receipt for its
+ * shares.
  */
 import { randomBytes } from "node:crypto";
 
@@ -10,6 +12,7 @@ import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { type Randomness, equalBytes } from "../../base/crypto/bytes.js";
 import { Secrets } from "../../base/crypto/ecdsa/secrets.js";
 import { loadEcdsaEngine } from "../../base/runtime/ecdsa-engine.js";
+import { type ErasingOptions, delayStart, erasureTime } from "../../base/runtime/witnessed-time.js";
 import { type AuditAnswer, type AuditedAction, decodeAuditRequest, signHead } from "../core/audit.js";
 import {
   acceptedFrom,
@@ -67,24 +70,24 @@ import {
 } from "./key-versions.js";
 import { type Mandates, notPermitted, stranger } from "./mandates.js";
 import { approvedUse } from "./operation-approvals.js";
-import { Orders, type OrdersOptions } from "./orders.js";
+import { DelegatedRequests, type DelegatedRequestsOptions } from "./delegated-requests.js";
 import { type KnownRun, isGivenUp } from "./run-files.js";
 import { ShareOperations } from "./share-operations.js";
 import { type ShareVault, readKey } from "./share-vault.js";
 import type { HeldDirectories } from "./held-directories.js";
 import { Holdings } from "./holdings.js";
 
-export interface CustodianOptions extends Pick<OrdersOptions, "trust"> {
+export interface CustodianOptions extends ErasingOptions, Pick<DelegatedRequestsOptions, "trust"> {
   readonly vault: ShareVault;
   readonly mandates: Mandates;
   readonly identity: TlsIdentity;
   /** Pins of the clients that may create keys here, in hexadecimal. */
   readonly customers: readonly string[];
-  /** Keys that each customer may have here. */
+  /** Maximum number of keys per customer. */
   readonly maximumKeys?: number;
   readonly signatures: DeviceSignatures;
   readonly nowMilliseconds: () => number;
-  /** For its trust beacons. */
+  /** Information that this custodian publishes in its trust beacons. */
   readonly about?: About;
   /** Called with the id of a key when a custodian of it was proven dishonest. */
   readonly onAccused?: (id: string) => void;
@@ -93,20 +96,25 @@ export interface CustodianOptions extends Pick<OrdersOptions, "trust"> {
 }
 
 const CLEANING_SECONDS = 86_400;
-/** Keys of one customer, with those for which this custodian is on standby or which it has left. */
+/** Default key limit per customer. Includes keys for which this custodian is on standby or has been replaced. */
 const MAXIMUM_KEYS = 10_000;
 
 export class Custodian {
   readonly operations: ShareOperations;
   readonly beacons: Beacons;
-  readonly orders: Orders;
+  readonly orders: DelegatedRequests;
   readonly subkeys: HeldSubkeys;
   readonly holdings: Holdings;
   readonly directories: HeldDirectories;
   readonly #options: CustodianOptions;
   readonly #signer: MessageSigner;
-  /** When logs of keys that are gone are looked for again. */
+  /** Time of the next clean-up of erased keys' audit logs. */
   #nextCleaning = 0;
+  /**
+   * For deletions that this process accepted: the end of the delay on the monotonic clock (`performance.now`), by key
+   * id.
+   */
+  readonly #delays = new Map<string, number>();
 
   private constructor(options: CustodianOptions) {
     this.#options = options;
@@ -116,7 +124,7 @@ export class Custodian {
     this.subkeys = new HeldSubkeys(options.vault);
     this.holdings = new Holdings(options.vault);
     this.directories = options.vault.directories;
-    this.orders = new Orders({ ...options, operations: this.operations });
+    this.orders = new DelegatedRequests({ ...options, operations: this.operations });
   }
 
   static async open(options: CustodianOptions): Promise<Custodian> {
@@ -136,7 +144,7 @@ export class Custodian {
     const [previous, imported] = plan.previous === null ? [undefined, attached] : [attached, undefined];
     const { customers, identity, vault, mandates, signatures } = this.#options;
     const isOfCustomer = equalBytes(plan.customer, user);
-    // Under a mandate the custodians coordinate as well.
+    // If the key has a mandate, its custodians may coordinate a resharing. Otherwise only the customer may.
     const isMandated = plan.mandate !== undefined && plan.previous !== null;
     if (!isMandated || positionOf(plan, user) === undefined) expectCustomer(plan, user);
     const isNewHere = plan.previous === null || previous !== undefined;
@@ -149,7 +157,7 @@ export class Custodian {
       expectStaying(plan, kept, isOfCustomer);
       if (kept === undefined) await this.subkeys.expectAdmitted(plan, previous);
       const run = await vault.runs.read(plan);
-      // A step that is done needs no older shares, which may be gone by now.
+      // Repeating a completed step does not need the previous version's shares, which may have been erased by now.
       const needsShares = run?.transcripts[step] === undefined && step !== STEP.store;
       const isNewcomer = previous !== undefined && isWithoutShares(plan, kept);
       const held = !needsShares
@@ -163,9 +171,10 @@ export class Custodian {
       if (step === STEP.join && run === undefined) {
         await this.#expectPermitted(plan, kept, held, isOfCustomer);
         expectRoom(kept?.versions ?? [], plan, isOfCustomer);
-        if (kept === undefined && !mandates.followed.has(id)) this.#expectPlace(plan.customer);
+        if (kept === undefined && !mandates.followed.has(id)) this.#assertBelowKeyLimit(plan.customer);
       }
-      // A custodian's version would replace the customer's, and the customer's would pass for a custodian's.
+      // The nonce must show who proposed the plan, because the customer's versions take precedence over custodians'
+      // versions.
       if (isOfCustomer) expectCustomerNonce(plan);
       else if (hasCustomerNonce(plan)) throw notPermitted();
       const { state, answer, keep } =
@@ -187,7 +196,11 @@ export class Custodian {
     });
   }
 
-  /** @throws SwarmkeepError `custody-approval`, `custody-approvers`, `custody-mandate` */
+  /**
+   * Checks that a run may proceed: a customer's change needs its approvals, and a custodian's resharing needs the
+   * mandate.
+   * @throws SwarmkeepError `custody-approval`, `custody-approvers`, `custody-mandate`
+   */
   async #expectPermitted(
     plan: KeyPlan,
     kept: KeptKey | undefined,
@@ -196,9 +209,11 @@ export class Custodian {
   ): Promise<void> {
     const { mandates } = this.#options;
     const isNewcomer = held === undefined || held.shares.size === 0;
-    // Ids are not secret: another customer could take the place of a key for which this custodian is on standby.
+    // Key ids are public, so stop another customer from claiming the id of a key for which this custodian is on
+    // standby.
     const awaited = kept === undefined ? (await mandates.standby(bytesToHex(plan.keyId)))?.record : undefined;
-    // Only holders of the shares can deal the same public keys. The record here may be an earlier one, or a thief's invention.
+    // Allow another customer if the plan reshares the same public key, which only its real custodians can do. The
+    // record kept for standby may name a former customer, or have been forged with a stolen client.
     const isHandover = awaited !== undefined && held !== undefined && isSameKey(held.record, awaited);
     if (awaited !== undefined && !isHandover && !equalBytes(awaited.plan.customer, plan.customer)) throw keyExists();
     expectSpareApprover(plan, held?.record.plan);
@@ -214,11 +229,16 @@ export class Custodian {
     expectApproved(kept?.changes ?? [], plan, record.plan, this.nowSeconds());
   }
 
-  /** Accepts a complete record, as `complete` describes. */
+  /** Accepts a key's record with every custodian's receipt for it, and erases the older shares that it supersedes. */
   finish(body: Uint8Array, user: Uint8Array): Promise<void> {
     const { record, receipts } = decodeFinishRequest(body);
-    const expectPlace = (customer: Uint8Array): void => this.#expectPlace(customer);
-    const parts = { ...this.#options, operations: this.operations, pin: this.#options.identity.pin, expectPlace };
+    const assertBelowKeyLimit = (customer: Uint8Array): void => this.#assertBelowKeyLimit(customer);
+    const parts = {
+      ...this.#options,
+      operations: this.operations,
+      pin: this.#options.identity.pin,
+      assertBelowKeyLimit,
+    };
     return complete(parts, { record: decodeRecord(record), receipts }, user);
   }
 
@@ -233,7 +253,10 @@ export class Custodian {
     if (isNew) onAccused?.(id);
   }
 
-  /** The newest complete record of a key, for its customer, users and custodians, also former ones; undefined if there is none. */
+  /**
+   * Returns a key's newest record that has all custodians' receipts; undefined if there is none. It is served to the
+   * key's customer, users, approvers and custodians, including former custodians.
+   */
   async newestRecord(body: Uint8Array, user: Uint8Array): Promise<CompleteRecord | undefined> {
     const { vault, mandates, signatures } = this.#options;
     const { keyId, known } = decodeRecordRequest(body);
@@ -262,7 +285,10 @@ export class Custodian {
     return { records: withoutRivals(kept).map(({ record }) => recordDigest(record)), deletion, changes };
   }
 
-  /** Whether a caller is a custodian of any version here, also on standby, or has had shares of the key: it may have those of a rival. */
+  /**
+   * Whether the caller is a current, standby or former custodian of the key. A former one may still hold a competing
+   * version.
+   */
   async #isCustodian({ versions }: KeptKey, user: Uint8Array): Promise<boolean> {
     const { plan } = (versions[0] as HeldKey).record;
     const plans = [...versions, ...(await this.#options.mandates.steps(bytesToHex(plan.keyId)))].map(
@@ -291,7 +317,7 @@ export class Custodian {
       if (before === undefined || !needsApproval(plan, before)) return 0;
       expectSpareApprover(plan, before);
       const known = kept.changes ?? [];
-      // A new customer only asks whether it is time.
+      // A prospective customer that is not an approver adds no approval. It only learns when the change is due.
       const isNew = equalBytes(user, plan.customer) && !isAmong(approversOf(before), user);
       const changes = isNew ? known : requestChange(known, plan, user, before, this.nowSeconds());
       if (changes !== known) {
@@ -317,7 +343,8 @@ export class Custodian {
   }
 
   /**
-   * Schedules the deletion of the key after the delay of its policy, and stops signing with it. Every user can cancel that.
+   * Schedules the deletion of the key after the delay of its policy, and stops signing with it. Every user can cancel
+   * that.
    * @returns when it is deleted, in seconds since 1970; 0 once cancelled
    * @throws SwarmkeepError `custody-unapproved` until a quorum of approvers has approved it
    */
@@ -337,8 +364,10 @@ export class Custodian {
         this.nowSeconds(),
       );
       if (!cancel && use !== undefined) await vault.approvals.spend(id, use);
-      const deletion = cancel ? 0 : this.nowSeconds() + record.plan.policy.deletionDelay;
+      const deletion = cancel ? 0 : delayStart(this.#options, this.nowSeconds()) + record.plan.policy.deletionDelay;
       await vault.keep(id, { ...kept, deletion });
+      if (cancel) this.#delays.delete(id);
+      else this.#delays.set(id, performance.now() + 1_000 * record.plan.policy.deletionDelay);
       await this.#record(cancel ? "cancel-deletion" : "request-deletion", user, record.plan);
       return deletion;
     });
@@ -364,7 +393,10 @@ export class Custodian {
     });
   }
 
-  /** What was done with a key here, signed, for its customer and users. @throws SwarmkeepError `custody-version` */
+  /**
+   * Returns a signed page of a key's audit log to its customer, users or approvers. @throws SwarmkeepError
+   * `custody-version`
+   */
   async audit(body: Uint8Array, user: Uint8Array): Promise<AuditAnswer> {
     const { keyId, from } = decodeAuditRequest(body);
     const { vault } = this.#options;
@@ -378,21 +410,25 @@ export class Custodian {
   async deleteDue(): Promise<string[]> {
     const { vault, mandates } = this.#options;
     this.operations.dropExpired();
-    const isDue = (id: string): boolean => (vault.known.get(id)?.deletion || Infinity) <= this.nowSeconds();
+    const [now, witnessed] = [this.nowSeconds(), erasureTime(this.#options, this.nowSeconds())];
+    const hasWaited = (id: string): boolean => (this.#delays.get(id) ?? Infinity) <= performance.now();
+    const isDue = (id: string): boolean =>
+      (vault.known.get(id)?.deletion || Infinity) <= (hasWaited(id) ? now : witnessed);
     const due = [...vault.known.keys()].filter(isDue);
     for (const id of due) {
       await vault.inTurn(id, async () => {
-        // Cancelled in the meantime.
+        // The deletion may have been cancelled while this task waited for the key's lock.
         if (!isDue(id)) return;
         await mandates.erase(id);
         await vault.erase(id);
+        this.#delays.delete(id);
       });
     }
-    const isOver = (run: KnownRun): boolean => isGivenUp(run, this.nowSeconds());
+    const isOver = (run: KnownRun): boolean => isGivenUp(run, witnessed);
     for (const id of vault.runs.keysWith(isOver)) await vault.inTurn(id, () => vault.runs.erase(id, isOver));
-    if (this.nowSeconds() >= this.#nextCleaning) {
-      this.#nextCleaning = this.nowSeconds() + CLEANING_SECONDS;
-      await vault.audit.eraseRetired(await vault.keys());
+    if (witnessed >= this.#nextCleaning) {
+      this.#nextCleaning = witnessed + CLEANING_SECONDS;
+      await vault.audit.eraseRetired(await vault.keys(), this.#options);
       await vault.directories.eraseUnneeded();
     }
     return due;
@@ -408,7 +444,7 @@ export class Custodian {
   }
 
   /** Expects a customer to have room for one more key. @throws SwarmkeepError `custody-full` */
-  #expectPlace(customer: Uint8Array): void {
+  #assertBelowKeyLimit(customer: Uint8Array): void {
     const { vault, mandates, maximumKeys = MAXIMUM_KEYS } = this.#options;
     const own = bytesToHex(customer);
     const held = [...vault.known.values()].filter((one) => one.customer === own).length;
@@ -432,7 +468,7 @@ function firstStep<T>(plan: KeyPlan, step: number, join: () => T): T {
   throw new SwarmkeepError("this custodian does not know the run", {
     kind: "refused",
     code: "custody-run",
-    advice: "Start another run of the plan: one that is not finished within an hour is forgotten.",
+    advice: "Start the key generation or rotation again: one that is not finished within an hour is forgotten.",
     details: { version: plan.version },
   });
 }
@@ -443,7 +479,7 @@ function repeatedJoin(run: RunState): { state: RunState; answer: Uint8Array; kee
   throw new SwarmkeepError("the shares of this run are stored", {
     kind: "refused",
     code: "custody-run",
-    advice: "Go on with the key, or start another run.",
+    advice: "Use the key, or start another key generation or rotation.",
   });
 }
 

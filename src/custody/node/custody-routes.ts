@@ -1,10 +1,13 @@
-/** HTTP routes of a custodian (docs/protocol.md, section 21.5). Clients are known by what they show in the handshake. */
+/**
+ * HTTP routes of a custodian (docs/protocol/custody.md, section 21.5). Clients are identified by their TLS client
+ * certificates.
+ */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { encodeAuditAnswer } from "../core/audit.js";
 import { ECDSA_BODY_BYTES } from "../core/ecdsa-requests.js";
 import { encodeOperationRequests } from "../core/operation-approval.js";
-import { ENVELOPE_BYTES, decodeEnvelope, encodeOrderResult } from "../core/order.js";
+import { ENVELOPE_BYTES, decodeEnvelope, encodeDelegatedResult } from "../core/delegated-request.js";
 import { COMMIT_BODY_BYTES, RUN_BODY_BYTES, encodeCustodyStatus } from "../core/requests.js";
 import { RECORD_REQUEST_BYTES, encodeComplete } from "../core/succession.js";
 import { REPORT_BYTES } from "../core/signed-part.js";
@@ -20,7 +23,7 @@ import { LABEL_BYTES, encodeHoldings, encodeLabelMessage } from "../core/holding
 
 type Answer = OperationHandler["answer"];
 
-/** Requests that exceed the server's usual limit. */
+/** Body size limits for the routes that need more than the server's default. */
 const BODY_BYTES: Readonly<Record<string, number>> = {
   [CUSTODY_PATH.run]: RUN_BODY_BYTES,
   [CUSTODY_PATH.finish]: RUN_BODY_BYTES,
@@ -36,7 +39,10 @@ const BODY_BYTES: Readonly<Record<string, number>> = {
   [CUSTODY_PATH.coordinate]: ENVELOPE_BYTES,
 };
 
-/** @param calling verifies the certificates of devices */
+/**
+ * Returns the custodian's routes.
+ * @param calling verifies the certificates of devices
+ */
 export function custodyRoutes(
   custodian: Custodian,
   calling?: CallerOptions,
@@ -69,7 +75,7 @@ export function custodyRoutes(
       route(path, async ({ body, peer }) => ({ body: await answer(body, identify(peer.certificate)) })),
     ),
     route(CUSTODY_PATH.coordinate, async ({ body, peer, signal }) => ({
-      body: encodeOrderResult(await custodian.orders.coordinate(body, peer.certificate, identify, signal)),
+      body: encodeDelegatedResult(await custodian.orders.coordinate(body, peer.certificate, identify, signal)),
     })),
   ];
 }

@@ -1,4 +1,4 @@
-/** Signs changes of customers' directories of custody keys (docs/protocol.md, section 21.6). */
+/** Signs changes of customers' directories of custody keys (docs/protocol/custody.md, section 21.6). */
 import { checkAnchorUpdate, decodeAnchorUpdate } from "../core/audit-anchor.js";
 import { type SwarmCheck, checkDirectoryUpdate, decodeDirectoryUpdate } from "../core/directory.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
@@ -8,9 +8,10 @@ import { domainSeparator } from "../../base/statements/eip712.js";
 import type { MeshContext, SigningStatus } from "../../committee/node/published.js";
 
 /**
- * Returns this member's part of the signature. The request names the address of the directory, which is not checked: the
+ * Returns this member's partial signature. The request names the address of the directory, which is not checked: the
  * signature is valid there only, and no other contract accepts this statement.
- * @throws SwarmkeepError as `checkDirectoryUpdate`, `checkAnchorUpdate` and `SigningStatus.inOffice`; Refusal `malformed`
+ * @throws SwarmkeepError from `checkDirectoryUpdate`, `checkAnchorUpdate` and `SigningStatus.inOffice`; Refusal
+ *   `malformed`
  */
 export function coSignDirectory(
   { meshId, chainId }: MeshContext,
@@ -26,7 +27,7 @@ export function coSignDirectory(
   return signer.partial(digestOf(body, separatorOf, signatures, isOfSwarm));
 }
 
-/** Digest of the statement for a request, if all signatures that it needs are in it. */
+/** Verifies all signatures in a request, and returns the digest for the committee to sign. */
 export type DirectoryCheck = (
   body: Uint8Array,
   separatorOf: (contract: Uint8Array) => Uint8Array,

@@ -1,6 +1,8 @@
 /**
- * A custodian's seats in threshold ECDSA (docs/protocol.md, section 21.15): term keys and nonces, which exist only in memory. After a
- * restart no earlier dealing can be opened, so no nonce returns. Shares are given for one order at a time.
+ * A custodian's threshold ECDSA state (docs/protocol/custody.md, section 21.15): nonces, and the term keys to which
+ * nonce shares are encrypted. Both exist only in memory, so after a restart earlier dealings cannot be decrypted and no
+ * nonce can be reused. The key share is passed in for one request at a time. A seat here is the number of one share; a
+ * custodian may hold several.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -10,7 +12,7 @@ import type { Randomness } from "../../base/crypto/bytes.js";
 import type { Engine } from "../../base/crypto/ecdsa/engine.js";
 import { badRequest, tooManyOrders } from "../../base/crypto/ecdsa/errors.js";
 import { Member } from "../../base/crypto/ecdsa/member.js";
-import { type NonceOrder, type Request, decodeEcdsaAnswer } from "../../base/crypto/ecdsa/messages.js";
+import { type NonceRequest, type Request, decodeEcdsaAnswer } from "../../base/crypto/ecdsa/messages.js";
 import { nonceOrderDigest } from "../../base/crypto/ecdsa/signing.js";
 import { seatOf } from "../../base/crypto/ecdsa/term-keys.js";
 import { type MemberHost, NONCE_LIFETIME_MS, type SharedKey } from "../../base/crypto/ecdsa/types.js";
@@ -21,7 +23,9 @@ import type { MessageSigner } from "../core/message.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { encodePartProof, signPart } from "../core/signed-part.js";
 
-/** For each customer, so that none takes a place of another: seats with term keys, and nonces of the last 30 s. */
+/**
+ * Limits on cached signers and on nonces of the last 30 s. They apply per customer, so that none can crowd out another.
+ */
 export const ECDSA_LIMITS = { seats: 256, nonces: 8_192 } as const;
 /** Time without a request after which a seat's term keys are erased. */
 const IDLE_MILLISECONDS = 3_600_000;
@@ -37,7 +41,7 @@ export interface SignersOptions {
 export interface Nonce extends Pick<AccountStatement, "order" | "seats" | "digest"> {
   readonly caller: string;
   readonly until: number;
-  /** Set when the second round is asked for, whatever comes of it. */
+  /** Set as soon as round two is requested, even if it fails, so that the nonce is never used twice. */
   isTaken: boolean;
   signed?: Pick<AccountStatement, "dealings" | "commitments"> & { readonly part: Uint8Array };
 }
@@ -52,7 +56,10 @@ const NO_HOST: MemberHost = {
   storeShare: refuse,
 };
 
-/** One share of one version of a key. Requests are encoded, and given decoded too where their content is needed. */
+/**
+ * The signer for one share of one key version. Methods take the encoded request, plus the decoded one if they need its
+ * fields.
+ */
 export class EcdsaSigner {
   readonly record: KeyRecord;
   readonly seat: number;
@@ -60,7 +67,7 @@ export class EcdsaSigner {
   readonly #engine: Engine;
   readonly #key: SharedKey;
   readonly #member: Member;
-  /** By the salt of the own dealing, oldest first. */
+  /** Live nonces, oldest first, keyed by the salt of this signer's dealing. */
   readonly #nonces = new Map<string, Nonce>();
   #used: number;
 
@@ -76,16 +83,22 @@ export class EcdsaSigner {
     this.#member = new Member({ engine, random, term: this.#key.term, seat, signAsSeat, now, host: NO_HOST });
   }
 
-  /** Answers a step that needs no permission: the term key, or blame for a nonce of this caller. */
+  /**
+   * Answers a step that needs no policy check: a request for the term key, or fault attribution for one of the caller's
+   * nonces.
+   */
   answer(caller: string, request: Uint8Array): Promise<Uint8Array> {
     return this.#member.answer(caller, request);
   }
 
-  /** Round one. @param permitted the share, and the digest that the policy allows; the order has to name it */
+  /**
+   * Round one: deals a nonce.
+   * @param permitted the key share, and the digest that the policy allows, which the request must match
+   */
   async deal(
     caller: string,
     request: Uint8Array,
-    order: NonceOrder,
+    order: NonceRequest,
     permitted: { readonly secret: Uint8Array; readonly digest: Uint8Array },
   ): Promise<Uint8Array> {
     const { secret, digest } = permitted;
@@ -113,7 +126,9 @@ export class EcdsaSigner {
     return nonce;
   }
 
-  /** Round two, once the operation is counted. */
+  /**
+   * Round two: returns the partial signature. The caller must already have counted the operation against the policy.
+   */
   async sign(nonce: Nonce, request: Uint8Array, { dealings, commitments }: Request<"sign">): Promise<Uint8Array> {
     const answer = await this.#member.answer(nonce.caller, request);
     const { kind, value } = decodeEcdsaAnswer(answer, "sign");
@@ -121,7 +136,10 @@ export class EcdsaSigner {
     return answer;
   }
 
-  /** Signs the account that this share has given, as an encoded `PartProof`; null if its answer was a complaint. */
+  /**
+   * Signs this signer's justification ("account") of its partial signature, and returns it as an encoded `PartProof`.
+   * Returns null if the signer answered with a complaint instead.
+   */
   proofOf({ session, dealings }: Request<"account">, answer: Uint8Array): Uint8Array | null {
     const nonce = this.#nonces.get(bytesToHex(session));
     const { kind, value } = decodeEcdsaAnswer(answer, "account");
@@ -132,7 +150,7 @@ export class EcdsaSigner {
     return encodePartProof({ ...subject, ...signPart(subject, nonce.signed.part, this.#options.signer) });
   }
 
-  /** Erases the nonces whose time is over, and returns the number of the others. */
+  /** Erases expired nonces, and returns how many remain. */
   sweep(): number {
     const now = this.#options.nowMilliseconds();
     for (const [name, { until }] of this.#nonces) {
@@ -155,7 +173,7 @@ export class EcdsaSigner {
 
 export class EcdsaSigners {
   readonly #options: SignersOptions;
-  /** By customer, and then by version and seat. */
+  /** The signers, keyed first by customer and then by key version and seat. */
   readonly #signers = new Map<string, BoundedMap<string, EcdsaSigner>>();
 
   constructor(options: SignersOptions) {
@@ -171,14 +189,18 @@ export class EcdsaSigners {
     return own.remember(nameOf(step), () => new EcdsaSigner(this.#options, engine, record, step.seat));
   }
 
-  /** The signer that a step after the first round is for. */
+  /** Looks up the existing signer for a step after round one. */
   find(step: ShareStep): EcdsaSigner | undefined {
     const name = nameOf(step);
     for (const own of this.#signers.values()) if (own.has(name)) return own.get(name);
     return undefined;
   }
 
-  /** Refuses an order instead of dropping a nonce, whose blame would then fail. @throws SwarmkeepError `ecdsa-busy` */
+  /**
+   * Rejects new requests at the nonce limit. Evicting a nonce instead would make it impossible to identify the cheater
+   * if the signature with that nonce fails.
+   * @throws SwarmkeepError `ecdsa-busy`
+   */
   expectRoom({ plan }: KeyRecord): void {
     const own = [...(this.#signers.get(bytesToHex(plan.customer))?.values() ?? [])];
     if (own.reduce((sum, signer) => sum + signer.sweep(), 0) < ECDSA_LIMITS.nonces) return;

@@ -1,13 +1,13 @@
-/** Custodians that the ledger excludes. */
+/** Decides from ledger state whether a custodian must be replaced. */
 import { toHex0x } from "../../base/encoding/hex.js";
 import type { Projection } from "../../base/ledger/projection.js";
 import { deviceOfOperator } from "../../base/statements/device-operator.js";
 
 /**
- * Whether a custodian is a validator in jail, or on a device that is revoked or has lost its attestation. Validators prove that they have
- * their TLS key. Registrars add gateways without such a proof, so that offers do not count: any registrar could have another's custodian
- * replaced.
- * @param gateway index of its device, if the customer has named one in the plan
+ * Whether a custodian is a jailed validator, or runs on a device that is revoked or no longer attested. Validators are
+ * matched by pin, because they prove possession of their TLS key. Gateways' offers carry no such proof and are ignored:
+ * any registrar could otherwise get somebody else's custodian replaced.
+ * @param gateway the custodian's device index, if the customer named one in the plan
  */
 export function isExcluded(
   projection: Pick<Projection, "members" | "bitmap">,

@@ -1,4 +1,7 @@
-/** The copy of each customer's directory that a custodian keeps, in `custody/directories`. All of it is public on the ledger. */
+/**
+ * The copy of each customer's directory that a custodian keeps, in `custody/directories`. All of it is public on the
+ * ledger.
+ */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 

@@ -1,4 +1,7 @@
-/** The subkeys that a custodian holds: which ones it admits, and their list for a main key (docs/protocol.md, section 21.13). */
+/**
+ * Admits and lists subkeys, the later versions and MAC keys of a transit key, at a custodian (docs/protocol/custody.md,
+ * section 21.13).
+ */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { isAmong } from "../core/approval.js";
@@ -26,9 +29,9 @@ export class HeldSubkeys {
   }
 
   /**
-   * Checks each step of a run that brings a subkey here. A thief of the client could otherwise add a version whose secret it knows, or one
-   * that the approvers cannot take from it.
-   * @param previous the record that a new custodian of an existing key is given
+   * Checks each step of a run that brings a subkey to this custodian. Without this, a thief with a copy of the client
+   * could add a version whose secret it knows, or one that the approvers cannot take back.
+   * @param previous the encoded previous record, if this custodian joins an existing subkey
    * @throws SwarmkeepError `custody-subkey`, `custody-deletion`
    */
   async expectAdmitted(plan: KeyPlan, previous: Uint8Array | undefined): Promise<void> {
@@ -38,17 +41,20 @@ export class HeldSubkeys {
       if (found === undefined) throw notAdmitted("this custodian has no share of the key");
       const { kept, slot } = found;
       if (kept.deletion !== 0) throw beingDeleted(kept.deletion);
-      // Its approvals would not cover the new version.
+      // The approvals of a pending change would not cover a subkey that is added now.
       if ((kept.changes ?? []).length > 0) throw notAdmitted("a change of the key is requested");
-      if (!hasTermsOf(plan, planInForce(kept), slot)) throw notAdmitted("it has other terms than the key");
+      if (!hasTermsOf(plan, planInForce(kept), slot))
+        throw notAdmitted("it has different custodians or policy from the main key");
     } else if (found !== undefined && previous !== undefined) {
-      // Otherwise it could have been dealt at the thief's own machines, and be moved here.
+      // The subkey must come from the main key's custodians. Otherwise a thief could generate it on its own machines
+      // and move it here.
       const main = planInForce(found.kept);
       const before = decodeRecord(previous).plan;
       const staying = before.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
       const dealers = main.custodians.filter(({ pin }) => positionOf({ custodians: staying }, pin) !== undefined);
       const shares = dealers.reduce((sum, one) => sum + one.shares, 0);
-      // A change can raise the main key's threshold above what all previous custodians have.
+      // The main key's threshold may already have been raised above the shares of all previous custodians together.
+      // Accept a subkey that catches up with this change, if all its remaining custodians also hold the main key.
       const isRaised = plan.threshold > before.threshold && dealers.length === staying.length;
       if (shares < main.threshold && !isRaised) {
         throw notAdmitted("too few custodians of the key have shares of it");
@@ -57,8 +63,9 @@ export class HeldSubkeys {
   }
 
   /**
-   * One page of a main key's subkeys in the order of their ids, for its users, approvers and next customer. For an unmarked key, an approver
-   * also gets the other unmarked keys that it approves: subkeys of earlier releases are among them.
+   * Returns one page of a main key's subkeys, sorted by id, to its users, approvers or next customer. Ids from older
+   * software ("unmarked") do not identify a main key, so for such a main key the caller gets all unmarked keys of which
+   * it is an approver.
    */
   async list(body: Uint8Array, user: Uint8Array): Promise<readonly HeldSubkey[]> {
     const { keyId, after } = decodeSubkeysRequest(body);
@@ -74,7 +81,7 @@ export class HeldSubkeys {
       if (id <= first || id === bytesToHex(keyId)) continue;
       const isSubkey = slotOf(hexToBytes(id), keyId) !== undefined;
       if (!isSubkey && !(withUnmarked && roleOf(hexToBytes(id)) === "unmarked")) continue;
-      // A damaged file concerns its own key alone.
+      // Skip a damaged file, so that the other subkeys are still listed.
       const kept = await readKey(this.#vault, id).catch(() => undefined);
       if (kept === undefined || !(isSubkey ? isKnownTo(kept) : approves(kept))) continue;
       for (const { record, stored = 0, receipts = [] } of kept.versions) {

@@ -1,4 +1,4 @@
-/** Lists a customer's keys for that customer, and keeps their labels (docs/protocol.md, section 21.17). */
+/** Lists a customer's keys for that customer, and keeps their labels (docs/protocol/custody.md, section 21.17). */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { type Holding, type LabelMessage, MAXIMUM_HOLDINGS, decodeLabelMessage } from "../core/holdings.js";
@@ -14,7 +14,7 @@ export class Holdings {
     this.#vault = vault;
   }
 
-  /** Includes a key whose handover to the caller is stored, but not complete yet. */
+  /** Lists the caller's keys, including any whose handover to the caller is stored but not yet complete. */
   list(user: Uint8Array): readonly Holding[] {
     const { known, labels } = this.#vault;
     const caller = bytesToHex(user);
@@ -26,7 +26,10 @@ export class Holdings {
     return held.slice(0, MAXIMUM_HOLDINGS);
   }
 
-  /** Returns or replaces the caller's label of a key. @throws SwarmkeepError `custody-version` unless the caller is its customer */
+  /**
+   * Returns or replaces the caller's label of a key.
+   * @throws SwarmkeepError `custody-version` unless the caller is its customer
+   */
   label(body: Uint8Array, user: Uint8Array): Promise<LabelMessage> {
     const message = decodeLabelMessage(body);
     const [id, caller] = [bytesToHex(message.keyId), bytesToHex(user)];

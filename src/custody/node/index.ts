@@ -7,7 +7,10 @@ import type { CalledRoute, DaemonHost, DaemonModule, ValidatorHost } from "../..
 import { coSignDirectory, ofAnchors, ofRecords } from "./directory-signing.js";
 import { type CustodySettings, isCustodian } from "./settings.js";
 
-/** The custodian begins before the ledger is reached, so that it has to be the first module of its daemon. */
+/**
+ * Opens the custodian, if configured. It must be the daemon's first module, because it serves before the ledger is
+ * reachable.
+ */
 export async function openCustody(
   host: DaemonHost,
   settings: CustodySettings,

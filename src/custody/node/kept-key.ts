@@ -1,4 +1,9 @@
-/** All that a custodian stores of one key, and which of its versions count (docs/protocol.md, section 21.3). */
+/**
+ * A custodian's stored state of one key, and the rules for which version is current (docs/protocol/custody.md, section
+ * 21.3). Concurrent repairs can produce several versions with the same number, called rivals. A key version is complete
+ * once every one of its custodians has signed a receipt for its shares. A repair is a resharing in which custodians
+ * replace a failed peer with one on standby.
+ */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { RequestedChange } from "../core/approval.js";
 import { type KeyPlan, hasCustomerNonce, supersedes } from "../core/plan.js";
@@ -6,13 +11,15 @@ import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
 
 export interface KeptKey {
-  /** The newest last. */
+  /** The stored versions, oldest first. */
   readonly versions: readonly HeldKey[];
   /** When the key is deleted, in seconds since 1970; 0 if no deletion was requested. */
   readonly deletion: number;
   /** Requested changes of custodians or policy. */
   readonly changes?: readonly RequestedChange[];
-  /** The listed version that the customer has finished, as long as rivals of it are here. */
+  /**
+   * The version that the customer picked among rivals and listed on the ledger. Kept only until the rivals are erased.
+   */
   readonly chosen?: KeyRecord | undefined;
 }
 
@@ -22,7 +29,7 @@ export function versionOf({ versions }: Versions, digest: Uint8Array): HeldKey |
   return versions.find(({ record }) => equalBytes(recordDigest(record), digest));
 }
 
-/** Versions that custodians have made with the number of the chosen one. Nothing follows them, and they await their erasure. */
+/** Returns the custodian-made versions that lost to `chosen`. They cannot be reshared, and are waiting to be erased. */
 export function rivalsOf({ versions, chosen }: Versions): readonly HeldKey[] {
   if (chosen === undefined) return [];
   return versions.filter(
@@ -42,21 +49,25 @@ export function isComplete({ receipts }: HeldKey): boolean {
   return receipts?.[0] !== undefined;
 }
 
-/** The last version for which this custodian has the receipts of all. */
+/** Returns the newest version for which this custodian holds every custodian's receipt. */
 export function newestComplete(kept: Versions): HeldKey | undefined {
   const complete = withoutRivals(kept).filter(isComplete);
   return complete.findLast(({ record }) => !complete.some((other) => supersedes(other.record.plan, record.plan)));
 }
 
-/** The version whose terms apply to the whole key. Later ones may never be completed. */
+/**
+ * Returns the version whose policy currently governs the key. Later versions are ignored, since they may never
+ * complete.
+ */
 export function currentOf(kept: Versions): HeldKey {
   return newestComplete(kept) ?? (kept.versions[0] as HeldKey);
 }
 
 /**
- * Leaves out what a former customer has withheld: versions of another customer that would replace the version in force, but derive from
- * none of its customer's. A later handover does, and stays.
- * @param inForce by default the first complete version, since its completion has erased those before it
+ * Drops versions that a former customer had custodians store without ever sending the receipts, and could use to take
+ * the key back. These name another customer and would supersede the current version without descending from its
+ * customer's versions. A genuine later handover descends from them, and is kept.
+ * @param inForce the current plan. Defaults to the oldest complete version, whose completion erased its predecessors.
  */
 export function withoutWithheld(
   versions: readonly HeldKey[],

@@ -1,4 +1,8 @@
-/** Rules for the stored versions of a custody key: who may change or use it, and which version a plan follows. */
+/**
+ * Rules for the stored versions of a custody key: who may change or use it, and which version a plan follows. A key
+ * version is complete once every one of its custodians has signed a receipt for its shares. A repair is a resharing in
+ * which custodians replace a failed peer with one on standby.
+ */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { isAmong, isCustomerLeaving, membersOf, requestedChange } from "../core/approval.js";
 import {
@@ -19,12 +23,12 @@ import { type KeptKey, currentOf, newestComplete, rivalsOf, versionOf, withoutRi
 import { HANDOVER_VERSIONS, MAXIMUM_VERSIONS } from "./share-vault.js";
 
 /**
- * Refreshes with the same number that custodians may deal without the customer, and as many repairs. The other places are for the
- * customer's own: otherwise a custodian that completes no version could not be replaced any more.
+ * Limit on competing refreshes that custodians may start at one version number, and likewise on repairs. The remaining
+ * capacity is reserved for the customer, so that it can still replace a custodian that never completes its runs.
  */
 const MAXIMUM_MANDATED = 3;
 
-/** Whether a client is the customer, a user or an approver of a key, by its current version or one that is to follow. */
+/** Whether a client is the customer, a user or an approver in the key's current version or in a pending later one. */
 export function isUser(kept: KeptKey, user: Uint8Array): boolean {
   const { plan: current } = currentOf(kept).record;
   return kept.versions.some(({ record: { plan } }) => !supersedes(current, plan) && isAmong(membersOf(plan), user));
@@ -35,7 +39,9 @@ export function isNextCustomer(kept: KeptKey | undefined, user: Uint8Array): boo
   return (kept?.changes ?? []).some(({ plan }) => equalBytes(decodePlan(plan).customer, user));
 }
 
-/** Whether a client may know the state of a key: its customer, users, approvers and custodians, also those on standby. */
+/**
+ * Whether a client may know the state of a key: its customer, users, approvers and custodians, also those on standby.
+ */
 export function isParty({ plan }: KeyRecord, user: Uint8Array): boolean {
   const targets = [...plan.custodians, ...(plan.mandate?.standby ?? [])];
   return isAmong([...membersOf(plan), ...targets.map(({ pin }) => pin)], user);
@@ -46,7 +52,10 @@ export function isSameKey(one: KeyRecord, other: KeyRecord): boolean {
   return haveSameKeys(one, other);
 }
 
-/** Whether custodians with a threshold of a known version's shares have signed a rival of it, both under the mandate. */
+/**
+ * Whether two records are competing custodian-made successors of the same version, and the first includes custodians
+ * with a threshold of the second's shares.
+ */
 export function isBeside({ plan }: KeyRecord, { plan: held }: KeyRecord): boolean {
   if (plan.previous === null || held.previous === null || hasCustomerNonce(plan) || hasCustomerNonce(held))
     return false;
@@ -59,9 +68,10 @@ export function isBeside({ plan }: KeyRecord, { plan: held }: KeyRecord): boolea
 }
 
 /**
- * Refuses versions of a customer that a quorum is replacing. A thief of its client could otherwise outrun the new customer with refreshes.
- * Custodians go on repairing until the new customer's version is stored: from then on some may have erased all others.
- * @param isOfCustomer whether the plan's customer is the caller
+ * Rejects new versions from a customer that the approvers have voted to replace, so that a stolen client cannot keep
+ * the handover's plan outdated by refreshing again and again. Custodians may still repair the key until the new
+ * customer's version is stored. From then on they may not, since some may have erased all other versions.
+ * @param isOfCustomer whether the caller is the plan's customer
  * @throws SwarmkeepError `custody-handover`
  */
 export function expectStaying(plan: KeyPlan, kept: KeptKey | undefined, isOfCustomer: boolean): void {
@@ -82,40 +92,43 @@ export function expectStaying(plan: KeyPlan, kept: KeptKey | undefined, isOfCust
 }
 
 /**
- * Expects the nonce of a later version to show who coordinates it: the order of versions with the same number depends on that.
+ * Requires a customer's resharing to carry the customer flag in its nonce, which decides precedence among equal version
+ * numbers.
  * @throws SwarmkeepError `custody-plan`
  */
 export function expectCustomerNonce(plan: KeyPlan): void {
   if (plan.previous === null || hasCustomerNonce(plan)) return;
-  throw new SwarmkeepError("the plan of a key is wrong: its nonce is not one of the customer", {
+  throw new SwarmkeepError("the plan of a key is wrong: its nonce is not in the range reserved for the customer", {
     kind: "usage",
     code: "custody-plan",
-    advice: "Set the highest bit of the nonce, as docs/protocol.md, section 21.3, describes it.",
+    advice: "Set the highest bit of the nonce, as docs/protocol/custody.md, section 21.3, describes it.",
   });
 }
 
 /**
- * Whether a plan under the mandate may follow a version of a key that the ledger lists. Older versions stay until the customer has listed
- * a later one. Until then custodians are still replaced, but no further refresh takes up a place: it would erase no share.
+ * Whether custodians may reshare a version of a key that the ledger lists. Older versions are kept until the customer
+ * lists a newer one. Meanwhile repairs are allowed, but further refreshes are not: they would use up storage without
+ * erasing any share.
  */
 export function canFollowListed(plan: KeyPlan, { plan: before }: KeyRecord, kept: KeptKey | undefined): boolean {
   const versions = kept === undefined ? [] : withoutRivals(kept);
   if (kept !== undefined && rivalsOf(kept).some(({ record }) => equalBytes(planId(record.plan), planId(before))))
     return false;
-  // It could bring back a custodian that was replaced.
+  // Resharing an outdated version could bring back a custodian that was replaced.
   if ((newestComplete({ versions })?.record.plan.version ?? 0) > before.version) return false;
   const plans = versions.map(({ record }) => record.plan);
   const oldest = Math.min(...plans.map(({ version }) => version));
   if (before.version === oldest) return true;
   const isRefresh = plan.custodians.every(({ pin }) => positionOf(before, pin) !== undefined);
-  // The ledger may list a version of the customer that is not complete here. One with a higher number would supersede it.
+  // Do not supersede a version by the customer: the ledger may list it even though it is not complete here.
   const isOvertaking = plans.some((one) => one.version > oldest && hasCustomerNonce(one));
   return !isRefresh && !isOvertaking;
 }
 
 /**
- * The version that a report is about. Clients use the listed one, which a custodian from standby never had: it accepts that record from
- * another custodian, since the accused one has signed its digest.
+ * Returns the key record that a misbehaviour report refers to. Clients use the version on the ledger, which a custodian
+ * that joined from standby never held. So a record that a peer attaches to the report is accepted too: it cannot be
+ * forged, because the accused custodian signed its digest.
  * @throws SwarmkeepError `custody-version`
  */
 export function reportedRecord(
@@ -132,7 +145,10 @@ export function reportedRecord(
   return record;
 }
 
-/** @throws SwarmkeepError `custody-customer` */
+/**
+ * Checks that `user` is the key's customer.
+ * @throws SwarmkeepError `custody-customer`
+ */
 export function expectCustomer({ customer }: KeyPlan, user: Uint8Array): void {
   if (equalBytes(customer, user)) return;
   throw new SwarmkeepError("only the customer of a key may replace its shares or delete it", {
@@ -160,8 +176,9 @@ export function expectHeld(plan: KeyPlan, kept: KeptKey | undefined): HeldKey | 
 }
 
 /**
- * Whether a custodian can join as a new one: it has no share of the key, or only those of other plans that follow the same record and
- * may never be completed. With any other version it takes no record from a client, since it would erase its shares for a forged one.
+ * Whether this custodian may join a resharing as a newcomer: it holds no shares, or only shares from other attempts to
+ * succeed the same record. Otherwise it must not accept a record from a client, because a forged one could make it
+ * erase its shares.
  */
 export function isWithoutShares({ previous }: KeyPlan, kept: KeptKey | undefined): boolean {
   if (kept === undefined) return true;
@@ -173,7 +190,8 @@ export function isWithoutShares({ previous }: KeyPlan, kept: KeptKey | undefined
 }
 
 /**
- * The version whose shares a plan replaces, for a custodian that has had no share of the key: it receives shares and deals none.
+ * The version whose shares a plan replaces, for a custodian that has had no share of the key: it receives shares and
+ * deals none.
  * @throws SwarmkeepError `custody-version`, `custody-change`
  */
 export function withoutShares(plan: KeyPlan, record: KeyRecord, pin: Uint8Array): HeldKey {
@@ -182,7 +200,10 @@ export function withoutShares(plan: KeyPlan, record: KeyRecord, pin: Uint8Array)
   return { record, shares: new Map() };
 }
 
-/** @throws SwarmkeepError `custody-versions`, `custody-key-exists` */
+/**
+ * Returns the key's stored state with a newly dealt version added.
+ * @throws SwarmkeepError `custody-versions`, `custody-key-exists`
+ */
 export function withVersion(kept: KeptKey | undefined, held: HeldKey, isOfCustomer: boolean): KeptKey {
   const digest = recordDigest(held.record);
   const others = (kept?.versions ?? []).filter(({ record }) => !equalBytes(recordDigest(record), digest));
@@ -192,8 +213,8 @@ export function withVersion(kept: KeptKey | undefined, held: HeldKey, isOfCustom
 }
 
 /**
- * Expects room for one more version. This is also checked before shares are dealt: the customer can then still complete the version that it
- * began last, which erases the others.
+ * Checks that the limit on stored versions allows one more. This is also checked before shares are dealt, so that a
+ * refused run does not replace the customer's last pending version. Completing that version erases the others.
  * @throws SwarmkeepError `custody-versions`
  */
 export function expectRoom(others: readonly HeldKey[], plan: KeyPlan, isOfCustomer: boolean): void {
@@ -206,7 +227,7 @@ export function expectRoom(others: readonly HeldKey[], plan: KeyPlan, isOfCustom
   ).length;
   const isHandover = !equalBytes(others[0]?.record.plan.customer ?? customer, customer);
   const room = MAXIMUM_VERSIONS + (isHandover ? HANDOVER_VERSIONS : 0);
-  // The last place is the customer's.
+  // The last free slot is reserved for the customer.
   if (isOfCustomer ? others.length < room : others.length < room - 1 && beside < MAXIMUM_MANDATED) return;
   throw new SwarmkeepError(`this custodian has ${others.length} versions of the key that are not finished`, {
     kind: "refused",
@@ -230,7 +251,7 @@ export function keyExists(): SwarmkeepError {
   return new SwarmkeepError("this custodian has a key under that id", {
     kind: "refused",
     code: "custody-key-exists",
-    advice: "For a new key, draw another id at random. For an existing one, choose another custodian.",
+    advice: "For a new key, generate another random id. For an existing one, choose another custodian.",
   });
 }
 

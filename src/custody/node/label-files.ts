@@ -1,4 +1,7 @@
-/** The labels of keys in `custody/labels`, as `<key>.<customer>`: during a handover, both customers can have one. */
+/**
+ * Stores labels (a key's name and record, encrypted by its customer) as `custody/labels/<key>.<customer>`. During a
+ * handover, both customers can have one.
+ */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -10,7 +13,7 @@ import { LABEL_BYTES, type LabelMessage, decodeLabelMessage, encodeLabelMessage 
 /** Ids and pins are in hexadecimal. */
 export class LabelFiles {
   readonly #folder: string;
-  /** Version of each label, by the name of its file. */
+  /** The version of the key record in each label, by file name. */
   readonly #versions = new Map<string, number>();
 
   constructor(folder: string) {

@@ -1,6 +1,8 @@
 /**
- * Removes what a custodian keeps in vain (docs/protocol.md, section 21.14). Nobody notifies it of a deleted key for which it is on standby,
- * or of a creation that was given up, so it asks the key's custodians. Their silence erases nothing, and neither do liars alone.
+ * Cleans up shares and records that a custodian no longer needs (docs/protocol/custody.md, section 21.14). Nobody tells
+ * a custodian about an abandoned creation, or about the deletion of a key for which it is on standby, so it asks its
+ * peers. Neither missing answers nor a dishonest minority can cause an erasure. A key version is complete once every
+ * one of its custodians has signed a receipt for its shares.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -17,7 +19,7 @@ export interface LeftoversOptions {
   readonly vault: Pick<ShareVault, "key" | "keep" | "erase" | "inTurn" | "has">;
   readonly mandates: Mandates;
   readonly client: Pick<CustodianClient, "newest" | "status">;
-  /** Of this custodian. */
+  /** This custodian's TLS pin. */
   readonly pin: Uint8Array;
   readonly finish: (complete: CompleteRecord) => Promise<void>;
 }
@@ -32,7 +34,10 @@ export class Leftovers {
     this.#options = options;
   }
 
-  /** Erases the rivals of a chosen version once all its custodians have made the same choice, which none of them can take back. */
+  /**
+   * Erases the versions that compete with the customer's chosen one, once all its custodians report the same
+   * irrevocable choice.
+   */
   async eraseRivals(id: string, chosen: KeyRecord): Promise<void> {
     const { vault, client } = this.#options;
     const answers = await Promise.all(this.#others(chosen.plan).map((one) => client.status(one, chosen.plan.keyId)));
@@ -50,8 +55,8 @@ export class Leftovers {
   }
 
   /**
-   * Erases a first version that was never completed, if too few custodians have shares of it. Age alone proves nothing: a client may use
-   * a key whose receipts never arrived here.
+   * Erases a first version that was never completed, if too few custodians have shares of it. Age alone proves nothing:
+   * a client may use a key whose receipts never arrived here.
    */
   async eraseGivenUp(id: string, { record, stored }: HeldVersion, nowSeconds: number): Promise<void> {
     const { vault, client } = this.#options;
@@ -67,7 +72,10 @@ export class Leftovers {
     });
   }
 
-  /** Follows a key of which this custodian has records but no shares, and forgets it once its custodians have deleted it. */
+  /**
+   * Updates the record of a key in which this custodian holds no shares, and forgets the key once its custodians have
+   * deleted it.
+   */
   async follow(id: string): Promise<void> {
     const { vault, mandates, client, finish } = this.#options;
     const standby = await mandates.standby(id);
@@ -76,13 +84,14 @@ export class Leftovers {
     const { plan } = known.record;
     const others = this.#others(plan);
     const answers = await Promise.allSettled(others.map((one) => client.newest(one, plan.keyId, known)));
-    // Swarmkeep 0.2.0 kept the steps of deleted keys. They are older than the record by which a custodian has left.
+    // Ignore outdated answers: Swarmkeep 0.2.0 still returns intermediate records of deleted keys. Such records are
+    // older than the version that removed this custodian.
     const least = plan.version + (positionOf(plan, this.#options.pin) === undefined ? 0 : 1);
     const isAlive = (one: CompleteRecord | undefined): one is CompleteRecord =>
       one !== undefined && one.record.plan.version >= least;
     const found = answers.map((one) => (one.status === "fulfilled" ? one.value : undefined)).filter(isAlive);
     for (const one of standby === undefined ? [] : found.filter(({ record }) => bytesToHex(record.plan.keyId) === id)) {
-      // An invalid answer of one does not hide the others.
+      // Ignore an invalid answer, so that the remaining answers are still processed.
       await finish(one).catch(() => undefined);
     }
     if (found.length > 0 || sharesOf(others, answers, (one) => !isAlive(one)) < plan.threshold) return;
@@ -99,7 +108,7 @@ export class Leftovers {
   }
 }
 
-/** Shares of the custodians that have given such an answer. */
+/** Counts the shares of the custodians whose answer satisfies `isMeant`. */
 function sharesOf<T>(
   custodians: readonly KeyCustodian[],
   answers: readonly PromiseSettledResult<T>[],

@@ -1,6 +1,9 @@
 /**
- * Decides what this custodian accepts without the customer (docs/protocol.md, section 21.8). It trusts no report of others: it replaces
- * another custodian only for a reason that it has verified itself, and all that stay have to take part.
+ * Enforces mandates: the refreshes and repairs that a customer lets custodians make on their own
+ * (docs/protocol/custody.md, section 21.8). A custodian agrees to replace a peer only for a reason that it has verified
+ * itself, and all remaining custodians must take part. A key version is complete once every one of its custodians has
+ * signed a receipt for its shares. A standby record is the key record that a custodian keeps while it is on standby for
+ * that key.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -32,7 +35,7 @@ export interface MandatesOptions {
 /** Why a custodian is to be replaced. */
 export type Reason = "lie" | "revoked" | "silent";
 
-/** Clocks differ, and so do the times at which custodians store a version. */
+/** Accept a refresh this much early, because custodians' clocks and storage times differ. */
 const TOLERANCE_SECONDS = 300;
 
 export class Mandates {
@@ -44,14 +47,14 @@ export class Mandates {
     this.#options = options;
   }
 
-  /** Keys with a record on standby or with steps, and the pins of their customers in hexadecimal. */
+  /** Maps each key with a standby record or intermediate records to its customer's hexadecimal pin. */
   get followed(): ReadonlyMap<string, string> {
     return this.#followed;
   }
 
   /**
-   * Reads all files, before any request is served. Removes those that Swarmkeep 0.2.0 left: proofs about keys that are gone, and records
-   * on standby that another customer has sent under the id of a key that is here.
+   * Loads all files before any request is served. Removes leftovers of Swarmkeep 0.2.0: proofs about erased keys, and
+   * standby records that another customer sent under the id of a key held here.
    * @param onDamaged called for each key whose files cannot be read
    */
   async load(
@@ -102,7 +105,8 @@ export class Mandates {
     if (mandate === undefined) return found;
     const { silence } = mandate;
     const now = nowSeconds();
-    // Limits the rate: a disturbance of the network ends sooner than a few replacements.
+    // Allow replacements for silence only once per silence period, so that a network outage cannot use up the standby
+    // custodians.
     const isSettled = now - stored >= silence;
     const liars = await this.#liars(bytesToHex(keyId));
     for (const [position, target] of custodians.entries()) {
@@ -120,7 +124,7 @@ export class Mandates {
     return refresh !== 0 && this.#options.nowSeconds() - stored >= refresh - tolerance;
   }
 
-  /** Whether the mandate of the version that this custodian has permits a plan now. */
+  /** Whether the mandate in `held`, this custodian's version of the key, permits `plan` at this time. */
   async permits(plan: KeyPlan, held: HeldVersion): Promise<boolean> {
     const replaced = replacedByMandate(plan, held.record);
     if (replaced === undefined) return false;
@@ -159,16 +163,17 @@ export class Mandates {
   }
 
   /**
-   * Keeps the newest record of a key for which this custodian is on standby, or forgets the key if it is not any more.
-   * @param isOfCustomer whether a customer of this custodian has sent it; others can only replace one by its successor
-   * @param expectPlace called before the first record of a key is kept
+   * Stores a key's newest record if it names this custodian as a standby, and otherwise removes the standby record.
+   * @param isOfCustomer whether the sender is a customer of this custodian; other senders can only update a known
+   *   record
+   * @param assertBelowKeyLimit enforces the customer's key limit before a key's first record is stored
    * @throws SwarmkeepError `custody-stranger`
    */
   async follow(
     next: CompleteRecord,
     own: Uint8Array,
     isOfCustomer: boolean,
-    expectPlace: (customer: Uint8Array) => void,
+    assertBelowKeyLimit: (customer: Uint8Array) => void,
   ): Promise<void> {
     const { files, signatures } = this.#options;
     const { plan } = next.record;
@@ -178,11 +183,12 @@ export class Mandates {
     if (known === undefined) {
       if (!isStandby) return;
       if (!isOfCustomer) throw stranger(plan.customer);
-      if (!this.#followed.has(id)) expectPlace(plan.customer);
+      if (!this.#followed.has(id)) assertBelowKeyLimit(plan.customer);
     } else if (positionOf(plan, own) === undefined) {
-      // Ids are not secret: another customer could take a key's place here.
+      // Key ids are public, so another customer could try to overwrite this key's standby record.
       const isSame = equalBytes(known.record.plan.customer, plan.customer);
-      // A coordinator sends the rival from which it goes on.
+      // Accept a competing repair with the same version number: a coordinator sends the one that it is about to
+      // reshare.
       const isRival = isBeside(next.record, known.record) && isSameKey(next.record, known.record);
       if (isSame && !isRival && !supersedes(plan, known.record.plan)) return;
       const isAccepted =
@@ -198,15 +204,19 @@ export class Mandates {
     return this.#options.files.steps(id);
   }
 
-  /** Whether this custodian was replaced after a version. It keeps its shares of a listed key until the customer has them erased. */
+  /**
+   * Whether this custodian was replaced after the given version. If the ledger lists the key, it still holds shares
+   * until the customer requests their erasure.
+   */
   async isReplacedAfter({ plan }: KeyRecord): Promise<boolean> {
     return (await this.steps(bytesToHex(plan.keyId))).some(({ record }) => record.plan.version > plan.version);
   }
 
   /**
-   * Keeps the last record with each set of custodians, and the one by which this custodian has left. Otherwise clients that were away
-   * could not verify the newest one once too few of the custodians that they know are left.
-   * @param versions complete ones that this custodian has had
+   * Stores the last record of each set of custodians, and the record that removed this custodian. A client that was
+   * offline needs these intermediate records to verify the newest one once too few of the custodians that it knows
+   * remain.
+   * @param versions the complete versions that this custodian has held
    */
   async keepSteps(versions: readonly CompleteRecord[], next: CompleteRecord, isLeft: boolean): Promise<void> {
     const { plan } = next.record;
@@ -223,7 +233,7 @@ export class Mandates {
     await this.#note(id);
   }
 
-  /** Forgets proofs against custodians that a key does not have any more. */
+  /** Erases a key's proofs of misbehaviour once all accused custodians have been removed from it. */
   async forget(record: KeyRecord): Promise<void> {
     const { files } = this.#options;
     const id = bytesToHex(record.plan.keyId);
@@ -238,8 +248,8 @@ export class Mandates {
 }
 
 /**
- * Whether a complete record follows the known one with another customer, with the receipts of holders of a threshold of the known shares. Unlike
- * `isSuccessor` it permits lost custodians, since a record on standby guards no share.
+ * Whether a record directly succeeds `known` and keeps custodians with a threshold of its shares. Unlike `isSuccessor`,
+ * this lets a change of customer drop custodians, which is safe because a standby record protects no share.
  */
 function isHandover({ plan, keys }: KeyRecord, known: KeyRecord): boolean {
   const staying = known.plan.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
@@ -247,9 +257,12 @@ function isHandover({ plan, keys }: KeyRecord, known: KeyRecord): boolean {
   return isNext && isSameKey({ plan, keys }, known) && shareCount({ custodians: staying }) >= known.plan.threshold;
 }
 
-/** @param customer pin of the client whose keys this custodian does not keep */
+/**
+ * Returns the error for a client that is not among this custodian's configured customers.
+ * @param customer pin of the client whose keys this custodian does not keep
+ */
 export function stranger(customer: Uint8Array): SwarmkeepError {
-  return new SwarmkeepError("this custodian keeps no keys for this client", {
+  return new SwarmkeepError("this custodian does not accept this client as a customer", {
     kind: "refused",
     code: "custody-stranger",
     advice: `Have its operator run \`swarmkeep custodian init\` again with --customer ${toHex0x(customer)}.`,
@@ -260,7 +273,7 @@ function provesNothing(): SwarmkeepError {
   return new SwarmkeepError("the proof does not show that a custodian of the key is dishonest", {
     kind: "refused",
     code: "custody-proof",
-    advice: "Report only parts that are wrong and that their custodian has signed.",
+    advice: "Report only partial signatures or decryptions that are wrong and that their custodian has signed.",
   });
 }
 

@@ -1,7 +1,8 @@
-/** The custodian of a process: a machine that runs `custodian run`, or a validator, whose operator has named customers. */
+/** Starts the custodian in `custodian run`, or in a validator whose operator has configured customers. */
 import type { Projection } from "../../base/ledger/projection.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
-import { TrustBook } from "../client/trust-book.js";
+import type { ErasingOptions } from "../../base/runtime/witnessed-time.js";
+import { ReputationStore } from "../client/reputation-store.js";
 import { type Clock, pause, seconds } from "../../base/runtime/clock.js";
 import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
@@ -15,25 +16,25 @@ import { RepairFiles } from "./repair-files.js";
 import type { CustodySettings } from "./settings.js";
 import { ShareVault } from "./share-vault.js";
 
-/** Between two searches for deletions that are due. */
+/** Interval between checks for deletions that are due. */
 const DELETION_MILLISECONDS = 2_000;
 
-export interface CustodianParts {
+export interface CustodianParts extends ErasingOptions {
   readonly folder: DataFolder;
   readonly sealer: Sealer;
   readonly identity: TlsIdentity;
   readonly settings: CustodySettings;
   readonly clock: Clock;
   readonly log: Logger;
-  /** The finalised ledger. */
+  /** The ledger's state as of the newest final block. */
   readonly projection?: Projection;
-  /** Registers a step for the end of the process. */
+  /** Registers a shutdown step. */
   readonly atEnd: (step: () => Promise<void>) => void;
 }
 
 /** Opens the custodian, and has it look after its keys until the process ends. */
 export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
-  const { folder, sealer, identity, settings, clock, log, projection, atEnd } = parts;
+  const { folder, sealer, identity, settings, clock, witnessed, log, projection, atEnd } = parts;
   const vault = await ShareVault.open(folder, sealer);
   const mandates = new Mandates({
     files: await RepairFiles.open(folder),
@@ -41,7 +42,7 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
     nowSeconds: () => seconds(clock),
     isExcluded: (pin, device) => projection !== undefined && isExcluded(projection, pin, device),
   });
-  const trust = new TrustBook(folder.file("trust.cbor"), identity.pin, clock);
+  const trust = new ReputationStore(folder.file("trust.cbor"), identity.pin, clock);
   const { region, attestation } = settings;
   const custodian = await Custodian.open({
     vault,
@@ -50,6 +51,7 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
     customers: settings.customers ?? [],
     signatures: nativeSignatures,
     nowMilliseconds: () => clock.now(),
+    witnessed,
     trust,
     about: {
       ...(region === undefined ? {} : { region }),
@@ -63,7 +65,7 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
         "a custody key cannot be read: restore its file from a backup, or replace this custodian",
       ),
   });
-  const caretaker = new Caretaker({ custodian, vault, mandates, identity, clock, log, trust });
+  const caretaker = new Caretaker({ custodian, vault, mandates, identity, clock, witnessed, log, trust });
   const end = new AbortController();
   const ended = Promise.all([caretaker.run(end.signal), deleteWhenDue(custodian, clock, log, end.signal)]);
   atEnd(async () => {

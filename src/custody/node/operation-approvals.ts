@@ -1,4 +1,7 @@
-/** Requests and approvals of single operations, in a sealed file for each key. Callers take turns (`ShareVault.inTurn`). */
+/**
+ * Stores requests and approvals of operations in one encrypted file per key. Callers must hold the key's lock
+ * (`ShareVault.inTurn`). A seat here is the number of one share; a custodian may hold several.
+ */
 import { join } from "node:path";
 
 import { approvalsFor, approversOf } from "../core/approval.js";
@@ -19,13 +22,13 @@ import type { HeldKey } from "../core/run.js";
 import { eraseFile } from "../../base/runtime/atomic-file.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
 
-/** An operation with one share; 0 for a deletion. */
+/** A use of one share that needs approval. `seat` is 0 for a deletion. */
 export interface ApprovedUse {
   readonly subject: ApprovalSubject;
   readonly seat: number;
-  /** Approvals that it takes. */
+  /** Number of approvals required. */
   readonly needed: number;
-  /** Those whose approvals count. */
+  /** The users who may approve. */
   readonly users: readonly Uint8Array[];
   readonly nowSeconds: number;
 }
@@ -40,14 +43,14 @@ export class OperationApprovals {
   }
 
   /**
-   * Expects an operation to be approved, or records that its user asks for that.
+   * Checks that an operation is approved. If it is not, records the user's request and throws.
    * @throws SwarmkeepError `custody-unapproved`
    */
   async expect(id: string, use: ApprovedUse): Promise<void> {
     await this.#approved(id, use);
   }
 
-  /** Uses the approvals of an operation up for one share, on disk. @throws SwarmkeepError `custody-unapproved` */
+  /** Records on disk that one share has used an operation's approvals. @throws SwarmkeepError `custody-unapproved` */
   async spend(id: string, use: ApprovedUse): Promise<void> {
     const requests = await this.#approved(id, use);
     const spent = requests.map((one) =>
@@ -56,14 +59,14 @@ export class OperationApprovals {
     await this.#write(id, spent);
   }
 
-  /** All open requests, if the one for this use is approved. */
+  /** Returns all open requests, or throws if this use lacks approvals. */
   async #approved(
     id: string,
     { subject, seat, needed, users, nowSeconds }: ApprovedUse,
   ): Promise<readonly OperationRequest[]> {
     const known = await this.open(id, subject.record, nowSeconds);
     const isOpen = (one: OperationRequest): boolean => isSameSubject(one, subject) && !one.spent.includes(seat);
-    // The same operation once more takes other approvals.
+    // Drop a request that this share has already used: repeating the operation needs fresh approvals.
     const others = known.filter((one) => isOpen(one) || !isSameSubject(one, subject));
     const requests = withRequest(others, subject, nowSeconds);
     const missing = needed - approvalsOf(requests.find(isOpen), users);
@@ -72,7 +75,10 @@ export class OperationApprovals {
     throw awaitingApprovals(subject.action, missing);
   }
 
-  /** @param approver another user of the key */
+  /**
+   * Records an approval of an operation.
+   * @param approver another user of the key
+   */
   async approve(id: string, subject: ApprovalSubject, approver: Uint8Array, nowSeconds: number): Promise<void> {
     await this.#write(id, withApproval(await this.#read(id), subject, approver, nowSeconds));
   }
@@ -99,7 +105,7 @@ export class OperationApprovals {
   }
 }
 
-/** The approvals that an operation with a share takes; undefined for none. */
+/** Returns the approval requirement of an operation, or undefined if it needs no approval. */
 export function approvedUse(
   { record }: Pick<HeldKey, "record">,
   { seat, ...subject }: Omit<ApprovalSubject, "record"> & { readonly seat: number },

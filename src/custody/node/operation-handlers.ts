@@ -1,4 +1,7 @@
-/** The two rounds of each kind of operation, by their paths. */
+/**
+ * Maps request paths to the handlers for both rounds of each kind of operation. Round one checks the request and opens
+ * a session, and round two uses the share.
+ */
 import { decodeEcdsaRequest } from "../../base/crypto/ecdsa/messages.js";
 import { decodeShareStep, encodeStepAnswer } from "../core/ecdsa-requests.js";
 import {
@@ -14,9 +17,12 @@ import { CUSTODY_PATH } from "../core/paths.js";
 import type { ShareOperations } from "./share-operations.js";
 
 export interface OperationHandler {
-  /** @param coordinator pin of the custodian that asks with an order of the user */
+  /**
+   * Handles a request of `user`, and returns the encoded response.
+   * @param coordinator pin of the custodian that sends the request on the user's behalf, if any
+   */
   answer(body: Uint8Array, user: Uint8Array, coordinator?: Uint8Array): Promise<Uint8Array>;
-  /** For a first round: the share, and what it is to be used on. */
+  /** Extracts the share and the input from a first-round request. */
   subjectOf?(body: Uint8Array): CommitRequest | undefined;
 }
 

@@ -1,11 +1,13 @@
 /**
- * What a custodian stores for the repair of keys, in the folder `custody` of its data folder. Nothing of it is secret:
+ * Files that a custodian needs for the automatic repair of keys, under `custody` in its data folder. None is secret:
  *
  * ```
  * standby/<key>.cbor  the newest record of a key for which this custodian is on standby
  * lies/<key>.cbor     proofs that custodians of the key are dishonest
- * steps/<key>.cbor    earlier records, which lead clients that were away to the newest one
+ * steps/<key>.cbor    intermediate records, with which outdated clients verify the newest one
  * ```
+ *
+ * A repair is a resharing in which custodians replace a failed peer with one on standby.
  */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -19,9 +21,9 @@ import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { CUSTODY_FOLDER } from "./settings.js";
 
-/** One for each custodian. */
+/** At most one proof is stored per custodian. */
 const MAXIMUM_PROOFS = MAXIMUM_COMMITTEE;
-/** Each takes one custodian from standby. */
+/** Limit on stored intermediate records. Each repair adds one and uses up a standby custodian. */
 const MAXIMUM_STEPS = 32;
 const PROOFS_LIMITS = { maximumLength: MAXIMUM_PROOFS * (PROOF_BYTES + 16), maximumDepth: 1 };
 const STEPS_LIMITS = { maximumLength: MAXIMUM_STEPS * (RECORD_REQUEST_BYTES + 16), maximumDepth: 1 };
@@ -34,7 +36,7 @@ type Folder = (typeof FOLDERS)[number];
 export class RepairFiles {
   readonly #parent: string;
 
-  /** @param parent of its folders */
+  /** @param parent the folder that contains `FOLDERS` */
   private constructor(parent: string) {
     this.#parent = parent;
   }
@@ -44,7 +46,10 @@ export class RepairFiles {
     return new RepairFiles(folder.file(CUSTODY_FOLDER));
   }
 
-  /** @param id of the key, in hexadecimal */
+  /**
+   * Returns the stored record of a key for which this custodian is on standby.
+   * @param id the key's id, in hexadecimal
+   */
   async standby(id: string): Promise<CompleteRecord | undefined> {
     const content = await this.#read("standby", id, RECORD_REQUEST_BYTES);
     return content && decodeComplete(content);
@@ -72,7 +77,7 @@ export class RepairFiles {
     await this.#remove("lies", id);
   }
 
-  /** The oldest first. */
+  /** Returns a key's intermediate records, oldest first. */
   async steps(id: string): Promise<CompleteRecord[]> {
     const content = await this.#read("steps", id, STEPS_LIMITS.maximumLength);
     const rows = content ? readSteps(decodeCbor(content, "steps", STEPS_LIMITS), "steps") : [];
@@ -103,7 +108,7 @@ export class RepairFiles {
     return content && Uint8Array.from(content);
   }
 
-  /** Does not overwrite the file: a process that is killed in between would leave one that cannot be read. */
+  /** Unlinks the file without overwriting it first, since a crash between the two would leave an unreadable file. */
   async #remove(folder: Folder, id: string): Promise<void> {
     await rm(this.#file(folder, id), { force: true });
   }

@@ -1,6 +1,7 @@
 /**
- * Runs that deal shares, between two of their steps: `runs/<key>-<run>.sealed`. A file is read and erased only in the turn of its key
- * (`ShareVault.inTurn`), since a read that meets a write sees the overwritten content. Limits are checked by an index in memory.
+ * Persists key generations and resharings ("runs") between their steps, in `runs/<key>-<run>.sealed`. Files are read
+ * and erased only under the key's lock (`ShareVault.inTurn`), because a read that races with a write can see wiped
+ * content. Limits are checked against an in-memory index.
  */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -19,22 +20,28 @@ export interface KnownRun {
   readonly plan: KeyPlan;
   /** Seconds since 1970. */
   readonly started: number;
-  /** Whether it has yet to store its shares. */
+  /** True until the run has stored its shares. */
   readonly isOpen: boolean;
-  /** Pin of its coordinator, in hexadecimal; empty for a custodian's run from before the start, since files do not have it. */
+  /**
+   * The coordinator's hexadecimal pin. It is not persisted, so it is empty for a custodian's run that predates a
+   * restart.
+   */
   readonly caller: string;
 }
 
-/** A run that takes longer was given up. */
+/** A run that stays open for longer counts as abandoned. */
 const RUN_SECONDS = 3_600;
-/** Open runs of one coordinator: for one key, and for all keys of one customer. No place is shared with another coordinator or customer. */
+/**
+ * Limits on one coordinator's open runs, per key and per customer. No coordinator or customer can use up another's
+ * quota.
+ */
 export const OPEN_RUNS = { ofKey: 4, ofCustomer: 64 } as const;
 const SEALED = ".sealed";
 
 export class RunFiles {
   readonly #folder: string;
   readonly #sealer: Sealer;
-  /** By the name of the file, the oldest first. */
+  /** The index of runs, by file name, oldest first. */
   readonly #known = new Map<string, KnownRun>();
 
   constructor(folder: string, sealer: Sealer) {
@@ -52,7 +59,7 @@ export class RunFiles {
         this.#note(run, isOfCustomer ? bytesToHex(run.plan.customer) : "");
       } catch (error) {
         if (!(error instanceof SwarmkeepError) || error.code !== "sealed-file-damaged") throw error;
-        // A process that is killed while it erases a run leaves a file that nobody can read, or needs.
+        // A crash during erasure leaves an unreadable file, so finish erasing it.
         await eraseFile(this.#file(name));
       }
     }
@@ -63,7 +70,7 @@ export class RunFiles {
   }
 
   /**
-   * Stores a new run. It replaces the oldest one of its coordinator for the key if that has too many.
+   * Stores a new run. If its coordinator is at the limit for this key, evicts that coordinator's oldest run.
    * @throws SwarmkeepError `custody-full`
    */
   async begin(run: RunState, coordinator: Uint8Array): Promise<void> {
@@ -77,7 +84,7 @@ export class RunFiles {
     const replaced = ofKey.slice(0, Math.max(0, ofKey.length + 1 - OPEN_RUNS.ofKey));
     const open = own.filter((one) => bytesToHex(one.plan.customer) === customer && !isGivenUp(one, run.started));
     if (replaced.length === 0 && open.length >= OPEN_RUNS.ofCustomer) throw tooManyRuns();
-    // Before the first wait, so that runs of other keys count this one.
+    // Index the run before the first `await`, so that concurrent runs of other keys count it against the limit.
     this.#note(run, caller);
     await this.erase(id, (one) => replaced.includes(one));
     await this.keep(run);
@@ -91,7 +98,10 @@ export class RunFiles {
     this.#note(run, this.#known.get(name)?.caller ?? "");
   }
 
-  /** @param id of the key, in hexadecimal */
+  /**
+   * Erases the runs of a key that `isOver` selects.
+   * @param id the key's id, in hexadecimal
+   */
   async erase(id: string, isOver: (run: KnownRun) => boolean): Promise<void> {
     for (const [name, run] of this.#known) {
       if (!name.startsWith(id) || !isOver(run)) continue;
@@ -100,7 +110,7 @@ export class RunFiles {
     }
   }
 
-  /** Ids of the keys that have such a run. */
+  /** Returns the ids of the keys that have a run matching the predicate. */
   keysWith(isMeant: (run: KnownRun) => boolean): ReadonlySet<string> {
     return new Set([...this.#known.values()].filter(isMeant).map(({ plan }) => bytesToHex(plan.keyId)));
   }
@@ -138,6 +148,6 @@ function tooManyRuns(): SwarmkeepError {
   return new SwarmkeepError(`this client has ${OPEN_RUNS.ofCustomer} unfinished runs for the customer here`, {
     kind: "environment",
     code: "custody-full",
-    advice: "Let them end first; those that were given up are removed after an hour.",
+    advice: "Wait for these key generations or rotations to finish; abandoned ones are removed after an hour.",
   });
 }

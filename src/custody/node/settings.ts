@@ -12,7 +12,10 @@ export const CUSTODY_FOLDER = "custody";
 export interface CustodySettings {
   /** Pins of clients that may create custody keys here, 64 lower-case hexadecimal digits each; absent for none. */
   readonly customers?: readonly string[];
-  /** Where the machine is, for its trust beacons: at most 32 printable characters. */
+  /**
+   * Where the machine is, at most 32 printable characters. It is published in the custodian's trust beacons (signed
+   * status reports).
+   */
   readonly region?: string;
   /** File with the machine's attestation record, for its trust beacons. */
   readonly attestation?: string;
@@ -20,7 +23,10 @@ export interface CustodySettings {
 
 const MAXIMUM_CUSTOMERS = 256;
 
-/** @throws SwarmkeepError `bad-customer`, `bad-region` */
+/**
+ * Validates the customers' pins and the region.
+ * @throws SwarmkeepError `bad-customer`, `bad-region`
+ */
 export function checkCustody({ customers = [], region = "" }: CustodySettings): void {
   if (typeof region !== "string" || !isLabel(region)) {
     throw new SwarmkeepError(`${JSON.stringify(region)} is not a valid region`, {

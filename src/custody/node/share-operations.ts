@@ -1,6 +1,7 @@
 /**
- * Operations with a custodian's shares (docs/protocol.md, section 21.4), each in two rounds. The first checks the request and returns a
- * session; the second counts the operation before it uses the share. A session serves its client once.
+ * Operations with a custodian's shares (docs/protocol/custody.md, section 21.4). Round one checks the request and
+ * returns a session. Round two counts the operation against the policy's limits, and then uses the share. A session is
+ * single-use and bound to its client.
  */
 import { randomBytes } from "node:crypto";
 
@@ -8,7 +9,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { type NonceOrder, type Request, decodeEcdsaRequest } from "../../base/crypto/ecdsa/messages.js";
+import { type NonceRequest, type Request, decodeEcdsaRequest } from "../../base/crypto/ecdsa/messages.js";
 import { FrostNonces } from "../../base/crypto/frost.js";
 import { evaluateByShare } from "../core/threshold-oprf.js";
 import { multiplyByShare } from "../core/threshold-x25519.js";
@@ -42,7 +43,7 @@ import {
 } from "../core/requests.js";
 import type { HeldKey } from "../core/run.js";
 import { type SignedPart, signPart } from "../core/signed-part.js";
-import { SessionBook } from "../../committee/core/sessions.js";
+import { SessionStore } from "../../committee/core/sessions.js";
 import { blstBls } from "../../base/runtime/blst.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -58,7 +59,7 @@ export interface ShareOperationsOptions {
     readonly audit: Pick<AuditLogs, "record">;
     readonly approvals: Pick<OperationApprovals, "expect" | "spend">;
   };
-  /** Signs parts as this custodian. */
+  /** Signs partial results with this custodian's TLS key. */
   readonly signer: MessageSigner;
   readonly nowMilliseconds: () => number;
 }
@@ -75,7 +76,7 @@ interface Admitted extends ShareUse {
   readonly share: Share;
 }
 
-/** What the log of the key has about an operation. */
+/** The details of an operation that go into the key's audit log. */
 interface Operation {
   readonly id: string;
   readonly kind: OperationKind;
@@ -115,25 +116,28 @@ interface Pending extends Admitted {
 }
 
 /**
- * Operations that the clients of one customer may have begun, and those of all customers. Each takes up to 100 kB: its message and the
- * key's record. Clients are not counted one by one, because a customer can name any number of them.
+ * Limits on open sessions, per customer and in total. Each holds a message and a record, up to 100 kB. There is no
+ * limit per client, because a customer can authorise any number of clients.
  */
 const SESSIONS = { ofEach: 256, all: 1_024 } as const;
-/** Longer than a session lasts. */
+/** How long an erased version stays in `#withdrawn`. Must exceed a session's lifetime. */
 const WITHDRAWN_SECONDS = 300;
 const DAY_MILLISECONDS = 86_400_000;
 
 export class ShareOperations {
   readonly #options: ShareOperationsOptions;
-  readonly #sessions: SessionBook<Pending>;
+  readonly #sessions: SessionStore<Pending>;
   readonly #signers: EcdsaSigners;
-  /** Digests of versions that a change has erased, and until when sessions may have their shares. */
+  /**
+   * Digests of versions that a change has erased, each with the time until which open sessions may still hold its
+   * shares.
+   */
   readonly #withdrawn = new Map<string, number>();
 
   constructor(options: ShareOperationsOptions) {
     this.#options = options;
     this.#signers = new EcdsaSigners({ ...options, signatures: nativeSignatures, random });
-    this.#sessions = new SessionBook({
+    this.#sessions = new SessionStore({
       randomId: () => random(16),
       nowMilliseconds: options.nowMilliseconds,
       wipe: discard,
@@ -210,9 +214,10 @@ export class ShareOperations {
   }
 
   /**
-   * A step of an ECDSA signature (section 21.15). The order of a nonce is round one, and its use round two.
-   * @param coordinator of an order. Signers see the sessions of all others, so a nonce serves only the party that has ordered it
-   * @throws SwarmkeepError as `Member.answer`, and as the rounds of other operations
+   * Handles one step of ECDSA signing (section 21.15). Dealing a nonce is round one, and signing with it is round two.
+   * @param coordinator the custodian that acts for the user, if any. Signers see each other's session ids, so a nonce
+   *   is bound to the user and coordinator that requested it.
+   * @throws SwarmkeepError from `Member.answer` and from the policy checks
    */
   async ecdsa(body: Uint8Array, user: Uint8Array, coordinator: Uint8Array = user): Promise<StepAnswer> {
     const step = decodeShareStep(body);
@@ -241,10 +246,11 @@ export class ShareOperations {
     });
   }
 
-  async #dealNonce(step: ShareStep, order: NonceOrder, user: Uint8Array, caller: string): Promise<Uint8Array> {
+  async #dealNonce(step: ShareStep, order: NonceRequest, user: Uint8Array, caller: string): Promise<Uint8Array> {
     const input = decodeEcdsaInput(order.subject);
     const digest = digestOf(input);
-    // A digest shows nothing of its message, so that only the operation `any` permits it.
+    // If only a digest was sent, the kind of message is unknown. Check the policy against an empty message, which
+    // passes only if the key may sign anything.
     const message = "message" in input ? input.message : new Uint8Array();
     const { held, share } = await this.#admit("ecdsa", { ...step, message }, user, digest);
     try {
@@ -284,7 +290,9 @@ export class ShareOperations {
     for (const [digest, until] of this.#withdrawn) if (until < this.#now()) this.#withdrawn.delete(digest);
   }
 
-  /** Ends the operations that have begun with a version: each has a copy of its shares, and was admitted by its policy. */
+  /**
+   * Invalidates a version's open sessions, which hold copies of its shares and were authorised under its old policy.
+   */
   withdraw(record: KeyRecord): void {
     this.#withdrawn.set(bytesToHex(recordDigest(record)), this.#now() + WITHDRAWN_SECONDS);
   }
@@ -297,7 +305,7 @@ export class ShareOperations {
     return this.#sessions.open({ message, nonces: pending }, bytesToHex(pending.held.record.plan.customer));
   }
 
-  /** Checks everything that an operation needs, except that it is counted in round two. */
+  /** Runs all checks of round one. Quota and approvals are checked here, but consumed only in round two. */
   async #admit(
     kind: OperationKind,
     { keyId, record, seat, message }: CommitRequest,
@@ -408,7 +416,7 @@ export class ShareOperations {
   }
 }
 
-/** Erases the nonces and the shares of an operation: each has its own copy from the disk. */
+/** Wipes an operation's nonces and shares. This is safe because each operation reads its own copy from disk. */
 function discard({ nonces, held }: Pending): void {
   nonces?.discard();
   wipeShares(held.shares.values());

@@ -11,7 +11,8 @@
  * labels/<key>.<pin>       the name and record of a key, encrypted by its customer (`label-files.ts`)
  * ```
  *
- * Secrets are sealed, and files are overwritten when they are replaced or removed.
+ * Secrets are sealed, and files are overwritten when they are replaced or removed. A key version is complete once every
+ * one of its custodians has signed a receipt for its shares.
  */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -46,19 +47,22 @@ export interface HeldVersion extends CompleteRecord {
   readonly stored: number;
 }
 
-/** Versions of one key: the current one, and later ones that not all custodians have stored yet. */
+/** Maximum stored versions per key: the current version plus unfinished later ones. */
 export const MAXIMUM_VERSIONS = 8;
-/** Further places for versions with a new customer, which a thief of the previous one's client cannot fill. */
+/**
+ * Extra capacity for versions with a new customer, so that a stolen client cannot block a handover by filling all
+ * slots.
+ */
 export const HANDOVER_VERSIONS = 4;
 
 /** A key's entry in the index in memory. */
 export interface KnownKey {
-  /** Pin in hexadecimal. */
+  /** The customer's TLS pin, in hexadecimal. */
   readonly customer: string;
-  /** As in `KeptKey`. */
+  /** Scheduled deletion time in seconds since 1970, or 0. */
   readonly deletion: number;
   readonly chosen: KeyRecord | undefined;
-  /** Its first version, as long as that is neither complete nor followed by another. */
+  /** The key's first version, while it is incomplete and has no successor. */
   readonly creation: HeldVersion | undefined;
 }
 
@@ -81,7 +85,10 @@ const readUses = tuple({
 const SEALED = ".sealed";
 const FOLDERS = ["keys", "runs", "use", "audit", "approvals", "directories", "labels"] as const;
 
-/** Reads a key outside its turn. A read that meets a write or an erasure sees overwritten content, and is repeated after it. */
+/**
+ * Reads a key without taking its lock. A read that races with a write or erasure sees wiped content, and is retried
+ * under the lock.
+ */
 export async function readKey(vault: Pick<ShareVault, "key" | "inTurn">, id: string): Promise<KeptKey | undefined> {
   try {
     return await vault.key(id);
@@ -105,7 +112,7 @@ export class ShareVault {
   readonly labels: LabelFiles;
   readonly #turns = new KeyedQueues();
 
-  /** @param parent of its folders */
+  /** @param parent the folder that contains `FOLDERS` */
   private constructor(parent: string, sealer: Sealer) {
     const inside = (name: (typeof FOLDERS)[number]): string => join(parent, name);
     [this.#keys, this.#use] = [inside("keys"), inside("use")];
@@ -123,7 +130,7 @@ export class ShareVault {
     return new ShareVault(folder.file(CUSTODY_FOLDER), sealer);
   }
 
-  /** Runs work that reads and writes the files of a key, one at a time. */
+  /** Runs `work` under a key's lock, which serialises access to its files. */
   inTurn<T>(id: string, work: () => Promise<T>): Promise<T> {
     return this.#turns.run(id, work);
   }
@@ -133,14 +140,18 @@ export class ShareVault {
     return sealedNames(this.#keys);
   }
 
-  /** Reads the runs and all keys into the index, before any request is served. @param onDamaged called for each unreadable key */
+  /**
+   * Reads the runs and all keys into the index, before any request is served.
+   * @param onDamaged called for each unreadable key
+   */
   async load(onDamaged: (id: string, error: unknown) => void): Promise<void> {
     await this.runs.load();
     await this.labels.load();
     for (const id of await this.keys()) {
       try {
         const stored = (await this.key(id)) as KeptKey;
-        // Swarmkeep 0.2.0 kept versions of former customers.
+        // Remove versions that a former customer had stored here but never completed, and could use to take the key
+        // back. Swarmkeep 0.2.0 failed to erase them.
         const kept = { ...stored, versions: withoutWithheld(stored.versions) };
         if (kept.versions.length < stored.versions.length) await this.keep(id, kept);
         else this.#note(id, kept);
@@ -154,7 +165,7 @@ export class ShareVault {
     }
   }
 
-  /** Callers outside the key's turn use `readKey`. */
+  /** Reads a key. Callers that do not hold the key's lock must use `readKey`. */
   async key(id: string): Promise<KeptKey | undefined> {
     const sealed = await this.#sealer.readIfPresent(join(this.#keys, id + SEALED), keyPurpose(id));
     if (sealed === undefined) return undefined;
@@ -173,7 +184,7 @@ export class ShareVault {
     return this.#known.has(id);
   }
 
-  /** Keys that this custodian has to care for, without secrets. */
+  /** The keys that this custodian refreshes and repairs automatically, without their shares. */
   get mandated(): ReadonlyMap<string, HeldVersion> {
     return this.#mandated;
   }
@@ -203,9 +214,12 @@ export class ShareVault {
     await this.labels.erase(id, customers);
   }
 
-  /** Erases the shares last, so that an interrupted erasure is repeated and leaves no file behind. */
+  /**
+   * Erases all files of a key. The shares go last, so that after a crash the key is still found and its erasure is
+   * repeated.
+   */
   async erase(id: string): Promise<void> {
-    // Not overwritten first: a process that is killed in between would leave a file that cannot be read.
+    // Unlink without overwriting first, since a crash between the two would leave an unreadable file.
     await rm(join(this.#use, `${id}.cbor`), { force: true });
     await this.runs.erase(id, () => true);
     await this.approvals.erase(id);
@@ -217,8 +231,9 @@ export class ShareVault {
   }
 
   /**
-   * Operations of a day, counted in days since 1970, that count for one of `shares` shares. Their seats may have changed since the first
-   * one: so at least the average of all counts.
+   * Returns how many operations count against a share's daily limit. A resharing may have renumbered the shares
+   * (seats), so the result is at least the average over this custodian's `shares`.
+   * @param day days since 1970
    */
   async used(id: string, seat: number, day: number, shares: number): Promise<number> {
     const uses = await this.#uses(id, day);

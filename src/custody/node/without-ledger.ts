@@ -1,8 +1,8 @@
 /**
- * Serves custody keys while a starting process waits for the ledger (docs/protocol.md, section 21.14). Keys need it only to identify
- * devices, so that an outage of the chain and a restart do not take them from all other users.
+ * Serves custody keys while a starting process waits for the ledger (docs/protocol/custody.md, section 21.14). Only
+ * identifying devices needs the ledger, so a restart during a chain outage does not lock out other users.
  */
-import { parseListen } from "../../base/net/endpoint.js";
+import { parseListen, formatEndpoint } from "../../base/net/endpoint.js";
 import { type Route, type RunningServer, startServer } from "../../base/net/server.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import type { Logger } from "../../base/runtime/log.js";
@@ -27,13 +27,17 @@ export class WithoutLedger {
     this.#options = options;
   }
 
-  /** Opens the port. A failure is logged, and ends the process when its own server meets it too. */
+  /**
+   * Starts the temporary server. A failure is only logged: if it persists, the daemon's main server fails and stops the
+   * process.
+   */
   serve(): void {
     const { custodian, identity, listen, log } = this.#options;
     const custody = guardedRoutes(custodyRoutes(custodian, undefined, identifyWithoutLedger), {
       identify: () => ({ kind: "anyone" }),
     });
-    // Clients try another member after this refusal, but not after `not-found`.
+    // Answer all other routes with `ledger-away`. Clients then try another member, which they would not do after
+    // `not-found`.
     const others = (["GET", "POST"] as const).map((method): Route => ({
       method,
       path: "/*",
@@ -41,7 +45,7 @@ export class WithoutLedger {
     }));
     this.#server ??= startServer({ ...parseListen(listen), identity, routes: [...custody, ...others], log }).then(
       (server) => {
-        log.info({ listening: `${server.host}:${server.port}` }, "serving custody keys without the ledger");
+        log.info({ listening: formatEndpoint(server) }, "serving custody keys without the ledger");
         return server;
       },
       (error: unknown) => void log.error({ error }, "custody keys cannot be served"),

@@ -13,11 +13,11 @@ import { SshReader, readSshCertificate, sshSignature, sshString } from "../core/
 const REQUEST = { list: 11, sign: 13, remove: 18, removeAll: 19, lock: 22, unlock: 23, extension: 27 } as const;
 const ANSWER = { failure: 5, success: 6, list: 12, signature: 14, extension: 29 } as const;
 const SUCCESS = Uint8Array.of(ANSWER.success);
-/** They choose the hash of an RSA signature. OpenSSH's agent ignores them for other keys. */
+/** Flags that select the hash of an RSA signature. OpenSSH's agent ignores them for other keys. */
 const RSA_FLAGS = 2 | 4;
-/** A custodian keeps only so many operations of one user open. */
+/** Concurrent signatures are limited because custodians limit their open sessions. */
 const SIGNATURES_AT_ONCE = 8;
-/** The pause after a wrong passphrase grows with each one. */
+/** The delay after a wrong passphrase grows with each failure. */
 const UNLOCK_MILLISECONDS = { each: 100, longest: 10_000 } as const;
 
 /** A key or a certificate that the agent offers. */
@@ -31,7 +31,7 @@ export interface AgentIdentity {
 export interface AgentKeys {
   /** Called for each request, so that new keys and certificates are available immediately. */
   identities(): Promise<readonly AgentIdentity[]>;
-  /** 64 bytes. */
+  /** Returns the raw signature, 64 bytes. */
   sign(identity: AgentIdentity, message: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
 }
 
@@ -40,10 +40,13 @@ const blobOf = ({ key, certificate }: AgentIdentity): Uint8Array => certificate 
 export class AgentRequests {
   readonly #keys: AgentKeys;
   readonly #log: Logger;
-  /** Blobs in hexadecimal that clients have removed. They are offered again after a restart. */
+  /**
+   * The public keys and certificates that clients have removed, in SSH wire format as hex. They are offered again after
+   * a restart.
+   */
   readonly #removed = new Set<string>();
   readonly #signing = new WorkQueue(SIGNATURES_AT_ONCE);
-  /** One at a time, so that further connections guess no faster. */
+  /** Serialises unlock attempts, so that opening more connections does not speed up guessing. */
   readonly #unlocking = new WorkQueue();
   readonly #salt = randomBytes(32);
   #lock: { readonly code: Uint8Array; failures: number } | undefined;
@@ -53,7 +56,7 @@ export class AgentRequests {
     this.#log = log;
   }
 
-  /** Logs the reason of a failure, which the protocol cannot transmit. */
+  /** Answers one request. The reason for a failure is logged, because the protocol cannot carry it. */
   async answer(request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     try {
       return (await this.#perform(new SshReader(request), signal)) ?? Uint8Array.of(ANSWER.failure);
@@ -63,7 +66,7 @@ export class AgentRequests {
     }
   }
 
-  /** Returns undefined for requests that clients send to find out what an agent supports. */
+  /** Executes a request. Returns undefined for an unsupported feature probe, which fails without being logged. */
   async #perform(reader: SshReader, signal: AbortSignal): Promise<Uint8Array | undefined> {
     const type = reader.byte();
     switch (type) {
@@ -89,7 +92,7 @@ export class AgentRequests {
       case REQUEST.unlock:
         return this.#unlocking.run(() => this.#unlock(reader.string(), signal));
       case REQUEST.extension:
-        // The answer names itself, and then the supported extensions.
+        // The response contains the extension's name, followed by the supported extensions.
         return reader.text() === "query"
           ? concatBytes(Uint8Array.of(ANSWER.extension), sshString("query"), sshString("query"))
           : undefined;
@@ -103,12 +106,15 @@ export class AgentRequests {
     return (await this.#keys.identities()).filter((one) => !isRemoved(one.key) && !isRemoved(blobOf(one)));
   }
 
-  /** A client may name a certificate that it has read from a file itself. */
+  /**
+   * Signs with the key in `blob`, which may be a certificate that the client loaded itself and the agent does not
+   * offer.
+   */
   async #sign(blob: Uint8Array, message: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     signal.throwIfAborted();
     const key = readSshCertificate(new SshReader(blob))?.key ?? blob;
     const identity = (await this.#offered()).find((one) => equalBytes(one.key, key));
-    // After the wait, so that a lock also stops requests that came before it.
+    // Check the lock after queueing, so that locking also stops requests that were already waiting.
     this.#expectUnlocked();
     if (identity === undefined) throw unknownKey();
     const signature = sshSignature(identity.key, await this.#keys.sign(identity, message, signal));
@@ -116,7 +122,7 @@ export class AgentRequests {
     return concatBytes(Uint8Array.of(ANSWER.signature), sshString(signature));
   }
 
-  /** Stops offering an identity, or all. A key takes its certificates with it, also renewed ones. */
+  /** Stops offering one identity, or all. Removing a key also hides its certificates, including later renewals. */
   async #remove(blob: Uint8Array | undefined): Promise<Uint8Array> {
     this.#expectUnlocked();
     const blobs = (await this.#offered()).map(blobOf).filter((one) => blob === undefined || equalBytes(one, blob));

@@ -1,6 +1,7 @@
 /**
- * The keys of a folder that its SSH agent offers. A server ends a login after a few keys that it does not know, and each host to which the
- * agent is forwarded can sign with all of them. So keys of the transit API, which need a token, are offered only if the user names them.
+ * Selects the keys that the SSH agent offers. Servers abort a login after a few unknown keys, and any host to which the
+ * agent is forwarded can sign with every offered key. So transit API keys, which otherwise need a token, are offered
+ * only if the user names them.
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { readLimited } from "../../base/runtime/atomic-file.js";
@@ -26,7 +27,10 @@ export interface Offer {
   readonly log: Logger;
 }
 
-/** @throws SwarmkeepError `key-unknown`, `ssh-kind`, `ssh-certificate`, and those of files */
+/**
+ * Returns the keys and certificates that the agent offers, with the function that signs through custodians.
+ * @throws SwarmkeepError `key-unknown`, `ssh-kind`, `ssh-certificate`, and file system errors
+ */
 export async function offeredKeys(access: KeyAccess, { names, certificates = [], log }: Offer): Promise<AgentKeys> {
   const { folder, custodians } = access;
   for (const name of names ?? []) expectSshKey(name, await storedRecord(folder, name));
@@ -74,7 +78,7 @@ async function ownKeys(access: KeyAccess): Promise<AgentIdentity[]> {
   return keys.filter(({ name }) => !transit.has(name));
 }
 
-/** The name of a transit key means its current version. */
+/** Resolves key names to identities. A transit key's name selects its latest version. */
 async function namedKeys(access: KeyAccess, names: readonly string[]): Promise<AgentIdentity[]> {
   const [keys, transit] = [await sshKeys(access), new TransitKeys(access, undefined)];
   const found: AgentIdentity[] = [];
@@ -87,7 +91,10 @@ async function namedKeys(access: KeyAccess, names: readonly string[]): Promise<A
   return found;
 }
 
-/** @throws SwarmkeepError `ssh-certificate`, and those of files */
+/**
+ * Reads an SSH certificate file, and finds the offered key that it certifies.
+ * @throws SwarmkeepError `ssh-certificate`, and file system errors
+ */
 async function certificateIn(path: string, keys: readonly AgentIdentity[]): Promise<AgentIdentity & SshCertificate> {
   const [, encoded = ""] = decodeText(await readLimited(path, MAXIMUM_CERTIFICATE_BYTES))
     .trim()
@@ -97,7 +104,7 @@ async function certificateIn(path: string, keys: readonly AgentIdentity[]): Prom
   try {
     content = readSshCertificate(new SshReader(certificate));
   } catch {
-    // Reported below.
+    // A malformed certificate leaves `content` undefined, which is reported below.
   }
   const owner = keys.find(({ key }) => content !== undefined && equalBytes(key, content.key));
   if (content !== undefined && owner !== undefined) return { ...owner, ...content, certificate };

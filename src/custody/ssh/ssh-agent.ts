@@ -1,4 +1,6 @@
-/** The Unix socket of an SSH agent (RFC 9987) whose keys are in custody. SSH clients need no setting but SSH_AUTH_SOCK. */
+/**
+ * The Unix socket of an SSH agent (RFC 9987) whose keys are in custody. SSH clients need no setting but SSH_AUTH_SOCK.
+ */
 import { chmod, lstat, rm } from "node:fs/promises";
 import { type Server, type Socket, connect, createServer } from "node:net";
 
@@ -8,9 +10,12 @@ import { SwarmkeepError, fileError, systemCode } from "../../base/runtime/errors
 import type { Logger } from "../../base/runtime/log.js";
 import { type AgentKeys, AgentRequests } from "./agent-requests.js";
 
-/** OpenSSH's own limit. */
+/** Maximum request size, the same as in OpenSSH. */
 const MAXIMUM_REQUEST = 256 * 1024;
-/** Within the usual limit of 1,024 open files. Idle ones stay open: a forwarded agent may be used once a day. */
+/**
+ * Stays within the usual limit of 1,024 open files. Idle connections are not closed, since a forwarded agent may be
+ * used only once a day.
+ */
 const MAXIMUM_CONNECTIONS = 512;
 
 export interface SshAgentOptions extends AgentKeys {
@@ -23,7 +28,10 @@ export interface RunningAgent {
   stop(): Promise<void>;
 }
 
-/** @throws SwarmkeepError `agent-running`, `bad-socket`, and those of files */
+/**
+ * Starts an SSH agent on a Unix socket that only this user can open.
+ * @throws SwarmkeepError `agent-running`, `bad-socket`, and file system errors
+ */
 export async function startSshAgent(options: SshAgentOptions): Promise<RunningAgent> {
   const { path, log } = options;
   // sun_path of Linux has 108 bytes, that of other systems 104.
@@ -122,7 +130,7 @@ function serve(socket: Socket, requests: AgentRequests, log: Logger): void {
     isWorking = true;
     socket.pause();
     const response = await requests.answer(request, gone.signal);
-    // A client that does not read its answers gets no more of them.
+    // Wait for the write, so that a client that stops reading cannot make responses pile up.
     await new Promise((written) => socket.write(sshString(response), written));
     isWorking = false;
     socket.resume();

@@ -1,6 +1,6 @@
 /**
- * Operations that take a batch: `batch_input` has the fields of each item, and `batch_results` the result or error of each, in the same
- * order. A parameter beside `batch_input` holds for the items that do not have it themselves.
+ * Batch operations of the transit API. `batch_input` lists the items, and `batch_results` their results or errors in
+ * the same order. Top-level parameters are defaults for every item.
  */
 import { isDeepStrictEqual } from "node:util";
 
@@ -11,7 +11,7 @@ import { ConversionError, type Reader, type Shape, type Values, integer, readPar
 import { type Address, type Call, type Route, answerWith, describeFailure, route } from "./route.js";
 import { type Fields, ListedError, TransitError, quoted } from "./values.js";
 
-/** Of all requests together: custodians serve 64 shares of one client at a time. */
+/** Concurrent operations across all requests. Kept low because custodians limit their open sessions. */
 const AT_ONCE = 4;
 
 /** Returns the queue for the operations of all requests. */
@@ -21,15 +21,23 @@ export function operationQueue(): WorkQueue {
 
 export interface Operation<S extends Shape> extends Omit<Address, "method"> {
   readonly parameters: S;
-  /** The parameters that each item needs for itself. */
+  /** Parameters that must be given per item, not at the top level of a batch. */
   readonly payload: readonly (keyof S & string)[];
-  /** Vault's `encrypt` and `decrypt`: an item without its payload fails the batch, and the error of an item decides the status. */
+  /**
+   * Set for `encrypt` and `decrypt`, which Vault treats more strictly: an item without its plaintext or ciphertext
+   * fails the whole batch, and a failed item sets the HTTP status.
+   */
   readonly strict?: "encrypt" | "decrypt";
-  /** Tries a failed item again with its own parameters alone: Swarmkeep 0.2.0 encrypted without those beside a batch. */
+  /**
+   * Retries a failed item without the top-level parameters, which Swarmkeep 0.2.0 ignored when it encrypted a batch.
+   */
   readonly opensEarlier?: true;
-  /** The fields that a result in a batch has even if it has no value for them. */
+  /** Default values for fields that every batch result must contain. */
   readonly defaults?: Fields;
-  /** Checks what concerns the whole request, and returns the function for one item. A request that is not a batch is one item. */
+  /**
+   * Checks what concerns the whole request, and returns the function for one item. A request that is not a batch is one
+   * item.
+   */
   open(call: Call, items: readonly Values<S>[], isBatch: boolean): Promise<(item: Values<S>) => Promise<Fields>>;
 }
 
@@ -99,7 +107,7 @@ export function batchRoute<S extends Shape>(operation: Operation<S>): Route {
       }
     });
     if (strict === undefined || failures.length === 0) return answerWith({ batch_results: results });
-    // Errors of the request come before those that a repetition may solve.
+    // Use the lowest status, so that client errors (4xx) take precedence over retryable ones (5xx).
     const status = (failures.length < items.length ? partial : undefined) ?? Math.min(...failures);
     return answerWith({ batch_results: results }, { status, type: "" });
   });

@@ -1,35 +1,34 @@
 /** Bodies of requests: JSON or a form, with the limits and status codes of Vault. */
+import * as v from "../../base/encoding/schema.js";
 import { isJsonObject } from "../../base/statements/json.js";
 import { type Fields, TransitError } from "./values.js";
 
 export const MAXIMUM_BODY_BYTES = 8 << 20;
-/** Vault's limit is 1 MiB; earlier releases of the agent took texts of this length. */
+/** Maximum length of a JSON string. Vault allows only 1 MiB, but older versions of this agent accepted this much. */
 export const MAXIMUM_TEXT_LENGTH = 4 << 20;
-/** Of a list, such as a batch, and of an object. */
+/** Maximum number of entries in a JSON array, such as a batch, or in an object. */
 const MAXIMUM_ENTRIES = 10_000;
 const MAXIMUM_DEPTH = 300;
 
-/** No error repeats a part of the body, which may be secret. @throws TransitError */
+/** Parses a JSON or form body. Errors never quote its values, which may be secret. @throws TransitError */
 export function parseTransitBody(content: string, contentType = ""): Fields {
   const first = /\S/.exec(content)?.[0];
   if (first === undefined) return {};
   const isContainer = "{[".includes(first);
-  // `curl -d` gives JSON the type of a form.
+  // `curl -d` labels JSON as form data, so a body that looks like JSON is never parsed as a form.
   if (!isContainer && /^application\/x-www-form-urlencoded\b/i.test(contentType)) return fieldsOfForm(content);
   expectLimits(content);
-  let body: unknown;
-  try {
-    body = JSON.parse(content);
-  } catch {
-    // Vault answers with 500 for whatever its check of the limits finds.
-    if (isContainer) throw new TransitError("malformed JSON", 500);
+  const body = v.tryJson(v.unknown(), content);
+  if (body === undefined && isContainer) {
+    // Vault detects malformed JSON while checking its limits, and reports all such errors as 500.
+    throw new TransitError("malformed JSON", 500);
   }
   if (body === null) return {};
   if (isJsonObject(body)) return body;
   throw new TransitError("error parsing JSON: failed to parse JSON input: it must be an object");
 }
 
-/** Also reads the query of a URL. @throws TransitError for a repeated name */
+/** Parses a form body or a URL's query string. @throws TransitError for a repeated name */
 export function fieldsOfForm(content: string): Fields {
   const entries = [...new URLSearchParams(content)];
   const fields = Object.fromEntries(entries);
@@ -37,7 +36,7 @@ export function fieldsOfForm(content: string): Fields {
   throw new TransitError("a parameter is given twice");
 }
 
-/** Runs before the parser, which would build any number of values, and keep only the last one of a repeated name. */
+/** Checks sizes and duplicate keys before `JSON.parse`, which has no limits and silently keeps the last duplicate. */
 function expectLimits(json: string): void {
   const refuse = (problem: string): TransitError => new TransitError(problem, 500);
   const open: { commas: number; readonly names: Set<string> | undefined }[] = [];
@@ -55,7 +54,7 @@ function expectLimits(json: string): void {
       const start = at + 1;
       for (at = start; at < json.length && json[at] !== '"';) at += json[at] === "\\" ? 2 : 1;
       if (at >= json.length) throw refuse("malformed JSON, unclosed string");
-      // A ciphertext is longer than its plaintext.
+      // Exempt ciphertexts, which exceed the limit if their plaintext was close to it.
       if (at - start > MAXIMUM_TEXT_LENGTH && !json.startsWith("vault:v", start)) {
         throw refuse("JSON string value exceeds allowed length");
       }

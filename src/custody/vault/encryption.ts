@@ -28,14 +28,17 @@ import {
   shortened,
 } from "./values.js";
 
-/** The encapsulated key and the tag. */
+/** Length of an empty message's ciphertext: the HPKE encapsulated key plus the tag. */
 const SHORTEST_CIPHERTEXT = 48;
 const FOR_RSA = unset("it concerns RSA keys");
 
 const BINDING = { context: filled, associated_data: filled, nonce: filled, key_version: version };
 type Binding = Values<typeof BINDING>;
 
-/** The context selects the AES key, as part of HPKE's key schedule, so that a derived key only has to require it. */
+/**
+ * Returns an item's context and associated data. The context always enters HPKE's key schedule, so Vault's `derived`
+ * setting only makes it mandatory.
+ */
 function bindingOf({ settings }: TransitKey, { context, associated_data: data, nonce }: Binding): DataBinding {
   if (nonce !== undefined) throw new TransitError("provided nonce not allowed for this key");
   const binding = { context: decodeBase64(context ?? "") };
@@ -69,7 +72,10 @@ async function sealed({ keys }: Call, key: TransitKey, item: Binding, plaintext:
   return { ciphertext: formatVersioned({ version: number, bytes }), key_version: number };
 }
 
-/** @param item its `key_version` has to be that of the ciphertext */
+/**
+ * Decrypts one ciphertext with the custodians' help.
+ * @param item its `key_version` has to be that of the ciphertext
+ */
 async function opened(
   { keys, signal }: Call,
   key: TransitKey,
@@ -89,7 +95,7 @@ async function opened(
       return openData(keys.access.custodians, record, bytes, binding, signal);
     })
     .catch((error: unknown) => {
-      // No share is used for a key that a sender cannot have drawn: the ciphertext was changed.
+      // An invalid ephemeral key means that the ciphertext was modified, so report it as an authentication failure.
       if (error instanceof SwarmkeepError && error.code === "custody-point") return undefined;
       throw error;
     });
@@ -104,7 +110,10 @@ function hasContexts(items: readonly Binding[]): boolean {
   throw new TransitError("context should be set either in all the request blocks or in none");
 }
 
-/** Vault reads the parameters of `encrypt` at an earlier step than all others, whose errors lack the first words. */
+/**
+ * Omits the prefix "Field validation failed" from conversion errors, as Vault does for `encrypt`, whose parameters it
+ * reads earlier.
+ */
 function readEarly<S extends Shape>(shape: S): S {
   const early =
     (read: Reader<unknown>): Reader<unknown> =>
@@ -118,7 +127,10 @@ function readEarly<S extends Shape>(shape: S): S {
   return Object.fromEntries(Object.entries(shape).map(([name, read]) => [name, early(read)])) as S;
 }
 
-/** The key of `encrypt`, which is created if it does not exist. */
+/**
+ * Returns the key named in an `encrypt` request. As in Vault, a missing key is created if the mount and the token allow
+ * it.
+ */
 async function upserted(call: Call, isDerived: boolean, type: string | undefined): Promise<TransitKey> {
   const { keys, mount, grant, name, stored } = call;
   const known = await keys.current(stored);
@@ -188,7 +200,7 @@ const rewrap = batchRoute({
   },
 });
 
-/** Returns a new key encrypted, and with `plaintext` in the path also as it is. */
+/** Generates a data key and returns it encrypted. The `plaintext` form of the path also returns it in the clear. */
 const dataKey = route(
   { method: "POST", path: `datakey/(?<form>\\w+)/${NAME}`, needs: "datakey" },
   { bits: integer, ...BINDING, padding_scheme: FOR_RSA },

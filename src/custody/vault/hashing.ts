@@ -10,10 +10,13 @@ export const HASHES = [
   "sha1",
   ...["sha2", "sha3"].flatMap((family) => [224, 256, 384, 512].map((bits) => `${family}-${bits}`)),
 ];
-/** An optional last part of a path. */
+/** Pattern for the optional algorithm name at the end of a path. */
 export const ALGORITHM = "(?:/(?<urlalgorithm>[\\w.-]+))?";
 
-/** @param algorithm one of `HASHES` */
+/**
+ * Hashes the input with an algorithm given by its name in Vault.
+ * @param algorithm one of `HASHES`
+ */
 export function digestOf(algorithm: string, input: Uint8Array): Buffer {
   return createHash(algorithm.replace("sha2-", "sha")).update(input).digest();
 }
@@ -39,7 +42,7 @@ const hash = route(
 
 const SOURCES = ["platform", "seal", "all"];
 
-/** Bytes from the generator of the agent's machine. */
+/** Returns random bytes from the agent's operating system. */
 const random = route(
   { method: "POST", path: "random(?:/(?<first>[\\w.-]+))?(?:/(?<second>[\\w.-]+))?", needs: "token" },
   {

@@ -1,4 +1,4 @@
-/** Whether enough custodians answer for each key of the folder. */
+/** Health check of the transit API: whether enough custodians are reachable for every key in the folder. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { type Custodian, type KeyPlan, shareCount, signersOf } from "../core/plan.js";
@@ -8,12 +8,12 @@ import { notedDeletions } from "../client/deleted-keys.js";
 import { RemoteError } from "../../base/net/error-body.js";
 import type { Clock } from "../../base/runtime/clock.js";
 
-/** Anyone may ask for the health, so one answer serves all requests of this time. */
+/** Cache lifetime of a result. The endpoint is unauthenticated, so requests must not each reach the custodians. */
 const FRESH_MILLISECONDS = 1_000;
 
 export interface Availability {
   readonly isAvailable: boolean;
-  /** The shares that an operation needs, and all shares: of a key that is not available, or else of the first one. */
+  /** Required and total shares of an unavailable key or, if all are available, of the first key. */
   readonly needed: number;
   readonly shares: number;
 }
@@ -61,14 +61,14 @@ export class Health {
         let shares = 0;
         const counted = plan.custodians.map(async (custodian) => {
           if (await answers(custodian, plan)) shares += custodian.shares;
-          // Without waiting for a custodian that hangs.
+          // Resolve as soon as enough have answered, so that a hanging custodian causes no delay.
           if (shares >= signersOf(plan)) resolve(true);
         });
         void Promise.all(counted).then(() => resolve(false));
       });
     const served = await Promise.all(records.map(isServed));
     for (const record of records.filter((_, i) => !served[i])) {
-      // The silent custodians may have been replaced.
+      // The unreachable custodians may have been replaced, so also try the key's newer version.
       const next = record.plan.mandate && (await custodians.successor(record).catch(() => undefined));
       if (next === undefined || !(await isServed(next.record))) return availability(false, record);
     }

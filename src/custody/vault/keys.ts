@@ -1,4 +1,7 @@
-/** Keys of the transit API in a client's folder. Names with `@`, which subkeys have, cannot collide with others of the API. */
+/**
+ * Maps transit API keys to custody keys in a client's folder. Later versions and MAC keys are subkeys with `@` in their
+ * names, which API key names cannot contain.
+ */
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
@@ -18,12 +21,15 @@ import { TransitError, type VersionedKind, shortened } from "./values.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import type { Target } from "../core/mandate.js";
 import { learnNames } from "../client/restoring/learning.js";
-import { FOLLOW_MILLISECONDS, Looks } from "./looks.js";
+import { FOLLOW_MILLISECONDS, VersionSearches } from "./version-search.js";
 
 const NAMES_IN_SEARCH = 4_096;
 
 export const DEFAULT_TYPE = "aes256-gcm96";
-/** Types of the API by kind of custody key. Data is encrypted with AES-256-GCM, by a key that is encrypted to the custody key. */
+/**
+ * Types of the API by kind of custody key. Data is encrypted with AES-256-GCM, by a key that is encrypted to the
+ * custody key.
+ */
 const TYPE: Readonly<Record<KeyKind, string>> = {
   x25519: DEFAULT_TYPE,
   ed25519: "ed25519",
@@ -33,7 +39,10 @@ const TYPE: Readonly<Record<KeyKind, string>> = {
   secp256k1: "ecdsa-secp256k1",
 };
 
-/** @throws TransitError for an unknown type */
+/**
+ * Maps a Vault key type to a kind of custody key.
+ * @throws TransitError for an unknown type
+ */
 export function kindOf(type: string): KeyKind {
   const kind = (Object.keys(TYPE) as KeyKind[]).find((one) => TYPE[one] === type);
   if (kind !== undefined) return kind;
@@ -43,16 +52,16 @@ export function kindOf(type: string): KeyKind {
   throw new TransitError(`unknown key type ${shortened(type)}${advice}`);
 }
 
-/** Has custodians create the first version of a key. The caller has the folder's lock. */
+/** Creates a key's first version at its custodians. The caller must hold the folder's lock. */
 export type KeyMaker = (name: string, kind: KeyKind) => Promise<KeyRecord>;
 
 export interface TransitKey {
   readonly name: string;
   readonly type: string;
   readonly latest: number;
-  /** Of the latest version. */
+  /** The record of the latest version. */
   readonly record: KeyRecord;
-  /** Of version 1, whose terms all versions have. */
+  /** The record of version 1, whose custodians and policy all versions share. */
   readonly main: KeyRecord;
   readonly settings: KeySettings;
 }
@@ -62,13 +71,13 @@ export class TransitKeys {
   readonly #make: KeyMaker | undefined;
   readonly clock: Clock;
   readonly #custodians: readonly Target[];
-  readonly #looks: Looks;
+  readonly #versionSearches: VersionSearches;
   readonly #searches = new WorkQueue();
-  /** The search that has not begun yet, which further names can join. */
+  /** The queued search at custodians for unknown key names. Further names can be added until it starts. */
   #next: { readonly names: Set<string>; readonly failures: Promise<ReadonlyMap<string, unknown>> } | undefined;
   /** When custodians were last asked for a name. */
   readonly #searched = new BoundedMap<string, number>(4_096);
-  /** The latest version after another look, which each request gets once. */
+  /** Caches the re-checked latest version number, so that each request triggers at most one extra search. */
   readonly #newest = new WeakMap<TransitKey, Promise<number>>();
 
   /**
@@ -85,14 +94,14 @@ export class TransitKeys {
     this.#make = make;
     this.clock = clock;
     this.#custodians = custodians;
-    this.#looks = new Looks(access, clock, (name) => this.#learn(name));
+    this.#versionSearches = new VersionSearches(access, clock, (name) => this.#learn(name));
   }
 
   get creates(): boolean {
     return this.#make !== undefined;
   }
 
-  /** The keys whose names in the folder begin with the prefix of a mount, without it. */
+  /** Lists the keys of a mount, with the mount's prefix removed from their names. */
   async names(prefix = ""): Promise<string[]> {
     const all = await presentKeys(this.access, "noted");
     const names = all.filter(({ name }) => name.startsWith(prefix)).map(({ name }) => name.slice(prefix.length));
@@ -118,18 +127,24 @@ export class TransitKeys {
     return { name, type: TYPE[main.plan.kind], latest: latest.version, record, main, settings };
   }
 
-  /** As `find`, with what the key's customer or another copy of this client has added. Can take the folder's lock. */
+  /**
+   * Calls `find` after fetching keys and versions that the customer or another copy of this client added. May take the
+   * folder's lock.
+   */
   async current(name: string): Promise<TransitKey | undefined> {
     const isKnown = async (): Promise<boolean> => (await this.access.folder.find(name))?.record !== undefined;
     if (!(await isKnown())) {
       await this.#learn(name);
       if (!(await isKnown())) return undefined;
     }
-    await this.#looks.recent(name);
+    await this.#versionSearches.recent(name);
     return this.find(name);
   }
 
-  /** Searches for all waiting names at once, and for each at most every 10 s: programs can ask for any name. */
+  /**
+   * Searches custodians for an unknown name. Callers can ask for any name, so searches are batched and limited to one
+   * per name in 10 s.
+   */
   async #learn(name: string): Promise<void> {
     if ((this.#searched.get(name) ?? -Infinity) + FOLLOW_MILLISECONDS > this.clock.now()) return;
     const names = this.#next?.names ?? new Set<string>();
@@ -148,16 +163,17 @@ export class TransitKeys {
     this.#searched.set(name, this.clock.now());
   }
 
-  /** Whether a version is beyond the latest one, also after a look for new ones. */
+  /** Whether a version number exceeds the latest version, even after a fresh search for new versions. */
   async #isTooNew(key: TransitKey, version: number): Promise<boolean> {
     if (version <= key.latest) return false;
     const newest =
-      this.#newest.get(key) ?? this.#looks.again(key.name).then(async () => (await this.find(key.name))?.latest ?? 0);
+      this.#newest.get(key) ??
+      this.#versionSearches.again(key.name).then(async () => (await this.find(key.name))?.latest ?? 0);
     this.#newest.set(key, newest);
     return version > (await newest);
   }
 
-  /** As `current`, once the key has left the folder if it is known to be deleted. */
+  /** Calls `current` after removing keys that are known to be deleted from the folder. */
   async findPresent(name: string): Promise<TransitKey | undefined> {
     const isPresent = async (): Promise<boolean> =>
       (await presentKeys(this.access, "noted")).some((one) => one.name === name);
@@ -166,7 +182,7 @@ export class TransitKeys {
     return (await isPresent()) ? this.current(name) : undefined;
   }
 
-  /** As `current`. @throws TransitError with the message for an unknown key */
+  /** Calls `current`, and requires the key to exist. @throws TransitError with the message `missing` */
   async read(name: string, missing = "encryption key not found"): Promise<TransitKey> {
     return expectKey(await this.current(name), missing);
   }
@@ -178,27 +194,34 @@ export class TransitKeys {
     return [1, ...first.map(({ version }) => version)].filter((version) => version >= settings.minDecryption);
   }
 
-  /** @throws SwarmkeepError as `usableRecord` */
+  /**
+   * Returns the custody record of one version of a transit key.
+   * @throws SwarmkeepError from `usableRecord`
+   */
   async version({ name, latest, record }: TransitKey, version: number): Promise<KeyRecord> {
     return version === latest ? record : usableRecord(this.access.folder, slotName(name, { version, isMac: false }));
   }
 
-  /** The version for a new ciphertext, signature or code: the latest if the request names none. @throws the error of `refuse` */
+  /**
+   * Returns the version to use for a new ciphertext, signature or HMAC; by default the latest. @throws the error from
+   * `refuse`
+   */
   async versionFor(key: TransitKey, named: number | undefined, refuse: (problem: string) => Error): Promise<number> {
     if (named === undefined) {
-      this.#looks.expectLatest(key.name, key.latest);
+      this.#versionSearches.expectLatest(key.name, key.latest);
       return key.latest;
     }
     if (named < 0) throw refuse("is negative");
     if (await this.#isTooNew(key, named)) throw refuse("is higher than the latest key version");
     const { minEncryption, minDecryption } = key.settings;
-    // The result of a version that may not decrypt or verify would be useless.
+    // Also enforce the minimum decryption version, since older output could never be decrypted or verified.
     if (named < Math.max(minEncryption, minDecryption)) throw refuse("is less than the minimum encryption key version");
     return named;
   }
 
   /**
-   * Decrypts or verifies: returns the first result of a version's custody key, or else of its alternatives.
+   * Runs a decryption or verification with a version's custody key, then with its `#alternatives`, and returns the
+   * first result.
    * @throws TransitError for a version that does not exist or is too old
    */
   async firstResult<T>(
@@ -220,7 +243,7 @@ export class TransitKeys {
     if (result !== undefined) return result;
     for (const other of await this.#alternatives(key, version, isCode)) {
       const found = await attempt(other).catch((error: unknown) => {
-        // An alternative that was deleted, or that is another customer's, says nothing about the input.
+        // Skip an alternative that custodians refuse, such as a deleted key or another customer's key.
         if (error instanceof SwarmkeepError && error.kind === "refused") return undefined;
         throw error;
       });
@@ -230,8 +253,9 @@ export class TransitKeys {
   }
 
   /**
-   * The version to which new data can be encrypted.
-   * @throws SwarmkeepError `key-deleted`; TransitError as `expectChecked`, and for a version that a previous customer still has
+   * Returns a version's record after checking that it is safe to encrypt new data to it.
+   * @throws SwarmkeepError `key-deleted`; TransitError from `expectChecked`, or if a previous customer still owns the
+   *   version
    */
   async recipient(key: TransitKey, version: number): Promise<KeyRecord> {
     const record = await this.version(key, version);
@@ -248,7 +272,10 @@ export class TransitKeys {
     );
   }
 
-  /** Returns a version's custody key if new data may rely on it. @throws TransitError for one that may be a thief's */
+  /**
+   * Returns `record` if it is safe for new data. @throws TransitError if it was inherited from a client that may have
+   * been stolen
+   */
   async expectChecked({ name }: TransitKey, version: number, record: KeyRecord): Promise<KeyRecord> {
     if (!(await isInferred(this.access.folder, record))) return record;
     throw new TransitError(
@@ -267,8 +294,9 @@ export class TransitKeys {
   }
 
   /**
-   * Other custody keys that may have made something with a version's number: those that a copy of the client has put in the same slot, and
-   * unmarked ones that were refreshed, whose numbers a new client can only infer.
+   * Returns other custody keys that may have been used under this version number: duplicates that another copy of the
+   * client created, and subkeys from older software, whose version numbers a new client guesses from their age, and may
+   * get wrong after a refresh.
    */
   async #alternatives({ name, main, settings }: TransitKey, version: number, forCodes: boolean): Promise<KeyRecord[]> {
     const isMac = forCodes && main.plan.kind !== "prf";
@@ -290,8 +318,10 @@ export class TransitKeys {
   }
 
   /**
-   * Creates a key unless it exists, in which case it keeps its type and settings. Can be repeated after an interruption.
-   * @throws TransitError for an unknown type, or if this agent creates no keys; SwarmkeepError `key-deleted`, and as `createKey`
+   * Creates a key unless it exists, in which case it keeps its type and settings. Can be repeated after an
+   * interruption.
+   * @throws TransitError for an unknown type, or if this agent creates no keys; SwarmkeepError `key-deleted`, and
+   *   errors from `createKey`
    */
   async create(name: string, type: string, chosen: Partial<KeySettings> = {}): Promise<TransitKey> {
     const kind = kindOf(type);
@@ -306,14 +336,16 @@ export class TransitKeys {
       const known = (await this.find(name))?.main;
       if (known !== undefined) await expectKept(access, name, known);
       const main = known ?? (await this.#first(name, kind, chosen));
-      // An unmarked key may have codes that this folder lacks.
+      // Do not add a MAC key to a key from older software, which may already have one that this folder lacks.
       const mayAdd = this.creates && roleOf(main.plan.keyId) === "main" && isCustomerOf(access, main);
       if (mayAdd) await addCodes(access, name, main, 1);
       return expectKey(await this.find(name));
     });
   }
 
-  /** Takes the folder's lock. New versions get their time from the clock by which their rotation falls due. */
+  /**
+   * Runs `work` under the folder's lock, timestamping new versions with the same clock that schedules their rotation.
+   */
   #creating<T>(work: () => Promise<T>): Promise<T> {
     const { folder } = this.access;
     return folder.alone(() => {
@@ -340,7 +372,11 @@ export class TransitKeys {
     return main;
   }
 
-  /** @param change throws to leave the settings as they are. @throws TransitError with the message for an unknown key */
+  /**
+   * Updates a key's settings.
+   * @param change returns the new settings, or throws to leave them unchanged
+   * @throws TransitError with the message `missing` for an unknown key
+   */
   async configure(name: string, missing: string, change: (key: TransitKey) => KeySettings): Promise<TransitKey> {
     await this.read(name, missing);
     return this.access.folder.alone(async () => {
@@ -356,28 +392,31 @@ export class TransitKeys {
 
   /**
    * Creates the next version with the key's custodians and policy.
-   * @param isWanted is asked with the folder's lock
-   * @throws SwarmkeepError `key-deleted`, and as `addVersion`
+   * @param isWanted checked under the folder's lock; false skips the rotation
+   * @throws SwarmkeepError `key-deleted`, and errors from `addVersion`
    */
   async rotate(name: string, isWanted = async (_key: TransitKey): Promise<boolean> => true): Promise<TransitKey> {
     const { access } = this;
     const { main } = await this.read(name, "key not found");
     await expectKept(access, name, main);
-    // The folder may be an older backup.
+    // Fetch missing versions first, since the folder may have been restored from an older backup.
     await findSubkeys(access, name, main);
     return this.#creating(async () => {
       const before = expectKey(await this.find(name));
       if (!(await isWanted(before))) return before;
-      this.#looks.expectLatest(name, before.latest);
+      this.#versionSearches.expectLatest(name, before.latest);
       await addVersion(access, name);
       return expectKey(await this.find(name));
     });
   }
 
-  /** Returns whether the latest version was older than the key's period. @throws as `rotate` */
+  /**
+   * Rotates a key whose latest version is older than its rotation period, and returns whether it was due. @throws
+   * errors from `rotate`
+   */
   async rotateIfDue(name: string): Promise<boolean> {
     const main = (await this.access.folder.find(name))?.record;
-    // Keys without a period take no request to the ledger.
+    // Return early for keys without a rotation period, to avoid a request to the ledger.
     if (main === undefined || (await readSettings(this.access.folder, name, main)).rotationPeriod === 0) return false;
     const isDue = async (key: TransitKey): Promise<boolean> => {
       const period = key.settings.rotationPeriod;

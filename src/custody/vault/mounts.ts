@@ -1,7 +1,9 @@
 /**
- * Paths of the transit engine. The operator's paths serve the keys of the folder under their own names. A mount that is enabled through
- * the API has separate keys, as in Vault: `k` at `team/sops` is `team@sops@@k` in the folder, which no version of a key can be named.
+ * Mount points of the transit engine. Mounts from `--vault-mount` serve the folder's keys under their own names. A
+ * mount enabled through the API has separate keys, as in Vault: key `k` at `team/sops` is stored as `team@sops@@k`,
+ * which cannot collide with a version's name.
  */
+import * as v from "../../base/encoding/schema.js";
 import type { KeyFolder } from "../client/key-folder.js";
 import { readTransitFile, writeTransitFile } from "./settings.js";
 import { TransitError, quoted } from "./values.js";
@@ -12,12 +14,12 @@ const MAXIMUM_MOUNTS = 256;
 const MAXIMUM_DESCRIPTION = 256;
 
 export interface Mount {
-  /** Without a slash at either end. */
+  /** The mount path, without leading or trailing slash. */
   readonly path: string;
   readonly description: string;
-  /** Precedes the names of its keys in the folder; empty for the operator's paths. */
+  /** Prefix of this mount's key names in the folder. Empty for mounts from `--vault-mount`. */
   readonly prefix: string;
-  /** Precedes them in the file of tokens. */
+  /** Prefix of this mount's key names in the token file. */
   readonly scope: string;
   /** Whether `encrypt` creates a missing key. */
   readonly upserts: boolean;
@@ -25,7 +27,7 @@ export interface Mount {
 
 interface Stored {
   readonly enabled: readonly { readonly path: string; readonly description: string }[];
-  /** Scopes of mounts. */
+  /** The `scope` of each mount in which `encrypt` must not create missing keys. */
   readonly withoutUpsert: readonly string[];
 }
 
@@ -39,6 +41,15 @@ export function mountProblem(path: string, others: readonly string[]): string | 
   return taken && `path is already in use at ${taken}/`;
 }
 
+const MOUNT = v.looseObject({
+  path: v.text("a path", (path) => mountProblem(path, []) === undefined),
+  description: v.string(),
+});
+const STORED = v.looseObject({
+  enabled: v.list(MOUNT, MAXIMUM_MOUNTS),
+  withoutUpsert: v.list(v.string(), MAXIMUM_MOUNTS + 1),
+});
+
 export class Mounts {
   readonly #folder: KeyFolder;
   readonly #own: readonly string[];
@@ -49,7 +60,10 @@ export class Mounts {
     this.#own = own;
   }
 
-  /** @throws SwarmkeepError `transit-settings` */
+  /**
+   * Returns all mounts: those from `--vault-mount`, and those enabled through the API.
+   * @throws SwarmkeepError `transit-settings`
+   */
   async all(): Promise<Mount[]> {
     const { enabled, withoutUpsert } = await this.#read();
     const own = this.#own.map((path) => ({ path, description: "", prefix: "", scope: "" }));
@@ -59,12 +73,15 @@ export class Mounts {
     return [...own, ...others].map((one) => ({ ...one, upserts: !withoutUpsert.includes(one.scope) }));
   }
 
-  /** The mount that has a path at or below it. */
+  /** Returns the mount that contains a request path. */
   async of(path: string): Promise<Mount | undefined> {
     return (await this.all()).find((mount) => `${path}/`.startsWith(`${mount.path}/`));
   }
 
-  /** @throws TransitError */
+  /**
+   * Adds a mount at `path`.
+   * @throws TransitError
+   */
   enable(path: string, description: string): Promise<void> {
     return this.#change((stored) => {
       const problem = mountProblem(path, [...this.#own, ...stored.enabled.map((one) => one.path)]);
@@ -77,7 +94,10 @@ export class Mounts {
     });
   }
 
-  /** @throws TransitError for a mount of the operator, or one with keys: Vault would destroy them */
+  /**
+   * Disables a mount. @throws TransitError if it comes from `--vault-mount`, or still has keys, which Vault would
+   * destroy
+   */
   disable({ path, prefix, scope }: Mount): Promise<void> {
     return this.#change(async ({ enabled, withoutUpsert }) => {
       if (prefix === "") throw new TransitError(`${path}/ is set by the agent's option --vault-mount`);
@@ -103,11 +123,6 @@ export class Mounts {
   }
 
   async #read(): Promise<Stored> {
-    const fields = await readTransitFile(this.#folder, FILE);
-    const enabled = (fields?.objects("enabled", MAXIMUM_MOUNTS) ?? []).map((one) => ({
-      path: one.text("path", "a path", (path) => mountProblem(path, []) === undefined),
-      description: one.text("description", "a text", () => true),
-    }));
-    return { enabled, withoutUpsert: fields?.texts("withoutUpsert", MAXIMUM_MOUNTS + 1) ?? [] };
+    return (await readTransitFile(STORED, this.#folder, FILE)) ?? { enabled: [], withoutUpsert: [] };
   }
 }

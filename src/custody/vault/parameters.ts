@@ -1,17 +1,20 @@
 /**
- * Parameters of requests. A route gets only the ones that it declares, and a request with any other is refused by that name. Types are
- * converted as by Vault, whose own command sends every value as text.
+ * Parameters of requests. A route gets only the ones that it declares, and a request with any other is refused by that
+ * name. Types are converted as by Vault, whose own command sends every value as text.
  */
 import { type Fields, TransitError, quoted, shortened } from "./values.js";
 
-/** Converts a value that is neither missing nor null. Returns undefined for one that means "not set". @throws TransitError */
+/**
+ * Converts a value that is neither missing nor null. Returns undefined for one that means "not set".
+ * @throws TransitError
+ */
 export type Reader<T> = (value: unknown, name: string) => T | undefined;
 export type Shape = Readonly<Record<string, Reader<unknown>>>;
 export type Values<S extends Shape> = { readonly [Name in keyof S]?: Exclude<ReturnType<S[Name]>, undefined> };
 
 /** A value of the wrong type. */
 export class ConversionError extends TransitError {
-  /** The message without its first words. */
+  /** The message without the prefix "Field validation failed". */
   readonly problem: string;
 
   constructor(name: string, cause: string) {
@@ -21,7 +24,10 @@ export class ConversionError extends TransitError {
   }
 }
 
-/** @throws TransitError */
+/**
+ * Converts a request's fields with the readers in `shape`, and rejects any field that it does not declare.
+ * @throws TransitError
+ */
 export function readParameters<S extends Shape>(shape: S, fields: Fields): Values<S> {
   const values: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
@@ -49,7 +55,7 @@ function scalar(value: unknown, name: string, type: string): string {
 
 export const text: Reader<string> = (value, name) => scalar(value, name, "string");
 
-/** Text that is not set if it is empty. */
+/** Reads a string, and treats an empty string as not set. */
 export const filled: Reader<string> = (value, name) => text(value, name) || undefined;
 
 export const flag: Reader<boolean> = (value, name) => {
@@ -82,7 +88,7 @@ export function secondsOf(given: string): number | undefined {
   return Math.floor(sum) * (given.startsWith("-") ? -1 : 1);
 }
 
-/** In seconds. */
+/** Reads a duration as seconds. */
 export const duration: Reader<number> = (value, name) => {
   const given = scalar(value, name, "string");
   const seconds = secondsOf(given);
@@ -94,7 +100,10 @@ export const duration: Reader<number> = (value, name) => {
 export const texts: Reader<string[]> = (value, name) =>
   Array.isArray(value) ? value.map((one) => scalar(one, name, "string")) : scalar(value, name, "string").split(",");
 
-/** @param refuse returns the message for another value */
+/**
+ * Returns a reader that accepts only the listed strings.
+ * @param refuse returns the message for another value
+ */
 export function oneOf<const T extends string>(allowed: readonly T[], refuse: (given: string) => string): Reader<T> {
   return (value, name) => {
     const given = filled(value, name);
@@ -103,7 +112,10 @@ export function oneOf<const T extends string>(allowed: readonly T[], refuse: (gi
   };
 }
 
-/** A parameter of Vault that has no counterpart here. Clients send it unasked, so it is accepted while it asks for nothing. */
+/**
+ * Reader for an unsupported Vault parameter. Clients send these by default, so empty, zero and false values are
+ * accepted.
+ */
 export function unset(reason: string): Reader<never> {
   return (value, name) => {
     if (isEmpty(value)) return undefined;

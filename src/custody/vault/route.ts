@@ -25,11 +25,11 @@ export interface Call {
   readonly mount: Mount;
   readonly grant: Grant;
   readonly parts: PathParts;
-  /** The key in the path; empty if the path has none. */
+  /** The key name in the request's path; empty if the path has none. */
   readonly name: string;
-  /** Its name in the client's folder. */
+  /** The key's name in the client's folder, including the mount's prefix. */
   readonly stored: string;
-  /** For all work that takes custodians. */
+  /** Limits the concurrency of all work that involves custodians. */
   readonly queue: WorkQueue;
   readonly signal: AbortSignal;
 }
@@ -39,7 +39,7 @@ export interface Address {
   readonly method: "GET" | "LIST" | "POST" | "DELETE";
   /** A regular expression for the whole path below the mount. */
   readonly path: string;
-  /** `none` takes no token, `token` any valid one. */
+  /** The required permission. `none` needs no token, and `token` accepts any valid token. */
   readonly needs: Permission | "token" | "none";
 }
 
@@ -51,7 +51,7 @@ export interface Route<C = Call> extends Omit<Address, "path"> {
 /** Vault's form of a key's name. */
 export const NAME = String.raw`(?<name>\w(?:[\w.-]*\w)?)`;
 
-/** The only way from the fields of a request to a handler: it gets the declared parameters, and others are refused. */
+/** Defines a route. The handler receives only the declared parameters, and a request with any other is rejected. */
 export function route<C, S extends Shape>(
   { path, ...address }: Address,
   parameters: S,
@@ -67,7 +67,7 @@ export function route<C, S extends Shape>(
 interface Envelope {
   readonly status?: number;
   readonly warnings?: readonly string[];
-  /** The engine that answers. */
+  /** The response's `mount_type`. */
   readonly type?: string;
 }
 

@@ -20,7 +20,7 @@ import { type WrappedAnswers, wrappingTtl } from "./wrapping.js";
 
 const PREFIX = "/v1/";
 export const ENGINE_ROUTES = [...KEY_ROUTES, ...ENCRYPTION_ROUTES, ...SIGNING_ROUTES, ...HASHING_ROUTES];
-/** With a longer name in the folder, versions could not have a name of their own. */
+/** Limits stored key names to 52 characters, which leaves room for the suffixes of versions and MAC keys. */
 const STORED_NAME = /^[A-Za-z0-9].{0,51}$/;
 
 export interface Service {
@@ -40,12 +40,15 @@ export interface Request {
   /** Path and query. */
   readonly target: string;
   readonly headers: IncomingHttpHeaders;
-  /** @throws TransitError if it has more than `maximumBytes` */
+  /**
+   * Reads the request body as text.
+   * @throws TransitError if it has more than `maximumBytes`
+   */
   body(maximumBytes?: number): Promise<string>;
   readonly signal: AbortSignal;
 }
 
-/** Never fails. */
+/** Answers a request. Never throws: errors become error responses. */
 export async function respond(request: Request, service: Service): Promise<Answer> {
   const { log } = service;
   const [method, path] = [request.method, request.target.split("?", 1)[0]];
@@ -56,7 +59,7 @@ export async function respond(request: Request, service: Service): Promise<Answe
   } catch (error) {
     const { status, message } = describeFailure(error);
     if (request.signal.aborted) log.info({ method, path }, "the client went away");
-    // Its message can repeat a value of the request.
+    // Log the message only up to its first quotation mark, because it may quote a secret from the request.
     else if (error instanceof TransitError)
       log.warn({ method, path, status, reason: message.split(/["']/, 1)[0] }, "refused");
     else if (status === 500) log.error({ error, method, path }, "request failed");
@@ -66,7 +69,7 @@ export async function respond(request: Request, service: Service): Promise<Answe
   }
 }
 
-/** A body that anyone may send has a token at most. */
+/** Body limit for unauthenticated routes, whose bodies contain at most a token. */
 const OPEN_BODY_BYTES = 4_096;
 
 async function dispatch(request: Request, service: Service): Promise<Answer> {
@@ -90,7 +93,7 @@ async function dispatch(request: Request, service: Service): Promise<Answer> {
     const body = parseTransitBody(await request.body(isOpen ? OPEN_BODY_BYTES : undefined), headers["content-type"]);
     const twice = Object.keys(query).find((name) => Object.hasOwn(body, name));
     if (twice !== undefined) throw new TransitError(`parameter ${quoted(twice)} is given twice`);
-    // Some clients repeat parts of the path in the body.
+    // Drop fields that merely repeat a part of the path, as some clients send them.
     return Object.fromEntries(
       Object.entries({ ...query, ...body }).filter(([name, value]) => found.parts[name] !== value),
     );
@@ -141,7 +144,7 @@ function addressOf({ method, target }: Request): {
 async function authenticate(token: string, { tokens, wrapped, log }: Service): Promise<Grant> {
   if (token === "") throw new TransitError("permission denied", 403);
   const grant = await grantOf(tokens, token).catch((error: unknown) => {
-    // The sender is unknown, and the error describes the file.
+    // Log the details instead of returning them: the caller is unauthenticated, and the error describes the token file.
     log.error({ error }, "the file of tokens cannot be used");
     throw new TransitError("tokens cannot be checked: see the log of the agent", 503);
   });
@@ -162,7 +165,10 @@ function routesAt<C>(routes: readonly Route<C>[], path: string): Found<Route<C>>
   });
 }
 
-/** @param isOpen the path takes no token: Vault then refuses a method without a message */
+/**
+ * Returns the route for a method and path, or throws Vault's error for an unsupported request.
+ * @param isOpen whether the path needs no token; Vault rejects a wrong method on such paths with an empty message
+ */
 function expectRoute<C>(routes: readonly Route<C>[], method: string, path: string, isOpen = false): Found<Route<C>> {
   // Vault lists only paths that end with a slash, and adds a missing one.
   const all = routesAt(routes, method === "LIST" && !path.endsWith("/") ? `${path}/` : path);

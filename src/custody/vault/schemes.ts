@@ -11,7 +11,7 @@ import { TransitError } from "./values.js";
 /** The input of `sign` or `verify`, and how the request wants it signed. */
 export interface Signing {
   readonly input: Uint8Array;
-  /** Undefined if the request names none. */
+  /** The hash algorithm, or undefined if the request names none. */
   readonly algorithm: string | undefined;
   readonly prehashed: boolean;
   readonly context: string | undefined;
@@ -22,14 +22,17 @@ export interface Scheme {
   /** The `name` of each version in the description of a key. */
   readonly name: string;
   publicKey(record: KeyRecord): string;
-  /** Returns why the scheme cannot sign in this way. */
+  /** Returns why the scheme does not support the request's options, or undefined if it does. */
   problem(signing: Signing): string | undefined;
   sign(custodians: CustodianClient, record: KeyRecord, signing: Signing, signal: AbortSignal): Promise<Uint8Array>;
-  /** @throws TransitError for a signature that cannot be read */
+  /**
+   * Returns whether the signature is valid.
+   * @throws TransitError for a signature that cannot be read
+   */
   verify(record: KeyRecord, signing: Signing, signature: Uint8Array): boolean;
 }
 
-/** A scheme that signs the message itself, which custodians therefore get. */
+/** Builds a scheme that signs the message without prehashing, so custodians receive the whole message. */
 function pure(name: string, title: string, keyOf: (record: KeyRecord) => Uint8Array): Scheme {
   const only = `failed to parse batch item: only Pure ${title} signatures supported`;
   return {
@@ -66,12 +69,12 @@ function ecdsa(name: string): Scheme {
       if (!prehashed) return undefined;
       const length = algorithm === "none" ? input.length : digestOf(algorithm, input).length;
       if (length !== input.length) return `prehashed input has ${input.length} bytes, but ${algorithm} gives ${length}`;
-      // Anyone can make a signature over zero.
+      // Reject a zero digest, for which anyone can forge an ECDSA signature.
       return digestFor(signing).some((byte) => byte !== 0) ? undefined : "prehashed input must not be empty or zero";
     },
     async sign(custodians, record, signing, signal) {
       const { input, prehashed, algorithm = DEFAULT_HASH, isJws } = signing;
-      // Custodians can judge a message by the key's policy, and a digest not.
+      // Pass the whole message where possible, because custodians cannot check a digest against the key's policy.
       const isShown = !prehashed && algorithm === DEFAULT_HASH && input.length <= MAXIMUM_MESSAGE_BYTES;
       const signed = isShown ? { message: input } : { digest: digestFor(signing) };
       const { signature } = await custodians.signEcdsa(record, signed, signal);

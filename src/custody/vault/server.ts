@@ -1,6 +1,7 @@
 /**
- * The transit API of HashiCorp Vault (https://developer.hashicorp.com/vault/api-docs/secret/transit) for the keys of a client's folder:
- * programs written for Vault use them with another address and token. Paths, fields, errors and status codes are Vault's.
+ * The transit API of HashiCorp Vault (https://developer.hashicorp.com/vault/api-docs/secret/transit) for the keys of a
+ * client's folder: programs written for Vault use them with another address and token. Paths, fields, errors and status
+ * codes are Vault's.
  */
 import { type IncomingMessage, STATUS_CODES, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
@@ -42,12 +43,18 @@ const LIMITS = {
   headerMilliseconds: 30_000,
   requestMilliseconds: 30_000,
 } as const;
-/** Where other machines connect, no single one can take all connections. */
+/**
+ * With TLS, remote machines can connect. The total exceeds the per-address limit so that no machine can use up all
+ * connections.
+ */
 const TLS_LIMITS = { ...LIMITS, connections: 1_024 } as const;
-/** Time between two looks for keys to rotate, a renewed certificate and expired answers. */
+/** Interval for rotating due keys, reloading the TLS certificate and dropping expired wrapped responses. */
 export const UPKEEP_MILLISECONDS = 60_000;
 
-/** @throws SwarmkeepError `port-in-use`, `transit-settings`, and those of `prepareTokens` and `readTlsFiles` */
+/**
+ * Starts the HTTP server of the transit API.
+ * @throws SwarmkeepError `port-in-use`, `transit-settings`, and errors from `prepareTokens` and `readTlsFiles`
+ */
 export async function startTransitServer(options: TransitServerOptions): Promise<HttpListener> {
   const { host = "127.0.0.1", port, tls, keys, tokens, log } = options;
   const { clock } = keys;
@@ -61,7 +68,8 @@ export async function startTransitServer(options: TransitServerOptions): Promise
     const gone = new AbortController();
     response.once("close", () => gone.abort(new Error("the client went away")));
     void respond(requestOf(message, gone.signal), service).then((answer) => {
-      // A client reads the answer only after it has sent all of a request that was refused early.
+      // Drain the body of a request that was rejected early, because clients read the response only after sending
+      // everything.
       message.resume();
       const { headers, text } = encoded(answer);
       if (!response.destroyed) response.writeHead(answer.status, headers).end(text);
@@ -146,7 +154,10 @@ async function answerUnparsed({ code = "", rawPacket }: ParserError, socket: Dup
   );
 }
 
-/** Node's parser does not know Vault's method LIST. Such a request has no body, and its header arrives in one piece. */
+/**
+ * Parses a request with Vault's LIST method, which Node's parser rejects. Such a request has no body, and its header
+ * must arrive in one packet.
+ */
 function listRequest(packet: Buffer | undefined): Request | undefined {
   const [head = "", rest] = (packet?.toString("latin1") ?? "").split("\r\n\r\n");
   const [, target] = /^LIST (\/[^ ]*) HTTP\/1\.1\r\n/.exec(head) ?? [];

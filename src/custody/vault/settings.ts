@@ -11,23 +11,22 @@ import { dirname, join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import * as v from "../../base/encoding/schema.js";
 import type { KeyRecord } from "../core/record.js";
 import { type KeyFolder, checkedName } from "../client/key-folder.js";
-import { JsonFields } from "../../base/encoding/json-fields.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError, systemCode } from "../../base/runtime/errors.js";
-import { parseJsonObject } from "../../base/statements/json.js";
 
 export interface KeySettings {
   /** Whether encrypting and decrypting require a context. */
   readonly isDerived: boolean;
   readonly minDecryption: number;
-  /** 0 for no limit, like the next two. */
+  /** Lowest version that may encrypt. 0 disables this setting, and likewise the next two. */
   readonly minEncryption: number;
   readonly minAvailable: number;
   /** Seconds after which the agent adds a version. */
   readonly rotationPeriod: number;
-  /** The one version whose creation time Swarmkeep 0.3.0 has stored, and that time. Later releases use `KeyFolder.time`. */
+  /** Swarmkeep 0.3.0 stored the creation time of one version here. Newer software uses `KeyFolder.time`. */
   readonly timedVersion: number;
   readonly timedSince: number;
 }
@@ -42,24 +41,30 @@ export const DEFAULT_SETTINGS: KeySettings = {
   timedSince: 0,
 };
 
-/** The defaults for a key without settings, or with those of a deleted key of its name. @throws SwarmkeepError `transit-settings` */
+const SETTINGS = v.looseObject({
+  id: v.text("a key's id", /^([0-9a-f]{32})?$/),
+  isDerived: v.boolean(),
+  ...v.each(["minDecryption", "minEncryption", "minAvailable"], v.integer()),
+  ...v.each(["rotationPeriod", "timedVersion", "timedSince"], v.integer()),
+});
+
+/**
+ * Reads a key's settings. Returns the defaults if there are none, or if they belong to a deleted key with the same
+ * name.
+ * @throws SwarmkeepError `transit-settings`
+ */
 export async function readSettings(folder: KeyFolder, name: string, main: KeyRecord): Promise<KeySettings> {
-  const fields = await readTransitFile(folder, fileOf(name));
-  if (fields === undefined) return DEFAULT_SETTINGS;
-  const id = fields.text("id", "a key's id", /^([0-9a-f]{32})?$/);
-  if (id !== "" && id !== bytesToHex(main.plan.keyId)) return DEFAULT_SETTINGS;
-  return {
-    isDerived: fields.oneOf("isDerived", [true, false]),
-    minDecryption: fields.integer("minDecryption"),
-    minEncryption: fields.integer("minEncryption"),
-    minAvailable: fields.integer("minAvailable"),
-    rotationPeriod: fields.integer("rotationPeriod"),
-    timedVersion: fields.integer("timedVersion"),
-    timedSince: fields.integer("timedSince"),
-  };
+  const stored = await readTransitFile(SETTINGS, folder, fileOf(name));
+  if (stored === undefined) return DEFAULT_SETTINGS;
+  const { id, ...settings } = stored;
+  return id === "" || id === bytesToHex(main.plan.keyId) ? settings : DEFAULT_SETTINGS;
 }
 
-/** The caller has the folder's lock. @param main undefined before the key is created, so that it never exists without its settings */
+/**
+ * Writes a key's settings. The caller must hold the folder's lock.
+ * @param main undefined if the key is about to be created. Settings are written first, so that no key exists without
+ *   them.
+ */
 export function writeSettings(
   folder: KeyFolder,
   name: string,
@@ -72,12 +77,12 @@ export function writeSettings(
   });
 }
 
-/** For a key whose creation has left nothing. */
+/** Removes the settings of a key whose creation failed without storing anything. */
 export function removeSettings(folder: KeyFolder, name: string): Promise<void> {
   return rm(join(folder.path, "transit", fileOf(name)), { force: true });
 }
 
-/** Names in the folder, some of which may be of deleted keys. */
+/** Lists the key names that have a settings file. Some may belong to deleted keys. */
 export async function keysWithSettings(folder: KeyFolder): Promise<string[]> {
   const files = await readdir(join(folder.path, "transit", "keys")).catch((error: unknown) => {
     if (systemCode(error) === "ENOENT") return [];
@@ -90,8 +95,11 @@ function fileOf(name: string): string {
   return join("keys", `${checkedName(name)}.json`);
 }
 
-/** @throws SwarmkeepError `transit-settings`, also by the methods of the result */
-export async function readTransitFile(folder: KeyFolder, file: string): Promise<JsonFields | undefined> {
+/**
+ * Reads and validates a JSON file in the `transit` folder; undefined if it does not exist.
+ * @throws SwarmkeepError `transit-settings` if the file is invalid
+ */
+export async function readTransitFile<T>(schema: v.Schema<T>, folder: KeyFolder, file: string): Promise<T | undefined> {
   const path = join(folder.path, "transit", file);
   const content = await readIfPresent(path);
   if (content === undefined) return undefined;
@@ -99,11 +107,10 @@ export async function readTransitFile(folder: KeyFolder, file: string): Promise<
     new SwarmkeepError(`the settings in ${path} cannot be read: ${problem}`, {
       kind: "environment",
       code: "transit-settings",
-      advice: "Restore the file from a backup, or delete it and make the settings again through the API.",
+      advice: "Restore the file from a backup, or delete it and configure the settings again through the API.",
       details: { path },
     });
-  const object = parseJsonObject(new TextDecoder().decode(content), refuse);
-  return new JsonFields(object, ({ name, wanted }) => refuse(`${name} must be ${wanted}`));
+  return v.readEdited(schema, content, refuse);
 }
 
 export async function writeTransitFile(folder: KeyFolder, file: string, content: object): Promise<void> {

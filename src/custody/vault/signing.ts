@@ -27,7 +27,8 @@ const SIGNED = {
   marshaling_algorithm: oneOf(["asn1", "jws"], (given) => `invalid marshaling type ${quoted(given)}`),
   signature_context: filled,
   context: unset("only keys for encryption can be derived"),
-  // Both choose the padding for the case that the key is an RSA key. Clients such as cosign send them without knowing its type.
+  // These two parameters select RSA padding. They are accepted because clients such as cosign send them for every key
+  // type.
   signature_algorithm: oneOf(["pss", "pkcs1v15"], (given) => `unsupported signature_algorithm ${quoted(given)}`),
   salt_length: oneOf(["auto"], () => 'unsupported parameter "salt_length": it concerns RSA keys'),
 };
@@ -39,7 +40,10 @@ function algorithmOf({ parts }: Call, { algorithm, hash_algorithm }: Values<type
   return agreed({ "the path": parts["urlalgorithm"], hash_algorithm, algorithm });
 }
 
-/** @throws TransitError for a key that does not sign, or an unknown hash function in any item */
+/**
+ * Returns the signature scheme of a key, after checking the hash algorithms of all items.
+ * @throws TransitError for a key that does not sign, or an unknown hash function in any item
+ */
 function schemeOf(call: Call, key: TransitKey, items: readonly Values<typeof SIGNED>[]): Scheme {
   for (const item of items) {
     const algorithm = algorithmOf(call, item) ?? DEFAULT_HASH;
@@ -54,7 +58,10 @@ function schemeOf(call: Call, key: TransitKey, items: readonly Values<typeof SIG
   throw new TransitError(`key type ${key.type} does not support signing`);
 }
 
-/** @param prefix of the error for a way of signing that the scheme lacks */
+/**
+ * Collects an item's signing options, and checks that the scheme supports them.
+ * @param prefix prepended to the error message if the scheme does not support the requested options
+ */
 function signingOf(call: Call, scheme: Scheme, item: Values<typeof SIGNED>, input: Uint8Array, prefix = ""): Signing {
   const { prehashed = false, signature_context: context, marshaling_algorithm: form } = item;
   const signing = { input, algorithm: algorithmOf(call, item), prehashed, context, isJws: form === "jws" };
@@ -63,7 +70,10 @@ function signingOf(call: Call, scheme: Scheme, item: Values<typeof SIGNED>, inpu
   throw new TransitError(prefix + problem);
 }
 
-/** A request can name an inferred version, since programs look data up by codes of the version that they have stored. */
+/**
+ * Rejects a version inherited from a previous client, whose thief may know its secret. A request that names the version
+ * explicitly is allowed, because applications look up stored data by HMACs of a fixed version.
+ */
 async function signerFor(
   { keys }: Call,
   key: TransitKey,
@@ -103,7 +113,10 @@ function codeAlgorithmOf(call: Call, item: Values<typeof HASHED>): string {
   throw new TransitError(`unsupported algorithm ${quoted(algorithm)}: use ${HASHES.join(", ")}`);
 }
 
-/** A code has the length of the algorithm's digest, which separates those of SHA-2. Those of SHA-3 also depend on that name. */
+/**
+ * Computes a MAC as long as the algorithm's digest. The length separates the SHA-2 variants, and SHA-3 variants also
+ * add "sha3" to the input.
+ */
 function codeOf(
   { keys, signal }: Call,
   record: KeyRecord,

@@ -1,4 +1,7 @@
-/** The routes below `sys` and `auth` that clients of the transit engine use. "Sealed" means that a key has too few custodians. */
+/**
+ * The routes below `sys` and `auth` that clients of the transit engine use. "Sealed" means that a key has too few
+ * reachable custodians.
+ */
 import { createHash } from "node:crypto";
 
 import { type Clock, seconds } from "../../base/runtime/clock.js";
@@ -10,7 +13,9 @@ import type { Grant } from "./tokens.js";
 import { type Fields, TransitError, quoted, shortened } from "./values.js";
 import { MAXIMUM_TTL, type WrappedAnswers } from "./wrapping.js";
 
-/** The release of Vault that the tests compare with. Clients choose features by it. */
+/**
+ * The Vault version that this server reports, and that the tests compare it with. Clients use it to select features.
+ */
 const VERSION = "2.0.1";
 const NEVER = "0001-01-01T00:00:00Z";
 const MAXIMUM_PATHS = 256;
@@ -18,15 +23,15 @@ const MAXIMUM_PATHS = 256;
 export interface SystemCall {
   readonly parts: PathParts;
   readonly token: string;
-  /** Permits nothing on a route that takes no token. */
+  /** The token's permissions. Empty on routes that need no token. */
   readonly grant: Grant;
-  /** Of the agent's client. */
+  /** TLS pin of the agent's custody client. */
   readonly pin: Uint8Array;
   readonly mounts: Mounts;
   readonly health: Health;
   readonly wrapped: WrappedAnswers;
   readonly clock: Clock;
-  /** Vault's words for what the token may do at a path. */
+  /** Returns the token's capabilities at a path, by Vault's names. */
   capabilities(path: string): Promise<readonly string[]>;
 }
 
@@ -45,7 +50,7 @@ const statusCode: Reader<number> = (value) => {
   throw new TransitError("");
 };
 
-/** Parameters for states that an agent is never in. */
+/** Health parameters for Vault cluster states that this server never has. They are accepted and ignored. */
 const OTHER_STATES = {
   ...Object.fromEntries(["standbyok", "perfstandbyok", "drsecondaryok"].map((name) => [name, text])),
   ...Object.fromEntries(
@@ -96,7 +101,7 @@ const leader = route({ method: "GET", path: "sys/leader", needs: "none" }, {}, (
   return { status: 200, body: { ha_enabled: false, is_self: false, active_time: NEVER, ...addresses, ...standby } };
 });
 
-/** Routes of `sys` have their data a second time, at the top level. */
+/** Builds a `sys` response, in which Vault repeats the `data` fields at the top level. */
 function systemAnswer(data: Fields): Answer {
   return { status: 200, body: { ...data, ...answerWith(data, { type: "system" }).body } };
 }
@@ -137,7 +142,7 @@ const readMount = route(
   },
 );
 
-/** Vault's command asks here which engine has a path. */
+/** The Vault CLI calls this route to find the engine that serves a path. */
 const findMount = route(
   { method: "GET", path: `sys/internal/ui/mounts/${MOUNT}`, needs: "token" },
   {},
@@ -232,7 +237,7 @@ const capabilitiesSelf = route(
   },
 );
 
-/** The wrapping token is the only credential of both. */
+/** Routes that look up and unwrap a wrapped response. The wrapping token is their only credential. */
 const wrapping = (["lookup", "unwrap"] as const).map((action) =>
   route(
     { method: "POST", path: `sys/wrapping/${action}`, needs: "none" },

@@ -12,12 +12,15 @@ export interface TlsFiles {
   readonly key: string;
 }
 
-/** @throws SwarmkeepError `transit-tls`, and those of files */
+/**
+ * Reads the certificate and key, and checks that TLS can use them.
+ * @throws SwarmkeepError `transit-tls`, and file system errors
+ */
 export async function readTlsFiles({ certificate, key }: TlsFiles): Promise<SecureContextOptions> {
   const options: SecureContextOptions = {
     cert: Buffer.from(await readLimited(certificate)),
     key: Buffer.from(await readLimited(key)),
-    // Vault's default.
+    // The same minimum TLS version as Vault's default.
     minVersion: "TLSv1.2",
   };
   try {

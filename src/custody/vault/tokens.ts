@@ -1,6 +1,6 @@
 /**
- * Tokens of applications that use the transit API, one a line: `<token> [<key> ...] [allow=<operation>,...]`. Only its owner can read
- * the file, and changes count at once.
+ * The transit API's token file, with one token per line: `<token> [<key> ...] [allow=<operation>,...]`. The file must
+ * be accessible only to its owner. Changes take effect immediately.
  */
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { stat } from "node:fs/promises";
@@ -10,7 +10,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 
 const MAXIMUM_BYTES = 65_536;
 const OTHERS = 0o077;
-/** Shorter ones can be guessed. */
+/** Minimum token length, to prevent guessing. */
 const MINIMUM_LENGTH = 24;
 
 const USES = ["read", "encrypt", "decrypt", "rewrap", "datakey", "sign", "verify", "hmac"] as const;
@@ -19,13 +19,13 @@ export type Permission = (typeof PERMISSIONS)[number];
 const ALLOW = "allow=";
 
 export class Grant {
-  /** Names, or their beginnings followed by `*`; undefined for all keys. */
+  /** Permitted key names, or prefixes followed by `*`. Undefined permits all keys. */
   readonly keys: readonly string[] | undefined;
   readonly operations: readonly Permission[];
   /** Seconds since 1970 at which the file was last changed. */
   readonly since: number;
 
-  /** @param operations by default all; for some keys, those that do not change them */
+  /** @param operations defaults to all operations or, if `keys` is restricted, to those that do not modify keys */
   constructor(keys: readonly string[], operations: readonly Permission[] | undefined, since: number) {
     this.keys = keys.length === 0 ? undefined : keys;
     this.operations = operations ?? (keys.length === 0 ? PERMISSIONS : USES);
@@ -36,7 +36,10 @@ export class Grant {
     return this.keys === undefined && PERMISSIONS.every((one) => this.operations.includes(one));
   }
 
-  /** @param key with the scope of its mount; undefined for a request that concerns no single key */
+  /**
+   * Whether the token permits an operation on a key.
+   * @param key the key's name, prefixed with its mount's scope; undefined if the request concerns no single key
+   */
   permits(operation: Permission, key?: string): boolean {
     if (!this.operations.includes(operation)) return false;
     if (this.keys === undefined) return true;
@@ -47,7 +50,10 @@ export class Grant {
 
 export const NO_GRANT = new Grant([], [], 0);
 
-/** Creates the file with one token for all keys, unless it exists. @throws SwarmkeepError as `grantOf`, and those of files */
+/**
+ * Creates the file with one token for all keys, unless it exists.
+ * @throws SwarmkeepError from `grantOf`, and file system errors
+ */
 export async function prepareTokens(path: string): Promise<void> {
   if ((await readIfPresent(path, MAXIMUM_BYTES)) === undefined) {
     await writeAtomically(path, `${randomBytes(32).toString("base64url")}\n`);
@@ -56,7 +62,7 @@ export async function prepareTokens(path: string): Promise<void> {
 }
 
 /**
- * What a token permits; undefined for an unknown one. Every line is compared, in constant time.
+ * Returns a token's permissions, or undefined if it is unknown. Compares every line in constant time.
  * @throws SwarmkeepError `token-file-shared` if others can read the file, `token-short`, `token-operation`
  */
 export async function grantOf(path: string, token: string): Promise<Grant | undefined> {
@@ -93,7 +99,8 @@ export async function grantOf(path: string, token: string): Promise<Grant | unde
 
 function operationsIn(words: readonly string[], path: string): Permission[] | undefined {
   const named = words.flatMap((word) => (word.startsWith(ALLOW) ? word.slice(ALLOW.length).split(",") : []));
-  // As the name of a key, a misspelt `allow=` would leave the token all its uses. Earlier releases have tolerated comments.
+  // Reject a misspelt `allow=`, which would otherwise be read as a key name and restrict no operation. Skip trailing
+  // comments, which older versions tolerated.
   const comment = words.findIndex((word) => word.startsWith("#"));
   const misspelt = words.slice(0, comment < 0 ? undefined : comment).find((word) => /^(?!allow=).*=/.test(word));
   const unknown = misspelt ?? named.find((one) => !PERMISSIONS.includes(one as Permission));

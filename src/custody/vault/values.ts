@@ -21,7 +21,7 @@ export function permissionDenied(): TransitError {
 /** The fields of a request, of an answer, or of one item of a batch. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** A value of the request as an error message repeats it: a batch repeats it for each item. */
+/** Truncates a request value for an error message, which a batch may repeat for every item. */
 export function shortened(value: string): string {
   return value.length > 40 ? `${value.slice(0, 40)}...` : value;
 }
@@ -32,7 +32,7 @@ export function quoted(value: string): string {
 
 /**
  * Base64 as Go's standard encoding reads it: padded, line breaks ignored.
- * @param prefix of the error's message
+ * @param prefix prepended to the error message
  * @throws TransitError naming the position
  */
 export function decodeBase64(text: string, prefix = ""): Buffer {
@@ -45,7 +45,7 @@ export function decodeBase64(text: string, prefix = ""): Buffer {
   throw new TransitError(`${prefix}illegal base64 data at input byte ${at}`);
 }
 
-/** `vault:v<version>:<base64>`: a ciphertext, signature or code, and the version of the key that made it. */
+/** `vault:v<version>:<base64>`: a ciphertext, signature or HMAC, and the version of the key that made it. */
 export interface Versioned {
   readonly version: number;
   readonly bytes: Uint8Array;
@@ -60,7 +60,10 @@ export function formatVersioned({ version, bytes }: Versioned, encoding: Encodin
 
 export type VersionedKind = "ciphertext" | "signature" | "HMAC";
 
-/** @throws TransitError */
+/**
+ * Parses `vault:v<version>:<base64>`.
+ * @throws TransitError
+ */
 export function parseVersioned(text: string, what: VersionedKind, encoding: Encoding = "base64"): Versioned {
   const refuse = (problem: string): TransitError => new TransitError(`invalid ${what}: ${problem}`);
   if (!text.startsWith("vault:v")) {
@@ -70,7 +73,7 @@ export function parseVersioned(text: string, what: VersionedKind, encoding: Enco
   if (colon === -1) throw refuse("wrong number of fields");
   const [digits, encoded] = [text.slice("vault:v".length, colon), text.slice(colon + 1)];
   if (!/^[0-9]{1,9}$/.test(digits)) throw refuse("version number could not be decoded");
-  // Vault's first releases counted from 0.
+  // Treat version 0 as 1, because early Vault versions counted from 0.
   const version = Number(digits) || 1;
   if (what === "HMAC")
     return { version, bytes: decodeBase64(encoded, "unable to decode verification HMAC as base64: ") };
@@ -81,7 +84,10 @@ export function parseVersioned(text: string, what: VersionedKind, encoding: Enco
   }
 }
 
-/** Converts base64url. Characters that only the standard form has become invalid ones. */
+/**
+ * Converts base64url to standard base64. `+`, `/` and `=` in the input are replaced with an invalid character, so that
+ * decoding fails.
+ */
 function standardForm(text: string): string {
   const digits = text.replaceAll(/[\r\n]/g, "").replaceAll(/[+/=]/g, "!");
   return digits.replaceAll("-", "+").replaceAll("_", "/") + "=".repeat(-digits.length & 3);

@@ -1,6 +1,7 @@
 /** Response wrapping: the agent keeps an answer in memory, and gives it once to the holder of a new token. */
 import { createHash, randomBytes } from "node:crypto";
 
+import * as v from "../../base/encoding/schema.js";
 import type { Clock } from "../../base/runtime/clock.js";
 import { secondsOf } from "./parameters.js";
 import { type Answer, answerWith } from "./route.js";
@@ -8,11 +9,11 @@ import { type Fields, TransitError, quoted } from "./values.js";
 
 /** The longest life of a token in Vault's default configuration: 32 days. */
 export const MAXIMUM_TTL = 2_764_800;
-/** Characters of the answers that are kept. Any token can ask for large ones, and must not take the room of others. */
+/** Limits on stored responses in characters, per token and in total, so that one token cannot crowd out the others. */
 const MAXIMUM_KEPT = { ofEach: 24 << 20, all: 96 << 20 } as const;
 
 interface Wrapped {
-  /** JSON. */
+  /** The response body as JSON. */
   readonly body: string;
   readonly path: string;
   /** Digest of the token of the request. */
@@ -36,7 +37,7 @@ export function wrappingTtl({ "x-vault-wrap-ttl": header = "", "x-vault-wrap-for
 
 export class WrappedAnswers {
   readonly #clock: Clock;
-  /** By the digest of the token, so that the time of a search reveals nothing about tokens. */
+  /** Wrapped responses, keyed by token digest so that lookup timing reveals nothing about the tokens. */
   readonly #kept = new Map<string, Wrapped>();
   #size = 0;
   readonly #sizes = new Map<string, number>();
@@ -45,7 +46,10 @@ export class WrappedAnswers {
     this.#clock = clock;
   }
 
-  /** @throws TransitError if there is no room: an answer that was promised is never dropped */
+  /**
+   * Stores a response and returns its wrapping token. @throws TransitError if full, since stored responses are never
+   * evicted
+   */
   wrap({ status, body }: Answer, path: string, ttl: number, asker: string): Answer {
     const owner = idOf(asker);
     const wrapped = { body: JSON.stringify(body), path, owner, created: this.#clock.now(), ttl };
@@ -68,17 +72,23 @@ export class WrappedAnswers {
     return wrapped !== undefined && !this.#isExpired(wrapped);
   }
 
-  /** @throws TransitError */
+  /**
+   * Describes a wrapped response without consuming its token.
+   * @throws TransitError
+   */
   lookup(token: string): Answer {
     const wrapped = this.#read(token);
     return answerWith({ ...originOf(wrapped), creation_ttl: wrapped.ttl }, { type: "" });
   }
 
-  /** @throws TransitError */
+  /**
+   * Returns a wrapped response, and invalidates its token.
+   * @throws TransitError
+   */
   unwrap(token: string): Answer {
     const wrapped = this.#read(token);
     this.#drop(idOf(token), wrapped);
-    return { status: 200, body: JSON.parse(wrapped.body) as Fields };
+    return { status: 200, body: v.readJson(v.anyObject, wrapped.body, v.unexpected("the wrapped answer")) };
   }
 
   /** Forgets expired answers. */

@@ -1,9 +1,10 @@
 /**
  * Trust in custodians under attack (docs/threat-model.md), with the functions that clients use:
  *
- * - **Collusion**: unreliable custodians praise one another and slander the others. Result: their share in the keys of new clients.
- * - **Betrayal and whitewashing**: the score of a custodian that sends wrong parts after a time of good service, and keeps its identity or
- *   returns under another one.
+ * - **Collusion**: unreliable custodians praise one another and slander the others. Result: the fraction of new
+ *   clients' key shares that they get.
+ * - **Betrayal and whitewashing**: the score of a custodian that sends wrong parts after a time of good service, and
+ *   keeps its identity or returns under another one.
  */
 import { type Candidate, chooseCustodians } from "../../custody/core/choice.js";
 import { type Observation, type Outcome, TRUST_FLOOR, observe, trustIn } from "../../custody/core/trust.js";
@@ -13,17 +14,17 @@ import { randomNumbers } from "./random.js";
 
 const HOUR = 3_600;
 const START = 1_800_000_000;
-/** Shares of the time in which custodians do their part. */
+/** Fraction of the time in which each type of custodian answers correctly. */
 const RELIABILITY = { honest: 0.98, attacker: 0.5 } as const;
 
 export interface CollusionOptions {
-  /** Candidates without the attackers; every second one has a stake. */
+  /** Number of honest candidate custodians; every second one has a stake. */
   readonly honest: number;
   /** Numbers of attackers among the candidates. */
   readonly attackers: readonly number[];
-  /** Shares of the whole stake that the attackers have, 0 to 1. */
+  /** The fractions of the total stake, 0 to 1, that the attackers hold in the simulated cases. */
   readonly stakes: readonly number[];
-  /** New keys for each row, each with other latencies. */
+  /** Number of new keys simulated for each result row, each with fresh random latencies. */
   readonly keys: number;
   readonly count: number;
   readonly threshold: number;
@@ -33,15 +34,18 @@ export interface CollusionOptions {
 export interface CollusionRow {
   readonly attackers: number;
   readonly stake: number;
-  /** Share of the attackers in all shares of new keys. */
+  /** Fraction of the new keys' shares that the attackers get. */
   readonly share: number;
-  /** The same if they say nothing about others. */
+  /** The same fraction if the attackers publish no opinions about others. */
   readonly silent: number;
-  /** The same if the opinion of every party counted alike. */
+  /** The same fraction if all opinions had equal weight, regardless of stake. */
   readonly unweighted: number;
 }
 
-/** @throws RangeError for invalid shares and sizes */
+/**
+ * Simulates the choice of custodians for each number of attackers and each fraction of the stake.
+ * @throws RangeError if a stake fraction is outside 0 to 1, or there are fewer honest candidates than a key needs
+ */
 export function simulateCollusion(options: CollusionOptions): CollusionRow[] {
   const { attackers, stakes, honest, count } = options;
   if (honest < count) throw new RangeError(`${honest} honest candidates are too few for ${count} custodians`);
@@ -74,7 +78,7 @@ function shareOfAttackers(
     ...staked.map((pin) => [pin, (1 - stake) / staked.length] as const),
     ...bad.map((pin) => [pin, stake / attackers] as const),
   ]);
-  // Each has observed every other one for three days.
+  // Each custodian has observed every other custodian for three days.
   const observations = all.flatMap((by) =>
     all.flatMap((of) => {
       if (by === of) return [];
@@ -117,18 +121,18 @@ export interface BetrayalRow {
   readonly behaviour: Behaviour;
   /** Score at the end of each day. */
   readonly scores: readonly number[];
-  /** Of all its identities together. */
+  /** The number of invalid parts, summed over all of the custodian's identities. */
   readonly wrongParts: number;
-  /** Hours in which its score was below the floor. */
+  /** Hours in which its score was below `TRUST_FLOOR`, the minimum for getting shares of new keys. */
   readonly hoursBelow: number;
 }
 
 const BEHAVIOURS: readonly Behaviour[] = ["honest", "unreliable", "betrayal", "whitewashing"];
 
 /**
- * Scores of one custodian with a client that uses it each hour. `betrayal` sends one wrong part and serves well again; `whitewashing`
- * returns under another identity instead, and repeats both.
- * @throws RangeError for invalid times
+ * Scores of one custodian with a client that uses it each hour. `betrayal` sends one wrong part and serves well again;
+ * `whitewashing` returns under another identity instead, and repeats both.
+ * @throws RangeError if the day of the betrayal is outside the simulated days
  */
 export function simulateBetrayal({ days, betrayal, seed }: BetrayalOptions): BetrayalRow[] {
   if (betrayal < 1 || betrayal >= days) throw new RangeError(`day ${betrayal} is not one of the ${days} days`);
@@ -139,7 +143,7 @@ export function simulateBetrayal({ days, betrayal, seed }: BetrayalOptions): Bet
     let known: Observation | undefined;
     let wrongParts = 0;
     let hoursBelow = 0;
-    /** Hour in which its identity began. */
+    /** The hour in which the custodian's current identity was created. */
     let since = 0;
     for (let hour = 0; hour < 24 * days; hour++) {
       const time = START + hour * HOUR;

@@ -8,7 +8,7 @@ export function aligned(rows: readonly (readonly string[])[], left = 0): string[
   return rows.map((cells) => cells.map(pad).join("  "));
 }
 
-/** With one decimal place. @param value 0 to 1 */
+/** Formats a fraction from 0 to 1 as a percentage with one decimal place. */
 export function percent(value: number): string {
   return `${(100 * value).toFixed(1)}%`;
 }

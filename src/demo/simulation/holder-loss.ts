@@ -1,8 +1,8 @@
 /**
- * Probability of lost shards (docs/threat-model.md): between two rounds of challenges each holder fails with some
- * probability and loses its shards; the other holders copy theirs to those that replace it. Uses the placement of
- * generator and devices, and compares the result with theory: independent holders lose all r copies of a shard with
- * probability q^r in a round.
+ * Simulates the loss of shards (docs/threat-model.md). In each round, the time between two checks by the registrar,
+ * each holder fails with probability q and loses its shards. Surviving copies are then copied to its replacement.
+ * Shards are assigned to holders as in the product, and the result is compared with theory: all r copies of a shard are
+ * lost in one round with probability q^r.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -41,7 +41,10 @@ export function lossProbability(churn: number, replicas: number, rounds: number)
   return -Math.expm1(rounds * Math.log1p(-(churn ** replicas)));
 }
 
-/** @throws RangeError for invalid numbers */
+/**
+ * Returns the theoretical and simulated loss for each number of copies and each failure probability.
+ * @throws RangeError for invalid numbers
+ */
 export function simulateHolderLoss(options: HolderLossOptions): HolderLossRow[] {
   const { holders, replicas, churn, rounds, shards, runs } = options;
   for (const r of replicas) {
@@ -60,8 +63,8 @@ export function simulateHolderLoss(options: HolderLossOptions): HolderLossRow[] 
 }
 
 /**
- * Failed holders are replaced before the next round, so that their number is constant; rendezvous hashing over their
- * names determines the place of a shard's copies.
+ * Simulates the fraction of lost shards, with `r` copies and failure probability `q`. Failed holders are replaced
+ * before the next round, so their number is constant. Rendezvous hashing assigns the copies to holders.
  */
 function fractionLost({ holders, rounds, shards, runs, seed }: HolderLossOptions, r: number, q: number): number {
   const list: readonly Holder[] = Array.from({ length: holders }, (_, i) => ({

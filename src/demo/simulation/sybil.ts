@@ -1,6 +1,6 @@
 /**
- * Seats of an attacker with a share of the weight in drawn committees (docs/threat-model.md): exact probabilities, and
- * the results of simulated draws with the function that validators use.
+ * Seats of an attacker with a given fraction of the draw's total weight in drawn committees (docs/threat-model.md):
+ * exact probabilities, and the results of simulated draws with the function that validators use.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -12,7 +12,7 @@ import { renderChart } from "./chart.js";
 import { aligned, percent, probability } from "./format.js";
 
 export interface SybilOptions {
-  /** Shares of the weight, 0 to 1. */
+  /** The attacker's fractions of the total weight to evaluate, each 0 to 1. */
   readonly shares: readonly number[];
   readonly seats: readonly number[];
   /** Number of draws for the cumulative figures. */
@@ -27,17 +27,20 @@ export interface SybilOptions {
 export interface SybilRow {
   readonly mode: Admission["mode"];
   readonly seats: number;
-  /** Share of the weight, after rounding to whole candidates. */
+  /** The attacker's fraction of the weight, after rounding to whole candidates. */
   readonly share: number;
-  /** f + 1 and t. */
+  /** The seats needed to halt the committee (f + 1) and to capture it (t). */
   readonly haltSeats: number;
   readonly captureSeats: number;
   readonly halt: number;
   readonly capture: number;
-  /** Fractions of the simulated draws; undefined without simulation. */
+  /**
+   * Fractions of the simulated draws in which the attacker could halt, or capture, the committee; undefined without
+   * simulation.
+   */
   readonly haltDrawn: number | undefined;
   readonly captureDrawn: number | undefined;
-  /** At least once in `epochs` draws. */
+  /** The probabilities of at least one halt or capture in `epochs` draws. */
   readonly haltCumulative: number;
   readonly captureCumulative: number;
 }
@@ -45,7 +48,10 @@ export interface SybilRow {
 /** Enough candidates that a draw without replacement is approximately one with replacement. */
 const OPEN_CANDIDATES = 2_000;
 
-/** @throws RangeError for invalid shares, sizes and numbers of candidates */
+/**
+ * Computes the probabilities of a halt and a capture for each admission mode, committee size and attacker's weight.
+ * @throws RangeError for invalid fractions, committee sizes or numbers of candidates
+ */
 export function simulateSybil(options: SybilOptions): SybilRow[] {
   const { shares, seats, epochs, candidates } = options;
   const rows: SybilRow[] = [];
@@ -96,7 +102,7 @@ function atLeast(seats: readonly number[], least: number): number {
   return seats.filter((count) => count >= least).length / seats.length;
 }
 
-/** Formats the result as text: a row for each committee size and share. */
+/** Formats the result as text: a row for each committee size and attacker's weight. */
 export function describeSybil(rows: readonly SybilRow[], { epochs, draws }: SybilOptions): string {
   const table = rows.map((row) => [
     row.mode,
@@ -135,8 +141,8 @@ const PLOT_SEATS = [4, 7, 10, 13, 16, 19, 22, 25, 28, 31] as const;
 const LEAST_SHOWN = 1e-12;
 
 /**
- * Returns charts of the probabilities over the committee size, one line for each share: for both outcomes, in both
- * admission modes, for one epoch and cumulatively.
+ * Returns charts of the probabilities over the committee size, one line for each attacker's weight: for both outcomes,
+ * in both admission modes, for one epoch and cumulatively.
  */
 export function sybilCharts({
   shares,

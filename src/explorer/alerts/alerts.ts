@@ -1,4 +1,4 @@
-/** Alerts from the first observation of a condition to the last delivery. All functions are pure. */
+/** Pure functions for an alert's life cycle, from first observing a problem to sending the last notification. */
 import type { ConfiguredRule } from "./file.js";
 import type { Condition, RuleName } from "./rules.js";
 
@@ -14,17 +14,18 @@ export interface Alert extends Condition {
   readonly delivered: Readonly<Record<string, State>>;
 }
 
-/** Maximum number of alerts, above which new conditions wait. */
+/** Maximum number of alerts at one time. Further conditions become alerts only when there is room. */
 const MAXIMUM_ALERTS = 500;
 
-const keyOf = ({ rule, validator = "" }: Pick<Alert, "rule" | "validator">): string => `${rule} ${validator}`;
+const keyOf = ({ rule, validator, subject = "" }: Pick<Alert, "rule" | "validator" | "subject">): string =>
+  `${rule} ${validator ?? subject}`;
 
-/** The same in both states of an alert, and after a restart. */
+/** Returns an alert's identifier, which is stable across state changes and restarts. */
 export function identityOf(alert: Alert): string {
   return `${keyOf(alert)} ${alert.start}`;
 }
 
-/** Conditions that have not lasted long enough, with the time of their first observation. */
+/** Conditions that have not yet lasted long enough to raise an alert, each with the time of its first observation. */
 export type Waiting = ReadonlyMap<string, number>;
 
 export interface Update {
@@ -32,7 +33,7 @@ export interface Update {
   readonly waiting: Waiting;
 }
 
-/** @param found conditions by rule; alerts of configured rules that are missing remain as they are */
+/** Updates the alerts. @param found conditions by rule. If a configured rule has no entry, its alerts stay unchanged */
 export function updated(
   { alerts, waiting }: Update,
   found: ReadonlyMap<RuleName, readonly Condition[]>,
@@ -55,7 +56,7 @@ export function updated(
     if (isDue && kept.length < MAXIMUM_ALERTS) kept.push({ ...condition, start: since, delivered: {} });
     else next.set(key, since);
   }
-  // A condition that cannot be judged continues to wait.
+  // Keep pending conditions whose rule could not be evaluated.
   for (const [key, since] of waiting) {
     const rule = key.slice(0, key.indexOf(" ")) as RuleName;
     if (!found.has(rule) && rules.has(rule)) next.set(key, since);
@@ -66,7 +67,7 @@ export function updated(
 /** The state to deliver to a destination next; undefined if it has the current one. */
 export function undelivered({ end, delivered }: Alert, destination: string): State | undefined {
   const known = delivered[destination];
-  // An alert that ended before it was delivered is delivered in both states.
+  // Always deliver "firing" first, even if the alert has already ended. "resolved" follows in the next message.
   if (known === undefined) return "firing";
   return known === "firing" && end !== undefined ? "resolved" : undefined;
 }

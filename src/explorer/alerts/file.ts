@@ -10,7 +10,7 @@ import { type Limits, RULES, type RuleName } from "./rules.js";
 
 export interface ConfiguredRule {
   readonly limits: Limits;
-  /** Seconds for which a condition has to last. */
+  /** Seconds for which a condition has to last before it raises an alert. */
   readonly patience: number;
 }
 
@@ -26,7 +26,10 @@ const MAXIMUM_PATIENCE = 86_400n;
 const DESTINATIONS = ["alertmanager", "webhook"] as const;
 const PATIENCE = "for";
 
-/** @throws SwarmkeepError `alerts-invalid` with the line and the value, and those of files */
+/**
+ * Reads and validates the file of alert rules.
+ * @throws SwarmkeepError `alerts-invalid` with the line and the value, and those of files
+ */
 export async function readAlerts(path: string): Promise<AlertSettings> {
   const refuse = (problem: string): SwarmkeepError =>
     new SwarmkeepError(`${path} is not a valid file of alerts: ${problem}`, {

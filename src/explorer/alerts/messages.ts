@@ -19,16 +19,19 @@ export interface Origin {
   readonly mesh: string;
 }
 
-/** Time after which Alertmanager ends an alert that is not sent again: longer than a restart takes. */
+/**
+ * Seconds after which Alertmanager ends an alert that is not sent again. It is long enough to outlast a restart of the
+ * explorer.
+ */
 const ACTIVE_SECONDS = 3_600;
 
 const iso = (seconds: number): string => new Date(1000 * seconds).toISOString();
 
 function common({ alert }: Delivery, { url, mesh }: Origin): Record<string, unknown> {
-  const { rule, validator, summary, start, path } = alert;
+  const { rule, validator, subject, summary, start, path } = alert;
   const who = validator === undefined ? {} : { validator };
   return {
-    labels: { alertname: rule, severity: "warning", mesh, ...who },
+    labels: { alertname: rule, severity: "warning", mesh, ...who, ...(subject !== undefined && { subject }) },
     annotations: { summary },
     startsAt: iso(start),
     generatorURL: `${url}${path}`,

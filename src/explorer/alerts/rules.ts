@@ -1,7 +1,14 @@
-/** Rules of alerts: each one reports the conditions that it finds now, by the same evidence as the pages. */
+/**
+ * Alert rules. Each rule reports its current conditions, based on the same data as the pages. The index is the
+ * explorer's SQLite database of the mesh's blocks, transactions and events.
+ */
+import * as v from "../../base/encoding/schema.js";
+import { storedJson } from "../stored-json.js";
+import { endingFindings } from "../views/overview/endings.js";
 import { ceremonyFinding } from "../views/overview/handover.js";
 import { type Facts, factsOf } from "../views/overview/facts.js";
 import { SIGNATURES, findingsOf, overdueFrom } from "../views/overview/findings.js";
+import { issuerFindings } from "../views/overview/issuer.js";
 import { seatsOf } from "../views/overview/members.js";
 import { minimumStake } from "../views/validators/table.js";
 import { costOf, inGwei } from "../fees.js";
@@ -11,28 +18,30 @@ import { capital, span } from "../wording.js";
 import { ether } from "../words.js";
 
 export interface Condition {
-  /** Account of the validator that it concerns. */
+  /** The account of the affected validator. */
   readonly validator?: string;
+  /** Tells apart the conditions of one rule that concern no validator. */
+  readonly subject?: string;
   readonly summary: string;
   /** Page with details. */
   readonly path: string;
 }
 
-/** Limits by name: wei, blocks, gas or seconds. */
+/** A rule's thresholds by name, in wei, blocks, gas or seconds. */
 export type Limits = Readonly<Record<string, bigint>>;
 
 export interface Observation {
   /** Seconds since 1970. */
   readonly now: number;
   readonly status: IndexStatus;
-  /** Undefined before the mesh was found. */
+  /** Access to the mesh's data; undefined until the explorer has found the mesh on the chain. */
   readonly context: ViewContext | undefined;
 }
 
 interface Rule {
   /** Limits that a file may set, with their units. */
   readonly limits: Readonly<Record<string, "ether" | "number">>;
-  /** Whether one of its limits has to be set. */
+  /** Whether at least one of the rule's limits must be configured. */
   readonly needsLimit?: boolean;
   /** Seconds for which a condition has to last before the alert, unless the file sets another value. */
   readonly patience: number;
@@ -81,7 +90,7 @@ const LEDGER_RULES = {
     patience: 0,
     check({ office }) {
       if (office === undefined) return [];
-      // An alert must not end because the validator lost its seat.
+      // Include unresponsive candidates, so that a validator's alert does not end merely because it lost its seat.
       const others = office.silentCandidates.map((one) => ({ ...one, seat: 0 }));
       return [...seatsOf(office), ...others].flatMap(({ seat, account, silent }) => {
         const who = seat === 0 ? "A validator without a seat" : `Seat ${seat}`;
@@ -89,6 +98,20 @@ const LEDGER_RULES = {
           ? []
           : { validator: account, summary: `${who} ${silent}.`, path: `/validators/${account}` };
       });
+    },
+  },
+  "deadline-near": {
+    limits: {},
+    patience: 0,
+    check(facts) {
+      const due = [...endingFindings(facts.endings ?? [], facts.now), ...issuerFindings(facts)].filter(
+        ({ remedy }) => remedy !== undefined,
+      );
+      return due.map(({ title, detail, remedy, path = "/" }) => ({
+        subject: title,
+        summary: `${detail} ${remedy}`,
+        path,
+      }));
     },
   },
   "stake-low": {
@@ -112,7 +135,7 @@ const LEDGER_RULES = {
   },
   "funds-low": {
     limits: {},
-    // The price of gas has short peaks.
+    // Wait an hour, so that short gas price spikes raise no alert.
     patience: 3_600,
     check: ({ lowFunds = [] }) =>
       lowFunds.map(({ account, warning }) => ({
@@ -123,19 +146,35 @@ const LEDGER_RULES = {
   },
   "recovery-requested": {
     limits: {},
-    // A thief of the root's key needs only that nobody cancels in time.
+    // Alert at once: if an attacker requested a recovery with a stolen root key, it takes effect unless somebody
+    // cancels it in time.
     patience: 0,
     check({ now }, { database }) {
       const last = database.get<{ name: string; args: string }>(
         `SELECT name, args FROM events INDEXED BY eventsByName
-         WHERE name IN ('RecoveryRequested', 'RecoveryCancelled', 'RecoveryBegun') ORDER BY id DESC LIMIT 1`,
+         WHERE name IN ('RecoveryRequested', 'RecoveryCancelled', 'RecoveryBegun', 'RootReplaced') ORDER BY id DESC LIMIT 1`,
       );
       if (last?.name !== "RecoveryRequested") return [];
-      const left = Number((JSON.parse(last.args) as { until: string }).until) - now;
+      const left = storedJson(v.object({ until: v.integer() }), last.args).until - now;
       const step =
         left > 0 ? `cancel it within ${span(left)} with swarmkeep mesh cancel-recovery` : "the root's key is stolen";
       const summary = `The root CA has requested new group keys. If the founder did not, ${step}.`;
       return [{ summary, path: "/events?name=RecoveryRequested" }];
+    },
+  },
+  "root-replacement-requested": {
+    limits: {},
+    patience: 0,
+    check(_, { database }) {
+      const last = database.get<{ name: string }>(
+        `SELECT name FROM events INDEXED BY eventsByName
+         WHERE name IN ('RootReplacementRequested', 'RootReplacementCancelled', 'RootReplaced', 'KeysSucceeded', 'RecoveryStarted')
+         ORDER BY id DESC LIMIT 1`,
+      );
+      if (last?.name !== "RootReplacementRequested") return [];
+      const summary =
+        "A spare key waits to replace the root. If the operators did not approve it, shares are stolen: replace the group keys.";
+      return [{ summary, path: "/events?name=RootReplacementRequested" }];
     },
   },
   "cost-above": {

@@ -2,6 +2,7 @@
  * Watches the mesh by the operator's rules. Alerts are on disk before they are sent, and their delivery is recorded: a
  * restart neither loses nor repeats one, except if the process ends between a delivery and its record.
  */
+import * as v from "../../base/encoding/schema.js";
 import { withoutCredentials } from "../../base/ledger/endpoint.js";
 import { JsonPoster } from "../../base/net/json-poster.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
@@ -44,9 +45,20 @@ const ALERTS_IN_MESSAGE = 100;
 /** Seconds until the next attempt after the first failure; doubled after each further one. */
 const FIRST_RETRY = 5;
 const LAST_RETRY = 300;
-/** Alertmanager forgets alerts when it restarts, and expects active ones again and again. */
+/** How often active alerts are resent. Alertmanager expects this, and forgets alerts when it restarts. */
 const REPEAT_SECONDS = 60;
 const ALERTMANAGER_PATH = "api/v2/alerts";
+
+const ALERT = v.looseObject({
+  // A later version may have stored a rule that this version lacks.
+  rule: v.custom<Alert["rule"]>((rule) => typeof rule === "string", "a string"),
+  ...v.each(["validator", "subject"], v.exactOptional(v.string())),
+  summary: v.string(),
+  path: v.string(),
+  start: v.number(),
+  end: v.exactOptional(v.number()),
+  delivered: v.record(v.oneOf(["firing", "resolved"])),
+});
 
 export class AlertWatch {
   readonly #options: WatchOptions;
@@ -54,7 +66,7 @@ export class AlertWatch {
   readonly #stop = new AbortController();
   #alerts: readonly Alert[];
   #waiting: Waiting = new Map();
-  /** The alerts on disk. */
+  /** The JSON that was last written to the file of alerts. */
   #stored: string;
   readonly #writes = new WorkQueue();
 
@@ -65,14 +77,17 @@ export class AlertWatch {
     this.#destinations = destinationsOf(options.settings);
   }
 
-  /** @throws SwarmkeepError those of files */
+  /**
+   * Creates the watcher, with the alerts that an earlier run has stored.
+   * @throws SwarmkeepError those of files
+   */
   static async open(options: WatchOptions): Promise<AlertWatch> {
     const bytes = options.path === undefined ? undefined : await readIfPresent(options.path, MAXIMUM_STATE_BYTES);
-    const known = bytes === undefined ? [] : (JSON.parse(Buffer.from(bytes).toString("utf8")) as readonly Alert[]);
+    const known = bytes === undefined ? [] : v.readJson(v.array(ALERT), bytes, v.damagedFile(String(options.path)));
     return new AlertWatch(options, known);
   }
 
-  /** Runs until `close`. */
+  /** Evaluates the rules and delivers alerts at regular intervals, until `close`. */
   async run(): Promise<void> {
     const { signal } = this.#stop;
     const { everyMs = DEFAULT_EVERY, onProblem } = this.#options;
@@ -107,7 +122,7 @@ export class AlertWatch {
     await Promise.all(this.#destinations.map((destination) => this.#deliver(destination, now)));
   }
 
-  /** Writes one state after the other, so that the newest remains, and tries again with the next call if that fails. */
+  /** Saves the alerts. Writes are sequential, so the newest state wins. The next call retries a failed write. */
   async #keep(alerts: readonly Alert[]): Promise<void> {
     const names = this.#destinations.map(({ name }) => name);
     this.#alerts = unfinished(alerts, names);
@@ -123,7 +138,7 @@ export class AlertWatch {
 
   async #deliver(destination: Destination, now: number): Promise<void> {
     const { name } = destination;
-    // An alert that ended meanwhile takes two messages.
+    // Loop, because an alert that ended before its first delivery needs two messages: "firing", then "resolved".
     while (now >= destination.next && !this.#stop.signal.aborted) {
       const list = this.#alerts
         .flatMap((alert): Delivery[] => {

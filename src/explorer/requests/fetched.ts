@@ -3,7 +3,10 @@ import { httpRequest } from "../../base/net/http-request.js";
 
 const TIMEOUT_MILLISECONDS = 10_000;
 
-/** @param accepted statuses besides 2xx whose body is an answer */
+/**
+ * Fetches a URL and returns the body, within a size limit and a timeout.
+ * @param accepted statuses besides 2xx whose body is an answer
+ */
 export async function fetched(
   url: string,
   maximumBytes: number,

@@ -1,6 +1,6 @@
 /**
- * Record of certificate requests by hour, from the metrics of validators whose addresses the operator gives. It is
- * apart from the index, since it cannot be restored from the chain.
+ * Counts certificate requests by hour, from the metrics of the configured validators. The counts have a separate
+ * database, because the explorer's main one may be rebuilt from the chain, which does not have them.
  */
 import { pause } from "../../base/runtime/clock.js";
 import { Database } from "../database.js";
@@ -14,7 +14,7 @@ export interface Served {
 }
 
 export interface RecordOptions {
-  /** Addresses of metrics. */
+  /** URLs of the validators' metrics, on their side ports. */
   readonly urls: readonly string[];
   /** File of the record, or `:memory:`. */
   readonly path: string;
@@ -49,7 +49,10 @@ export class RequestRecord {
     this.#database = database;
   }
 
-  /** @throws SwarmkeepError `index-unusable` */
+  /**
+   * Opens the database of counts, and creates its tables.
+   * @throws SwarmkeepError `index-unusable`
+   */
   static async open(options: RecordOptions): Promise<RequestRecord> {
     const database = await Database.open(options.path);
     database.exec(TABLES);
@@ -58,7 +61,8 @@ export class RequestRecord {
 
   /** Requests in consecutive intervals of whole hours. */
   served(start: number, step: number, count: number): readonly Served[] {
-    // Numbers are bound as floating-point values, whose quotient is not rounded.
+    // CAST is needed because parameters are bound as floating-point numbers, so the division is not an integer
+    // division.
     const rows = this.#database.all<Counters & { place: number }>(
       `SELECT CAST((time - ?) / ? AS INTEGER) AS place, sum(answers) AS answers, sum(seconds) AS seconds, sum(timed) AS timed
        FROM hours WHERE time >= ? AND time < ? GROUP BY place`,
@@ -74,7 +78,7 @@ export class RequestRecord {
     });
   }
 
-  /** Runs until `close`. */
+  /** Samples the validators' metrics at regular intervals, until `close`. */
   async run(): Promise<void> {
     const { urls, everyMs = DEFAULT_EVERY } = this.#options;
     const { signal } = this.#stop;
@@ -104,7 +108,7 @@ export class RequestRecord {
     }
   }
 
-  /** The first sample of an address is only a start: its requests may have been answered long ago. */
+  /** Records a sample. An address's first sample is only a baseline, since its requests may be arbitrarily old. */
   #add(url: string, counters: Counters): void {
     const database = this.#database;
     const { answers, seconds, timed } = counters;
@@ -122,7 +126,11 @@ export class RequestRecord {
         added.seconds,
         added.timed,
       );
-      database.run("DELETE FROM hours WHERE time < ?", this.#options.now() - KEPT_SECONDS);
+      // Trim by row count instead of age, so that a wrong clock deletes at most one hour of data.
+      database.run(
+        "DELETE FROM hours WHERE time < (SELECT time FROM hours ORDER BY time DESC LIMIT 1 OFFSET ?)",
+        KEPT_SECONDS / HOUR,
+      );
     });
   }
 }

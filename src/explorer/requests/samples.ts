@@ -4,7 +4,7 @@ import { CA_PATH } from "../../ca/core/paths.js";
 export interface Counters {
   /** Requests that were answered with a signature. */
   readonly answers: number;
-  /** Time that all answers took together, and their number, with errors. */
+  /** The total duration and the number of all responses, including errors. */
   readonly seconds: number;
   readonly timed: number;
 }
@@ -14,13 +14,14 @@ const OTHER_ROUTES = /route="[^"]*\/(?:simpleenroll|simplereenroll|finalize)(?:\
 const LINE =
   /^(swarmkeep_(?:http|est|p256_est)_(?:answers_total|duration_seconds_sum|duration_seconds_count))\{([^}]*)\} ([0-9.e+-]+)/i;
 
-/** Returns zeros for a validator that has not answered any request. */
+/** Sums the counters for certificate requests in a validator's metrics. Returns zeros if it has answered none. */
 export function countersIn(text: string): Counters {
   const sums = { answers: 0, seconds: 0, timed: 0 };
   for (const line of text.split("\n")) {
     const [, name = "", labels = "", value = ""] = LINE.exec(line) ?? [];
     const number = Number(value);
-    const isRequest = labels.includes(`route="${CA_PATH.issue}"`) || OTHER_ROUTES.test(labels);
+    const isRequest =
+      [CA_PATH.issue, CA_PATH.renew].some((path) => labels.includes(`route="${path}"`)) || OTHER_ROUTES.test(labels);
     if (!isRequest || !Number.isFinite(number) || number < 0) continue;
     if (name.endsWith("_sum")) sums.seconds += number;
     else if (name.endsWith("_count")) sums.timed += number;

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 
 import type { ViewServer } from "../view.js";
 
-/** In the order in which searches query them. */
+/** Loads all views, in the order in which searches query them. */
 export async function loadViews(): Promise<readonly ViewServer[]> {
   const folders = readdirSync(new URL(".", import.meta.url), { withFileTypes: true })
     .filter((entry) => entry.isDirectory())

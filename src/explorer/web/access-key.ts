@@ -1,11 +1,13 @@
 /**
- * The key for a registrar's data. It comes in the fragment of the printed address, which browsers send to no server, and
- * is kept in the storage of this origin, which includes the port.
+ * The access key for a registrar's data. It arrives in the URL fragment, which browsers do not send to servers, and is
+ * kept in this origin's storage, which other ports cannot read.
  */
 const NAME = "swarmkeep-key";
 let key: string | null = null;
 
-/** Moves a key from the address to the storage, so that copied links and the history do not have it. */
+/**
+ * Moves the access key from the URL to the browser's storage, so that copied links and the history do not contain it.
+ */
 export function takeKey(): void {
   const [, given] = /^#key=([\w-]{1,64})$/.exec(location.hash) ?? [];
   if (given === undefined) return;
@@ -22,7 +24,7 @@ export function keyHeaders(): Readonly<Record<string, string>> {
   try {
     key = localStorage.getItem(NAME) ?? key;
   } catch {
-    // As above.
+    // If storage is unavailable, use the key in memory.
   }
   return key === null ? {} : { authorization: `Bearer ${key}` };
 }

@@ -10,7 +10,7 @@ const HEIGHT = 200;
 const DAY = 86_400;
 
 export interface BarsProps {
-  /** What the bars show, with the unit: "Gas by day". */
+  /** The quantity that the bars show, with the unit: "Gas by day". */
   readonly label: string;
   /** Oldest first; times are seconds since 1970. */
   readonly points: readonly { readonly time: number; readonly value: number | undefined }[];
@@ -30,7 +30,8 @@ export function thousands(value: number): string {
 export function Bars({ label, points, step, format, isWhole = false }: BarsProps): JSX.Element {
   const place = useRef<HTMLDivElement>(null);
   const chosen = theme.value;
-  // Compared by value: callers compute the points anew with each rendering.
+  // Serialise the points, so that the chart is redrawn only if their values change. Callers create a new array on each
+  // render.
   const shown = JSON.stringify(points);
   useEffect(() => {
     const target = place.current;
@@ -44,7 +45,8 @@ export function Bars({ label, points, step, format, isWhole = false }: BarsProps
       ticks: { stroke: line, width: 1 },
       font: "12px system-ui",
     };
-    // Hours, or months and days, of an ISO date.
+    // Select the part of an ISO date for the axis labels: the time of day if the chart spans less than a day, otherwise
+    // month and day.
     const part = newest - first < DAY ? ([11, 16] as const) : ([5, 10] as const);
     const chart = new uPlot(
       {

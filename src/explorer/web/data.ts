@@ -6,7 +6,7 @@ import { signal } from "@preact/signals";
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 
 import { keyHeaders } from "./access-key.js";
-import { type ListNames, type ListPlace, useListPlace } from "./list-place.js";
+import { type ListNames, type ListParameters, useListParameters } from "./list-parameters.js";
 import { memory } from "./navigation.js";
 
 import type { Page } from "../lines.js";
@@ -30,7 +30,7 @@ const AWAY = new ApiError(
   "Restart it; this page then continues automatically.",
 );
 
-/** @throws ApiError */
+/** Sends a request to the explorer's API. @throws ApiError */
 export async function ask<T>(path: string, body?: unknown, stop?: AbortSignal): Promise<T> {
   let response: Response;
   try {
@@ -61,7 +61,10 @@ export const presentViews = signal<ReadonlySet<string> | undefined>(undefined);
 export const blocks = signal(0);
 export const events = signal(0);
 
-/** Interval of attempts after the server refused the connection: browsers only repeat those that were interrupted. */
+/**
+ * Delay before reconnecting after the server refused the event stream. Browsers reconnect by themselves only if an open
+ * stream was interrupted.
+ */
 const RECONNECT_MILLISECONDS = 3_000;
 
 /** Listens for notifications permanently. */
@@ -192,7 +195,10 @@ interface Rest<T> {
   readonly requests: number;
 }
 
-/** The server searches a limited number of rows for a page: pages with few results are continued automatically. */
+/**
+ * The server searches only a limited number of rows per request. While a filtered list has fewer results than this,
+ * further pages are requested automatically.
+ */
 const FEW = 20;
 const SEARCH_REQUESTS = 25;
 
@@ -243,17 +249,17 @@ function useList<T>(path: string, freshness: Freshness = "events"): List<T> {
 }
 
 export interface TableList<T> extends List<T> {
-  /** Below `/api`, without the parameters in the address. */
+  /** The path relative to `/api`, without the parameters from the page's URL. */
   readonly path: string;
-  readonly place: ListPlace;
+  readonly place: ListParameters;
 }
 
-/** A list whose filters, order and downloads are in the address. */
+/** Loads a list whose filters and sort order are kept in the page's URL. */
 export function useTable<T>(
   path: string,
   { freshness = "events", ...names }: ListNames & { readonly freshness?: Freshness } = {},
 ): TableList<T> {
-  const place = useListPlace(names);
+  const place = useListParameters(names);
   const list = useList<T>(withQuery(path, place.query), freshness);
   return { ...list, path, place };
 }

@@ -6,7 +6,7 @@ import { GROUPS } from "../manifest.js";
 import type { IndexStatus } from "../status.js";
 import { presentViews, serverAway, status } from "./data.js";
 import { capital, count, short, span } from "./format.js";
-import { returnToScroll, usePlace } from "./navigation.js";
+import { returnToScroll, usePageLocation } from "./navigation.js";
 import { Empty, Failed, Loading, Time } from "./parts.js";
 import { type Match, type PageModule, VIEWS, matchPath } from "./registry.js";
 import { Search } from "./search.js";
@@ -15,7 +15,7 @@ import { now, theme, zone } from "./settings.js";
 const MENU = VIEWS.map(({ manifest }) => manifest).toSorted((a, b) => (a.order ?? 0) - (b.order ?? 0));
 
 export function Frame(): JSX.Element {
-  const { pathname } = usePlace();
+  const { pathname } = usePageLocation();
   const match = matchPath(pathname);
   const [isMenuOpen, setMenuOpen] = useState(false);
   const main = useRef<HTMLElement>(null);
@@ -175,7 +175,7 @@ function StatusBar(): JSX.Element {
   );
 }
 
-/** The newest data, while it is not current. */
+/** Shows the last indexed block while the data is stale. */
 function AsOf({ state: { block, blockTime } }: { state: IndexStatus }): JSX.Element | null {
   if (block < 0) return null;
   return (

@@ -10,12 +10,12 @@ import { onChange } from "./signal.js";
 const INTERVAL_MILLISECONDS = 5_000;
 /** Minimum interval of requests. */
 const PAUSE_MILLISECONDS = 700;
-/** Age of an answer from which on it is outdated: two requests failed. */
+/** Age in seconds at which the health counts as outdated: by then two polls in a row have failed. */
 const OUTDATED_SECONDS = 12;
 
 interface Answer {
   readonly health: Health;
-  /** By the reader's clock, which may differ from the server's. */
+  /** When the answer arrived, by the browser's clock, which may differ from the server's. */
   readonly received: number;
 }
 
@@ -42,13 +42,16 @@ export function keepHealth(): void {
 
 export interface KnownHealth {
   readonly health: Health;
-  /** Whether node or server have become unavailable since. */
+  /** Whether the node or the explorer's server has become unavailable since this health was determined. */
   readonly isStale: boolean;
-  /** The server's reaction to an unavailable node; undefined if the server itself is unavailable. */
+  /**
+   * Text that says what happens while the node is unavailable; undefined if the explorer's server itself is
+   * unavailable.
+   */
   readonly next: string | undefined;
 }
 
-/** Undefined before the first answer. */
+/** Returns the mesh's health; undefined before the first response. */
 export function useHealth(): KnownHealth | undefined {
   const answer = newest.value;
   const awaySince = serverAway.value;

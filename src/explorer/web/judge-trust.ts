@@ -4,6 +4,7 @@
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
+import * as v from "../../base/encoding/schema.js";
 import { trustFrom } from "../../ca/core/bundle.js";
 import { type DrlProof, checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../../ca/core/drl.js";
 import { HeadMemory } from "../../ca/core/head-memory.js";
@@ -11,7 +12,6 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import { type SignatureChecks, nobleSignatures } from "../../base/encoding/signatures.js";
 import { nobleBls } from "../../base/crypto/bls.js";
 import type { Trust } from "../views/certificates/view.js";
-import type { Proof } from "../views/revocation/view.js";
 import type { Trial } from "./trial.js";
 
 export const CHECKS: SignatureChecks = { bls: nobleBls, device: nobleSignatures };
@@ -34,14 +34,17 @@ export type Mesh = ReturnType<typeof meshOf>;
 
 export const memory = (): HeadMemory => new HeadMemory(undefined, () => undefined);
 
-/** The proof is the explorer's, not that of a device that presents the certificate. */
+/** Replaces the usual error text, because here the expired proof comes from the explorer and not from the device. */
 const HEAD_EXPIRED = {
   message: "whether the device is revoked now is unknown: the newest revocation head that the explorer has is expired",
   advice:
     "The certificate itself is in order, and its device was not revoked under that head. The overview shows why there is no newer one.",
 };
 
-/** @param proof result of `proofFor` */
+/**
+ * Adds the check that the device is not revoked to `trial`.
+ * @param proof result of `proofFor`
+ */
 export function tryRevocation(
   trial: Trial,
   proof: DrlProof | undefined,
@@ -61,12 +64,16 @@ export function tryRevocation(
   );
 }
 
-/** Fetched from the explorer's server; verified by the swarm's signature. */
+/**
+ * Fetches a device's revocation proof from the explorer's server. The server need not be trusted, since the committee's
+ * signature is verified afterwards.
+ */
 export async function proofFor(index: number): Promise<DrlProof | undefined> {
   try {
     const response = await fetch(`/api/revocation/proofs/${index}`);
     if (!response.ok) return undefined;
-    return decodeDrlProof(hexToBytes(((await response.json()) as Proof).proof));
+    const answer = v.tryJson(v.object({ proof: v.bytes() }), await response.text());
+    return answer && decodeDrlProof(answer.proof);
   } catch {
     return undefined;
   }

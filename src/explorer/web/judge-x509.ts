@@ -49,7 +49,9 @@ function x509Facts({ encoded, notBefore, notAfter }: X509Certificate): Facts {
   ];
 }
 
-/** Checks that certificates of devices, servers and members have in common: mesh, keys, signature and validity. */
+/**
+ * Runs the checks that are common to certificates of devices, servers and members: mesh, keys, signature and validity.
+ */
 function tryLeaf(
   trial: Trial,
   leaf: Pick<DeviceCertificate, "x509" | "authority" | "generation" | "notBefore" | "expires">,

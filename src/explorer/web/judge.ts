@@ -39,6 +39,7 @@ import { judgeCrl, judgeX509 } from "./judge-x509.js";
 import { type Facts, Trial, capital, none } from "./trial.js";
 import type { Case, Verdict } from "./verdict.js";
 import { checkGeneration } from "../../committee/core/succession.js";
+import { decodeRootHistory } from "../../ca/core/roots/root-history.js";
 
 const CLASSES = ["sensor", "actuator", "gateway"];
 
@@ -86,7 +87,7 @@ type Decoded =
         "presentation" | "trust bundle" | "revocation head" | "X.509 certificate" | "X.509 revocation list";
     };
 
-/** Each kind has its own strict encoding, so bytes match at most one. */
+/** Tries each decoder in turn. The encodings are strict and distinct, so at most one decoder succeeds. */
 function decode(encoded: Uint8Array): Decoded | undefined {
   const kinds: readonly (() => Decoded)[] = [
     () => ({ kind: "certificate", value: decodeCertificate(encoded) }),
@@ -111,7 +112,9 @@ function decode(encoded: Uint8Array): Decoded | undefined {
 /** DER SEQUENCE with a two-byte length, the start of every X.509 file. */
 const X509_START = 0x3082;
 
-/** Explains why bytes that start like a certificate are not a known object. */
+/**
+ * Returns the verdict for input that no decoder accepts, with a specific explanation if it starts like a certificate.
+ */
 function unknown(encoded: Uint8Array): Verdict {
   if (((encoded[0] ?? 0) << 8) + (encoded[1] ?? 0) === X509_START) {
     return none(
@@ -218,9 +221,10 @@ function judgeBundle(encoded: Uint8Array, trust: Trust, mesh: Mesh, time: number
   const bundle = decodeBundle(encoded);
   const trial = new Trial();
   let generation = 0;
-  trial.try("Root", "its key matches this mesh's anchor", () =>
-    expectRoot(verifyRootCertificate(bundle.root, nobleSignatures).key.bytes, trust),
-  );
+  trial.try("Root", "its key matches this mesh's anchor", () => {
+    const later = bundle.rootHistory && decodeRootHistory(bundle.rootHistory, bundle.root).steps.at(-1)?.certificate;
+    expectRoot(verifyRootCertificate(later ?? bundle.root, nobleSignatures).key.bytes, trust);
+  });
   trial.try("Chain of trust", "root, group keys and committee list are signed correctly", () => {
     const pins = { rootFingerprint: sha256(bundle.root), meshId: mesh.meshId, now: time };
     generation = verifyBundle(encoded, pins, CHECKS).generation;

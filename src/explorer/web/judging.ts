@@ -7,7 +7,10 @@ import { decodeText } from "../../base/statements/text.js";
 import { ask } from "./data.js";
 import type { Case, Verdict } from "./verdict.js";
 
-/** A pairing in JavaScript takes some hundredths of a second; the limit allows for slow phones. */
+/**
+ * Time limit for one verification. A BLS pairing in JavaScript takes some hundredths of a second; the margin is for
+ * slow phones.
+ */
 const PATIENCE_MILLISECONDS = 15_000;
 /** The largest object, a trust bundle, has 100,000 bytes; as hexadecimal or PEM up to twice as many. */
 export const MAXIMUM_INPUT = 250_000;
@@ -48,7 +51,9 @@ export function hexOf(text: string): string | undefined {
   }
 }
 
-/** A file is binary, unless its whole content is a text representation of bytes. */
+/**
+ * Returns a file's content in hex. A file of hex digits, Base64 or PEM is decoded first; any other is taken as binary.
+ */
 export function hexOfFile(bytes: Uint8Array): string {
   const text = decodeText(bytes);
   return (isPem(text) || /^[\t\n\r -~]*$/.test(text) ? hexOf(text) : undefined) ?? bytesToHex(bytes);

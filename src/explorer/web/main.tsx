@@ -8,7 +8,7 @@ import { keepHealth } from "./health.js";
 import { followLinks, keepScroll } from "./navigation.js";
 
 takeKey();
-// A printed address that is opened in a tab with the same page does not load it again.
+// Opening the printed URL in a tab that already shows the page changes only the fragment, without a reload.
 addEventListener("hashchange", takeKey);
 addEventListener("click", followLinks);
 listen();

@@ -14,10 +14,7 @@ function newStep(): { readonly step: string } {
   return { step: `${Date.now()}-${steps++}` };
 }
 
-/**
- * What pages keep for the current step of the browser's history: after Back, a page shows the same rows at the same
- * position.
- */
+/** Returns the cache for the current browser history entry, so that Back restores the same rows and scroll position. */
 export function memory(): Map<string, unknown> {
   if (typeof (history.state as { step?: unknown } | null)?.step !== "string") history.replaceState(newStep(), "");
   const { step } = history.state as { step: string };
@@ -33,7 +30,7 @@ function here(): Place {
   return { pathname: location.pathname, search: new URLSearchParams(location.search) };
 }
 
-export function usePlace(): Place {
+export function usePageLocation(): Place {
   const [place, setPlace] = useState(here);
   useEffect(() => {
     const listen = (): void => setPlace(here());
@@ -47,7 +44,10 @@ export function usePlace(): Place {
   return place;
 }
 
-/** @param replace whether to omit the step from the history, for filters of the same page */
+/**
+ * Navigates to a path without reloading.
+ * @param replace whether to omit the step from the history, for filters of the same page
+ */
 export function go(path: string, replace = false): void {
   if (replace) history.replaceState(history.state, "", path);
   else history.pushState(newStep(), "", path);
@@ -73,17 +73,17 @@ export function followLinks(event: MouseEvent): void {
 }
 
 const SCROLL = "scroll";
-/** Time in which a page may become long enough to return to its position. */
+/** How long to wait for a page to grow enough to restore its scroll position. */
 const RETURNING_MILLISECONDS = 2_000;
 let returning: AbortController | undefined;
-/** Path of the page that is shown; the address changes before it. */
+/** Path of the page that is rendered. During navigation, the URL changes before this does. */
 let shown = location.pathname;
 
-/** Keeps the position of each page, and stops returning to one when the reader scrolls. */
+/** Saves each page's scroll position, and cancels restoring it when the user scrolls. */
 export function keepScroll(): void {
   history.scrollRestoration = "manual";
   addEventListener("scroll", () => {
-    // A page that is shorter than the previous one moves the window before it is shown.
+    // Ignore scroll events during navigation, which occur when the new page is shorter than the previous one.
     if (returning === undefined && location.pathname === shown) memory().set(SCROLL, scrollY);
   });
   for (const name of ["wheel", "touchstart", "keydown", "mousedown"]) {

@@ -40,7 +40,7 @@ export function Link({
   label?: string | undefined;
 }): JSX.Element {
   const isHex = value.startsWith("0x");
-  // The node returns some addresses with capitals as a checksum.
+  // Use lower case throughout, since the node returns some addresses in mixed case (EIP-55).
   const shown = isHex ? value.toLowerCase() : value;
   const parts = shown.split("/").map(encodeURIComponent);
   const href = `${PATHS[kind]}${parts.join("/")}`;
@@ -54,13 +54,13 @@ export function Link({
   );
 }
 
-/** The operator's name for an address or fleet, after it. */
+/** Shows the operator's label for an account or fleet. */
 export function Name({ of }: { of: string }): JSX.Element | null {
   const name = labels.value[of.toLowerCase()];
   return name === undefined ? null : <span class="name"> {name}</span>;
 }
 
-/** A time as a part of a sentence of the API. */
+/** Matches a UTC time within a sentence from the API, so that it can be shown in the chosen zone. */
 const UTC_TIME = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/;
 
 /** Renders a sentence with its links, and its times in the chosen zone. */
@@ -254,7 +254,7 @@ export function Loaded<T>({
 export function Title({ children, kind }: { children: ComponentChildren; kind?: string }): JSX.Element {
   const heading = useRef<HTMLHeadingElement>(null);
   const state = useHealth();
-  // With the page itself: other effects wait for the next frame, and the title would contradict the page until then.
+  // Use a layout effect: an ordinary effect waits for the next frame, so the title would briefly contradict the page.
   useLayoutEffect(() => {
     document.title = `${warningIn(state)}${heading.current?.textContent ?? ""} · Swarmkeep explorer`;
   });
@@ -289,7 +289,7 @@ export function Value({ value, name = "" }: { value: Json; name?: string }): JSX
   if (TIMES.has(name) && /^\d{9,11}$/.test(text)) return <Time at={Number(text)} />;
   if (name.endsWith("Seconds")) return <span title={`${text} s`}>{span(Number(text))}</span>;
   if (WEI.has(name) && /^\d+$/.test(text)) return <span title={`${text} wei`}>{amount(text)}</span>;
-  // Coordinates of points and bitmaps are shown in hexadecimal.
+  // Show very large numbers in hexadecimal: they are curve coordinates or bitmaps.
   if (/^\d{21,}$/.test(text)) return <code class="break">{`0x${BigInt(text).toString(16)}`}</code>;
   if (/^\d{5,15}$/.test(text)) return <span>{count(text)}</span>;
   return <span class="break">{text}</span>;

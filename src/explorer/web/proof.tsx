@@ -13,7 +13,11 @@ import { now } from "./settings.js";
 import { Badge, Copy, Countdown, Empty, Facts, From, Loaded } from "./parts.js";
 import type { Verdict } from "./verdict.js";
 
-/** @param isRefused current state of the device on the ledger, if known: a head is some seconds older */
+/**
+ * Shows a device's revocation proof, and the result of verifying it.
+ * @param isRefused whether the ledger now lists the device as revoked or held, if known; the proof may lag some seconds
+ *   behind
+ */
 export function ProofBox({ index, isRefused }: { index: number; isRefused?: boolean }): JSX.Element {
   const proof = useData<Proof>(`/revocation/proofs/${index}`);
   const [judged, setJudged] = useState<{ readonly bytes: string; readonly verdict: Verdict }>();

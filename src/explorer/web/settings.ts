@@ -19,7 +19,7 @@ function remember(name: string, value: string): void {
   try {
     localStorage.setItem(name, value);
   } catch {
-    // A browser that keeps nothing: the choice lasts as long as the page.
+    // If storage is unavailable, the setting lasts until the page is reloaded.
   }
 }
 

@@ -1,6 +1,9 @@
 import type { ReadonlySignal } from "@preact/signals";
 
-/** Same as `subscribe`, but without its call for the current value. @returns a function that removes the listener */
+/**
+ * Calls `listener` whenever the signal changes. Unlike `subscribe`, it does not call it for the current value.
+ * @returns a function that removes the listener
+ */
 export function onChange<T>(source: ReadonlySignal<T>, listener: (value: T) => void): () => void {
   let isSubscribed = false;
   const stop = source.subscribe((value) => isSubscribed && listener(value));

@@ -14,7 +14,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/ho
 
 import type { ListFilter } from "../lines.js";
 import type { List, TableList } from "./data.js";
-import type { ListPlace } from "./list-place.js";
+import type { ListParameters } from "./list-parameters.js";
 import { memory } from "./navigation.js";
 import { Empty, Failed, Loading } from "./parts.js";
 import { type FilterNames, Toolbar } from "./toolbar.js";
@@ -25,7 +25,7 @@ export interface Column<T> {
   /** Relative width; default 1. */
   readonly width?: number;
   readonly isNumber?: boolean;
-  /** Name of an order of the list, by which its header sorts; empty for its natural order. */
+  /** The sort key that the column's header selects; empty for the list's natural order. */
   readonly sort?: string;
 }
 
@@ -43,8 +43,8 @@ function template<T>(columns: readonly Column<T>[]): string {
 type Order = "asc" | "desc";
 
 interface Sorting {
-  readonly place: ListPlace;
-  /** Of the natural order. */
+  readonly place: ListParameters;
+  /** The direction of the list's default order. */
   readonly order: Order;
 }
 
@@ -79,21 +79,24 @@ function Head<T>({ columns, sorting }: { columns: readonly Column<T>[]; sorting?
 const SPOKEN = { asc: "ascending", desc: "descending", none: "none" } as const;
 const ARROWS = { asc: "▲", desc: "▼", none: "↕" } as const;
 
-/** The order of a list by a column, or "none" if it has another one. */
+/** Returns a column's sort direction, or "none" if the list is sorted by another column. */
 function orderBy({ place, order }: Sorting, sort: string): Order | "none" {
   if (place.get("sort") !== sort) return "none";
   const given = place.get("order");
   return given === "asc" || given === "desc" ? given : sort === "" ? order : "desc";
 }
 
-/** The first click sorts downwards, except in the natural order. */
+/**
+ * Handles a click on a column's header. The first click sorts in descending order, or in the list's default direction
+ * for its default column. Further clicks reverse the order.
+ */
 function sortBy({ place, order: natural }: Sorting, sort: string, current: Order | "none"): void {
   const first = sort === "" ? natural : "desc";
   const order = current === "none" ? first : current === "desc" ? "asc" : "desc";
   place.set({ sort, order: order === first ? "" : order });
 }
 
-/** Narrow screens show no headers: a field replaces those that sort. */
+/** A selection field for the sort order, for narrow screens, which show no column headers to click. */
 function SortChoice<T>({ columns, sorting }: { columns: readonly Column<T>[]; sorting: Sorting }): JSX.Element | null {
   const sortable = columns.filter(({ sort }) => sort !== undefined);
   const sort = sorting.place.get("sort");
@@ -177,13 +180,13 @@ export function LongTable<T>({
   filters?: readonly ListFilter[];
   filterNames?: FilterNames;
   isOldestFirst?: boolean;
-  /** Whether it has a registrar's data. */
+  /** Whether the list contains a registrar's private data. */
   isPrivate?: boolean;
   /** Further filters. */
   children?: ComponentChildren;
 }): JSX.Element {
   const { place, path, items } = list;
-  // Nothing to filter.
+  // Hide the filters if the list is empty even without any.
   const isEmpty = items?.length === 0 && !list.hasMore && place.query === "";
   const sorting: Sorting = { place, order: isOldestFirst ? "asc" : "desc" };
   return (
@@ -249,7 +252,7 @@ function Content<T>({
   );
 }
 
-/** No result yet, in the rows that were searched. */
+/** Shown while a search has found nothing yet, and more rows remain to be searched. */
 function Searching({ isLoading, more }: { isLoading: boolean; more: () => void }): JSX.Element {
   return (
     <p class="list-foot" aria-live="polite">
@@ -261,7 +264,7 @@ function Searching({ isLoading, more }: { isLoading: boolean; more: () => void }
   );
 }
 
-/** Where the reader left a list; without the sizes of the rows above, it would return to other ones. */
+/** A list's saved scroll position. The row sizes are needed to restore it to the same rows. */
 interface Position {
   readonly top: number;
   readonly sizes: VirtualItem[];

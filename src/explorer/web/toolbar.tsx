@@ -5,7 +5,7 @@ import { useEffect, useId, useRef, useState } from "preact/hooks";
 import type { Found } from "../found.js";
 import type { ListFilter } from "../lines.js";
 import { ask, withQuery } from "./data.js";
-import type { ListPlace } from "./list-place.js";
+import type { ListParameters } from "./list-parameters.js";
 import { type Zone, zone } from "./settings.js";
 
 /** Pause after typing before the list is requested. */
@@ -13,9 +13,9 @@ const TYPING_MILLISECONDS = 300;
 const DAY_SECONDS = 86_400;
 const ADDRESS = /^0x[0-9a-f]{40}$/i;
 
-/** What filters mean in a list, if their usual names do not say it. */
+/** Overrides the labels of a list's filters. */
 export interface FilterNames {
-  /** Before the first day. */
+  /** The label of the start date field. */
   readonly from?: string;
   readonly fleet?: string;
 }
@@ -30,12 +30,12 @@ export function Toolbar({
   children,
 }: {
   label: string;
-  /** Of the list below `/api`. */
+  /** The list's path, relative to `/api`. */
   path: string;
-  place: ListPlace;
+  place: ListParameters;
   filters?: readonly ListFilter[] | undefined;
   names?: FilterNames | undefined;
-  /** Such a list has no download, and no times to filter by. */
+  /** Whether the list contains a registrar's data. Such lists have no download and no time filter. */
   isPrivate?: boolean;
   children?: ComponentChildren;
 }): JSX.Element {
@@ -95,7 +95,7 @@ interface TypedProps {
   readonly value: string;
   readonly onValue: (value: string) => void;
   readonly onText?: (text: string) => void;
-  /** Other texts are marked as invalid, and not applied. */
+  /** The pattern of valid input. Other input is marked as invalid and not applied. */
   readonly accepts?: RegExp;
   readonly type?: "search" | "text";
   readonly size?: number;
@@ -134,7 +134,7 @@ function Typed({ label, hint, value, onValue, onText, accepts, type = "text", si
 }
 
 /** A validator or tenant, by its address; the beginning of the address or an endpoint gives suggestions. */
-function Account({ place }: { place: ListPlace }): JSX.Element {
+function Account({ place }: { place: ListParameters }): JSX.Element {
   const [found, setFound] = useState<readonly Found[]>([]);
   const id = useId();
   const suggest = (text: string): void => {
@@ -173,7 +173,7 @@ function dayOf(seconds: number, chosen: Zone): string {
   return local.toISOString().slice(0, 10);
 }
 
-/** The first second of a day, for the address: "2026-12-21T23:00Z". */
+/** Returns the start of a day in the chosen zone, as UTC for the URL: "2026-12-21T23:00Z". */
 function startOf(day: string, chosen: Zone): string {
   const date = new Date(chosen === "utc" ? `${day}T00:00Z` : `${day}T00:00`);
   return Number.isNaN(date.getTime()) ? "" : `${date.toISOString().slice(0, 16)}Z`;
@@ -183,7 +183,7 @@ function dayAfter(day: string): string {
   return new Date(Date.parse(`${day}T00:00Z`) + 1000 * DAY_SECONDS).toISOString().slice(0, 10);
 }
 
-function Days({ place, from: name }: { place: ListPlace; from: string }): JSX.Element {
+function Days({ place, from: name }: { place: ListParameters; from: string }): JSX.Element {
   const chosen = zone.value;
   const [from, to] = [Date.parse(place.get("from")) / 1000, Date.parse(place.get("to")) / 1000];
   const today = dayOf(Date.now() / 1000, chosen);

@@ -1,4 +1,4 @@
-/** Runs the checks of an object in order, and derives the verdict. */
+/** Runs the checks on a certificate or other signed object that the browser verifies, and derives the verdict. */
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { Check, Verdict } from "./verdict.js";
 
@@ -9,12 +9,18 @@ const TIMES = ["Valid from", "Expires", "Head issued", "Head expires", "Issued",
 
 type Wording = Pick<Refusal, "message" | "advice">;
 
-/** Runs checks in order; after the first failure the others are not run. */
+/**
+ * Collects the results of the checks on one object. After the first failure, later checks are listed as "not checked"
+ * instead of being run.
+ */
 export class Trial {
   readonly checks: Check[] = [];
   #failure: (Wording & Pick<Refusal, "code">) | undefined;
 
-  /** @param wordings for refusals whose own texts do not apply to a file, by their codes */
+  /**
+   * Runs one check, and records its result under `title`. `passed` is the text for a success.
+   * @param wordings replacement messages by error code, where the usual text would not suit a pasted file
+   */
   try(title: string, passed: string, work: () => void, wordings: Partial<Record<Refusal["code"], Wording>> = {}): void {
     if (this.#failure !== undefined) {
       this.checks.push({ title, state: "open", words: "not checked" });

@@ -2,7 +2,7 @@
 import type { Trust } from "../views/certificates/view.js";
 
 export interface Case {
-  /** Hexadecimal. */
+  /** The object to verify, in hex. */
   readonly bytes: string;
   readonly trust: Trust;
   /** Seconds since 1970. */

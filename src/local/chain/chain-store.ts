@@ -1,20 +1,22 @@
 /**
- * The database of a kept chain: recent blocks, older ones that have a lasting effect, the headers of all, and one saved state
- * from which the later blocks are executed again. A block is readable only after it is on disk.
+ * The database of the persistent local chain. It stores all headers, recent blocks, older blocks with a lasting effect
+ * (a successful transaction other than posting a revocation head or checkpoint that is now superseded), and one state
+ * snapshot from which later blocks are replayed. A block is readable only after it is on disk.
  */
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
+import * as v from "../../base/encoding/schema.js";
 import { SqliteStore } from "../../base/runtime/sqlite-store.js";
-import type { KeptBlock, RpcBlock, SavedState } from "./blocks.js";
+import { type KeptBlock, type RpcBlock, type SavedState, KEPT_BLOCK } from "./blocks.js";
 import { packHeaders, unpackHeaders } from "./packed-headers.js";
 
-/** Headers that are packed together: reading one of them hashes all. */
+/** Number of headers compressed together. Reading one header recomputes the hashes of its whole segment. */
 export const SEGMENT = 128;
-/** A packed segment is stored in parts, since rows of some kilobytes leave up to half of each page empty. */
+/** A packed segment is stored in parts, since rows of some kilobytes leave up to half of each SQLite page empty. */
 const PART_BYTES = 384;
-/** The id of a part is its segment times this, plus its position. */
+/** The multiplier in a part's id, which is `segment * PARTS + position`. */
 export const PARTS = 1_024;
 const CACHED = { blocks: 64, segments: 64 } as const;
 
@@ -46,7 +48,10 @@ export class ChainStore {
     this.#newest = this.#number("SELECT max(number) AS number FROM blocks") ?? -1;
   }
 
-  /** @throws the errors of `SqliteStore.open` */
+  /**
+   * Opens the SQLite database, and creates it if necessary.
+   * @throws the errors of `SqliteStore.open`
+   */
   static async open(path: string): Promise<ChainStore> {
     return new ChainStore(await SqliteStore.open(path, SCHEMA));
   }
@@ -56,7 +61,7 @@ export class ChainStore {
     return this.#newest;
   }
 
-  /** Number of the block of the saved state; undefined until the chain is complete. */
+  /** The block number of the saved state; undefined until the store is fully initialised. */
   get savedAt(): number | undefined {
     return this.#number("SELECT number FROM state");
   }
@@ -70,7 +75,7 @@ export class ChainStore {
     return block && { block, receipts: [], signed: [] };
   }
 
-  /** Finds only blocks that are kept whole. */
+  /** Finds a block by hash, unless the block has been pruned to its header. */
   blockWithHash(hash: string): KeptBlock | undefined {
     return this.block(this.#number("SELECT number FROM blocks WHERE hash = ?", fromHex0x(hash)) ?? Infinity);
   }
@@ -106,14 +111,14 @@ export class ChainStore {
   state(): SavedState {
     const row = this.#store.statement("SELECT number, accounts FROM state").get();
     const { number, accounts } = row as { number: number; accounts: Uint8Array };
-    return { number, accounts: unpacked(accounts) };
+    return { number, accounts: unpacked(v.anyObject, accounts) };
   }
 
   save(state: SavedState): Promise<void> {
     return this.append([], state);
   }
 
-  /** Removes the blocks of a chain that was never completed by a saved state. */
+  /** Removes the blocks left by an initialisation that was interrupted before it saved the first state. */
   async clear(): Promise<void> {
     const tables = ["blocks", "transactions", "events", "headers"];
     await this.#store.write(() => tables.forEach((table) => this.#run(`DELETE FROM ${table}`)));
@@ -172,7 +177,7 @@ export class ChainStore {
 
   #whole(number: number): KeptBlock | undefined {
     const [content] = this.#contents("blocks WHERE number = ?", number);
-    return content && unpacked<KeptBlock>(content);
+    return content && unpacked(KEPT_BLOCK, content);
   }
 
   #segment(segment: number): readonly RpcBlock[] | undefined {
@@ -207,6 +212,6 @@ function packed(value: unknown): Uint8Array {
   return deflateRawSync(JSON.stringify(value));
 }
 
-function unpacked<T>(content: Uint8Array): T {
-  return JSON.parse(inflateRawSync(content).toString()) as T;
+function unpacked<T>(schema: v.Schema<T>, content: Uint8Array): T {
+  return v.readJson(schema, inflateRawSync(content), v.damagedFile("chain.sqlite"));
 }

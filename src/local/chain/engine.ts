@@ -1,18 +1,28 @@
-/** anvil as the execution engine of a kept chain: it has the state in memory, mines only on request, and writes no file. */
+/** Runs anvil as the persistent chain's execution engine: state in memory, mining on request, and no files. */
 import { gunzipSync, gzipSync } from "node:zlib";
 
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
+import * as v from "../../base/encoding/schema.js";
+import { readAnswer } from "../../base/ledger/answers.js";
 import { LedgerError } from "../../base/ledger/errors.js";
 import { type LocalNode, type LocalNodeOptions, startLocalNode } from "../../base/ledger/local-node.js";
 import { JsonRpcSocket } from "../../base/ledger/socket.js";
-import { type KeptBlock, type RpcBlock, type RpcReceipt, type SavedState, quantity } from "./blocks.js";
+import {
+  type KeptBlock,
+  type RpcBlock,
+  type SavedState,
+  quantity,
+  HEADER_FIELDS,
+  RPC_BLOCK,
+  RPC_RECEIPT,
+} from "./blocks.js";
 
 /** A JSON-RPC response without its envelope. */
 export type Outcome =
   | { readonly result: unknown }
   | { readonly error: { readonly code: number; readonly message: string; readonly data?: unknown } };
 
-/** Generous, since the machine may be suspended during a request. */
+/** Timeout of a request to anvil. It is long, since the machine may be suspended during a request. */
 const REQUEST_MILLISECONDS = 600_000;
 /**
  * The contract of EIP-2935 is removed: no contract of a mesh reads it, and its 8,191 slots would be hashed for each block,
@@ -21,6 +31,14 @@ const REQUEST_MILLISECONDS = 600_000;
 const WITHOUT_BLOCK_HASHES = {
   "0x0000f90827f1c53a10cb7a02335b175320002935": { nonce: 1, balance: "0x0", code: "0x", storage: {} },
 } as const;
+
+const OUTCOME = v.object({
+  result: v.optional(v.unknown()),
+  error: v.optional(v.looseObject({ code: v.number(), message: v.string() })),
+});
+
+/** Transactions by status, sender and nonce. */
+const POOL = v.record(v.record(v.record(v.object({ hash: v.string() }))));
 
 export class Engine {
   readonly node: LocalNode;
@@ -32,7 +50,10 @@ export class Engine {
     this.#socket = socket;
   }
 
-  /** @throws LedgerError `node-ended` */
+  /**
+   * Starts an anvil process and connects to it.
+   * @throws LedgerError `node-ended`
+   */
   static async start(options: Pick<LocalNodeOptions, "loadFile" | "genesisTime" | "accounts">): Promise<Engine> {
     const node = await startLocalNode({ kind: "anvil", driven: true, ...options });
     try {
@@ -60,46 +81,50 @@ export class Engine {
     const request = this.#socket.request(method, params, REQUEST_MILLISECONDS);
     this.#requests.add(request);
     try {
-      const { result, error } = (await request) as { result?: unknown; error?: { code: number; message: string } };
+      const { result, error } = readAnswer(OUTCOME, await request, "anvil");
       return error === undefined ? { result } : { error };
     } finally {
       this.#requests.delete(request);
     }
   }
 
-  /** @throws LedgerError `rpc` */
-  async call<T>(method: string, ...params: unknown[]): Promise<T> {
+  /** Sends a JSON-RPC request to anvil and returns the result. @throws LedgerError `rpc` */
+  async call(method: string, ...params: unknown[]): Promise<unknown> {
     const outcome = await this.ask(method, params);
-    if ("result" in outcome) return outcome.result as T;
+    if ("result" in outcome) return outcome.result;
     throw new LedgerError("rpc", `anvil refused ${method}: ${outcome.error.message}`, { method });
+  }
+
+  async #read<T>(schema: v.Schema<T>, method: string, ...params: unknown[]): Promise<T> {
+    return readAnswer(schema, await this.call(method, ...params), "anvil");
   }
 
   /** Mines block `number` with the pending transactions. */
   async mine(number: number, timestamp: number): Promise<KeptBlock> {
     await this.call("evm_mine", { timestamp });
     const { block, receipts } = await this.block(number);
-    const signed = block.transactions.map(({ hash }) => this.call<string>("eth_getRawTransactionByHash", hash));
+    const signed = block.transactions.map(({ hash }) => this.#read(v.string(), "eth_getRawTransactionByHash", hash));
     return { block, receipts, signed: await Promise.all(signed) };
   }
 
   /** Returns a block without its encoded transactions. */
   async block(number: number): Promise<KeptBlock> {
-    const block = await this.call<RpcBlock | null>("eth_getBlockByNumber", quantity(number), true);
+    const block = await this.#read(v.nullable(RPC_BLOCK), "eth_getBlockByNumber", quantity(number), true);
     if (block === null) throw new LedgerError("node-ended", `the local chain lacks block ${number}`, { number });
-    const receipts = block.transactions.map(({ hash }) => this.call<RpcReceipt>("eth_getTransactionReceipt", hash));
+    const receipts = block.transactions.map(({ hash }) => this.#read(RPC_RECEIPT, "eth_getTransactionReceipt", hash));
     return { block, receipts: await Promise.all(receipts), signed: [] };
   }
 
   /**
-   * Executes a stored block again. With the same receipts but another state root, as another version of anvil may compute,
-   * the chain continues from the stored header.
+   * Executes a stored block again. Another version of anvil may compute the same receipts but a different state root.
+   * In that case the stored header is loaded, and the chain continues from it.
    * @returns whether the header is the same, so that proofs for this block are valid
    * @throws LedgerError `node-ended` if the receipts differ
    */
   async repeat({ block, signed }: KeptBlock): Promise<boolean> {
     for (const transaction of signed) await this.call("eth_sendRawTransaction", transaction);
     await this.call("evm_mine", { timestamp: Number(block.timestamp) });
-    const again = await this.call<RpcBlock>("eth_getBlockByNumber", block.number, false);
+    const again = await this.#read(v.looseObject(HEADER_FIELDS), "eth_getBlockByNumber", block.number, false);
     if (again.hash === block.hash) return true;
     if (["transactionsRoot", "receiptsRoot"].some((root) => again[root] !== block[root])) {
       const number = Number(block.number);
@@ -113,16 +138,15 @@ export class Engine {
   }
 
   async accounts(): Promise<SavedState["accounts"]> {
-    const dump = gunzipSync(fromHex0x(await this.call<string>("anvil_dumpState")));
+    const dump = gunzipSync(fromHex0x(await this.#read(v.string(), "anvil_dumpState")));
     return accountsOfDump(dump) as SavedState["accounts"];
   }
 
   /** Returns the encoded transactions that wait, such as for an earlier nonce. */
   async waiting(): Promise<string[]> {
-    type Pool = Record<string, Record<string, Record<string, { hash: string }>>>;
-    const senders = Object.values(await this.call<Pool>("txpool_content")).flatMap((part) => Object.values(part));
+    const senders = Object.values(await this.#read(POOL, "txpool_content")).flatMap((part) => Object.values(part));
     const all = senders.flatMap((byNonce) => Object.values(byNonce));
-    return Promise.all(all.map(({ hash }) => this.call<string>("eth_getRawTransactionByHash", hash)));
+    return Promise.all(all.map(({ hash }) => this.#read(v.string(), "eth_getRawTransactionByHash", hash)));
   }
 
   /** Stops after the requests that have begun. */
@@ -151,8 +175,13 @@ export class Engine {
   }
 }
 
-/** Reads the accounts from the start of anvil's JSON, without parsing the blocks after them. Undefined if they do not end. */
+/**
+ * Reads the accounts from the start of anvil's JSON, without parsing the blocks after them. Returns undefined if the
+ * accounts do not end within `start`.
+ */
 export function accountsOfDump(start: Buffer): SavedState["accounts"] | undefined {
   const end = start.indexOf(',"best_block_number"');
-  return end < 0 ? undefined : (JSON.parse(`${start.toString("utf8", 0, end)}}`) as SavedState).accounts;
+  if (end < 0) return undefined;
+  const text = `${start.toString("utf8", 0, end)}}`;
+  return v.readJson(v.object({ accounts: v.anyObject }), text, v.unexpected("the state of anvil")).accounts;
 }

@@ -8,15 +8,15 @@ import type { SavedState } from "./blocks.js";
 import type { ChainStore } from "./chain-store.js";
 import { Engine, accountsOfDump } from "./engine.js";
 
-/** Replaces anvil's file. An earlier version cannot parse it and stops; without a file it would begin an empty chain. */
+/** This note overwrites anvil's state file, so that older versions fail to start instead of creating an empty chain. */
 const NOTE = "The chain is in the folder chain, which earlier versions of Swarmkeep cannot read.\n";
 const BLOCKS_AT_ONCE = 256;
 /** Limit for the accounts at the start of anvil's file. */
 const MAXIMUM_ACCOUNTS_BYTES = 256 << 20;
 
 /**
- * The saved state is written after all blocks, and anvil's file is replaced after that, so a crash at any point leaves one
- * complete chain.
+ * Initialises the store, unless it already has a saved state. The saved state is written after all blocks, and anvil's
+ * file is replaced after that, so a crash at any point leaves one complete chain.
  * @throws LedgerError `node-ended` if anvil's file is damaged, or the store is missing although it replaced that file
  */
 export async function provideFirstState(store: ChainStore, formerFile: string, genesisTime: number): Promise<void> {
@@ -53,7 +53,7 @@ async function copy(engine: Engine, store: ChainStore, accounts: SavedState["acc
   await store.save({ number: newest, accounts });
 }
 
-/** Returns undefined if there is no such file. */
+/** Reads the beginning of anvil's state file. Returns undefined if there is no such file. */
 async function startOf(path: string): Promise<Buffer | undefined> {
   try {
     const file = await open(path);

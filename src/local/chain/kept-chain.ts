@@ -12,14 +12,14 @@ import { answer } from "./methods.js";
 import { Producer, type Retention } from "./producer.js";
 import { type RpcServer, startRpcServer } from "./rpc-server.js";
 
-/** As many states as geth keeps, and an hour of whole blocks. */
+/** Retains 128 states, as geth does, and an hour of complete blocks. */
 export const RETENTION: Retention = { saveEvery: 512, states: 128, whole: 3_600 };
 const BLOCK_MILLISECONDS = 1_000;
 
 export interface KeptChainOptions {
   /** The mesh's folder, whose lock the caller holds. The chain is in its subfolder `chain`. */
   readonly folder: string;
-  /** 0 for any free one. */
+  /** The JSON-RPC port; 0 selects a free port. */
   readonly port: number;
   readonly retention?: Retention;
   /** Number of funded accounts for which anvil signs, default 20. */
@@ -82,10 +82,13 @@ export async function startKeptChain(options: KeptChainOptions): Promise<LocalNo
   }
 }
 
-/** Mines just after the start of each second, so that members see a tick as early as possible. */
+/**
+ * Mines just after the start of each second, so that a block with the timestamp of a scheduled tick reaches the members
+ * as early as possible.
+ */
 async function produce(producer: Producer, clock: Clock, signal: AbortSignal): Promise<void> {
   for (;;) {
-    // A timer can fire a millisecond early.
+    // Add 2 ms, because a timer can fire a millisecond early, which would still be in the previous second.
     await pause(BLOCK_MILLISECONDS - (clock.now() % BLOCK_MILLISECONDS) + 2, signal, clock);
     if (signal.aborted) return;
     // A failure is reported by `onFailure`, which aborts the signal.

@@ -1,4 +1,5 @@
-/** JSON-RPC of a kept chain: history comes from the store, state from the engine. */
+/** JSON-RPC methods of the persistent chain: history comes from the store, state from the engine. */
+import * as v from "../../base/encoding/schema.js";
 import { isJsonObject } from "../../base/statements/json.js";
 import { type KeptBlock, type RpcLog, quantity } from "./blocks.js";
 import type { ChainStore } from "./chain-store.js";
@@ -14,15 +15,18 @@ export const RPC_ERROR = {
   internal: -32_603,
   limit: -32_005,
 } as const;
-/** Blocks with matching logs in one answer. */
+/** Maximum number of blocks with matching logs in one response to `eth_getLogs`. */
 const MAXIMUM_LOG_BLOCKS = 10_000;
 
-/** Wei for a unit of gas. At anvil's 1 gwei, heads would use up the validators' funds within months. */
+/**
+ * The suggested priority fee, in wei per gas. At anvil's 1 gwei, posting revocation heads would use up the validators'
+ * funds within months.
+ */
 const TIP = 1_000;
 
 const SUBMITS = /^eth_send(Raw)?Transaction$/;
 const ALTERS = /^(anvil|hardhat)_set(Balance|Code|Nonce|StorageAt)$/;
-/** Others, such as those that rewind the chain or send without a signature, would leave blocks that cannot be repeated. */
+/** Allowed read methods. Methods that rewind the chain or send unsigned transactions would make replay impossible. */
 const READS = /^(eth_(?!send|subscribe|unsubscribe)|net_|web3_|ots_|debug_|trace_|txpool_|anvil_(dumpState|nodeInfo)$)/;
 
 export class RpcError extends Error {
@@ -35,12 +39,12 @@ export class RpcError extends Error {
 }
 
 export interface LogFilter {
-  /** Empty lists match all. */
+  /** The contract addresses to match. An empty list matches all, here and at each position of `topics`. */
   readonly addresses: readonly string[];
   readonly topics: readonly (readonly string[])[];
 }
 
-/** @throws RpcError */
+/** Answers a JSON-RPC request, from the stored history if possible. @throws RpcError */
 export async function answer(
   store: ChainStore,
   producer: Producer,
@@ -57,7 +61,10 @@ export async function answer(
   throw new RpcError(RPC_ERROR.method, `a chain that is kept does not offer ${method.slice(0, 64)}`);
 }
 
-/** Returns undefined for other methods. */
+/**
+ * Answers the methods that read blocks, transactions, receipts or logs from the store. Returns undefined for other
+ * methods.
+ */
 function fromHistory(store: ChainStore, method: string, [first, second]: readonly unknown[]): unknown {
   const named = (): KeptBlock | undefined =>
     isHash(first) ? store.blockWithHash(first.toLowerCase()) : store.block(numberOf(store, first));
@@ -82,7 +89,7 @@ function fromHistory(store: ChainStore, method: string, [first, second]: readonl
       if (!isHash(first)) throw invalid("a hash", first);
       const kept = store.blockWithTransaction(first.toLowerCase());
       const index = kept?.block.transactions.findIndex(({ hash }) => hash === first.toLowerCase()) ?? -1;
-      // The engine has the transactions that wait.
+      // Returning undefined forwards the request to the engine, which knows pending transactions.
       return method === "eth_getTransactionByHash" ? kept?.block.transactions[index] : (kept?.receipts[index] ?? null);
     }
     case "eth_getLogs":
@@ -94,7 +101,7 @@ function fromHistory(store: ChainStore, method: string, [first, second]: readonl
 
 function logsOf(store: ChainStore, given: unknown): readonly RpcLog[] {
   const filter = logFilter(given);
-  const { fromBlock, toBlock, blockHash } = given as Record<string, unknown>;
+  const { fromBlock, toBlock, blockHash } = v.fieldsOf(given);
   if (blockHash !== undefined && blockHash !== null) {
     const kept = isHash(blockHash) ? store.blockWithHash(blockHash.toLowerCase()) : undefined;
     if (kept === undefined) throw invalid("the hash of a kept block", blockHash);
@@ -111,7 +118,7 @@ function logsOf(store: ChainStore, given: unknown): readonly RpcLog[] {
   return numbers.flatMap((number) => matchingLogs(store.block(number) as KeptBlock, filter));
 }
 
-/** @throws RpcError */
+/** Parses a JSON-RPC log filter. @throws RpcError */
 export function logFilter(given: unknown): LogFilter {
   if (!isJsonObject(given)) throw invalid("a filter", given);
   const topics = given["topics"] ?? [];

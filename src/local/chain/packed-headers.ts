@@ -7,16 +7,23 @@ import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 import { concat, keccak256, toBeHex } from "ethers";
 
 import { fromHex0x } from "../../base/encoding/hex.js";
+import * as v from "../../base/encoding/schema.js";
 import { hashHeader } from "../../base/ledger/block-header.js";
-import { type RpcBlock, type RpcHeader, quantity } from "./blocks.js";
+import { type RpcBlock, type RpcHeader, quantity, RPC_BLOCK } from "./blocks.js";
 
-/** Higher qualities take ten times as long. */
+/** Brotli settings. Qualities above 9 take ten times as long. */
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 9, [constants.BROTLI_PARAM_LGWIN]: 18 } } as const;
 
-/** `timestamp` is the number of seconds since the parent, unless that is one. */
+/**
+ * The fields of a header that differ from what its parent predicts. `timestamp` is stored as the seconds since the
+ * parent, and omitted if that is 1.
+ */
 type Difference = Readonly<Record<string, unknown>>;
 
-/** Any headers are restored exactly: a field that differs from its prediction is stored. */
+/**
+ * Compresses consecutive headers without loss: any field that differs from the value predicted from the parent is
+ * stored.
+ */
 export function packHeaders(blocks: readonly RpcBlock[]): Uint8Array {
   const headers = blocks.map((block) => ({ ...block, transactions: [] }));
   const differences = headers.map((header, i) => {
@@ -28,7 +35,11 @@ export function packHeaders(blocks: readonly RpcBlock[]): Uint8Array {
 
 /** Returns the blocks without their transactions. */
 export function unpackHeaders(packed: Uint8Array): readonly RpcBlock[] {
-  const [first, ...differences] = JSON.parse(brotliDecompressSync(packed).toString()) as [RpcBlock, ...Difference[]];
+  const [first, ...differences] = v.readJson(
+    v.tupleWithRest([RPC_BLOCK], v.anyObject),
+    brotliDecompressSync(packed),
+    v.damagedFile("chain.sqlite"),
+  );
   const blocks = [first];
   for (const difference of differences) blocks.push(childOf(blocks.at(-1) as RpcBlock, difference));
   return blocks;

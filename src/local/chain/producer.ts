@@ -1,7 +1,7 @@
 /**
- * Produces the blocks of a kept chain, one at a time, each on disk before it is announced. anvil never forgets a block, so it is
- * replaced regularly by a process that starts from a saved state. That one executes the blocks since then before it takes over,
- * as a start after a crash does, and so has the recent states for proofs.
+ * Produces the persistent chain's blocks, and writes each to disk before announcing it. anvil keeps all blocks in
+ * memory, so it is regularly replaced by a new process that starts from a saved state. The new process replays the
+ * later blocks before taking over, as after a crash, and so can serve proofs for recent states.
  */
 import { LedgerError } from "../../base/ledger/errors.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
@@ -9,13 +9,13 @@ import type { KeptBlock, SavedState } from "./blocks.js";
 import type { ChainStore } from "./chain-store.js";
 import { Engine, type Outcome } from "./engine.js";
 
-/** In blocks. */
+/** Retention limits, all measured in blocks. */
 export interface Retention {
-  /** Between two saved states. A start after a crash executes at most these and `states`. */
+  /** The interval between saved states. Crash recovery replays at most `saveEvery + states` blocks. */
   readonly saveEvery: number;
   /** Past states that can always be read while the chain runs. */
   readonly states: number;
-  /** Blocks that are kept whole, whatever they contain. */
+  /** Number of newest blocks that are stored with all transactions. Older ones may be reduced to their headers. */
   readonly whole: number;
 }
 
@@ -37,14 +37,14 @@ export class Producer {
   readonly #options: ProducerOptions;
   readonly #queue = new WorkQueue();
   #engine: Engine;
-  /** A block that has not begun yet, which further requests share. */
+  /** The queued mining job, which all callers share until it starts. */
   #next: Promise<void> | undefined;
-  /** Settles when the engine has no block that is not on disk. */
+  /** Resolves when every mined block is on disk. */
   #stored: Promise<unknown> = Promise.resolve();
   #savedAt: number;
-  /** A state for the next engine, until enough blocks follow it. */
+  /** The state from which the next engine will start, once enough blocks follow it. */
   #candidate: SavedState | undefined;
-  /** The replacement of the engine, or the thinning of old blocks. */
+  /** The running background task: replacing the anvil process, or reducing old blocks to their headers. */
   #background: Promise<void> | undefined;
   #failure: unknown;
   #isStopping = false;
@@ -62,7 +62,7 @@ export class Producer {
     const engine = await Engine.startAt((store.block(state.number) as KeptBlock).block, state, options.accounts);
     try {
       const { number } = await catchUp(engine, store, state.number);
-      // Otherwise each of several crashes in a row would make the next start longer.
+      // Save the replayed state; otherwise each consecutive crash would make the next start slower.
       if (number > state.number) await store.save({ number, accounts: await engine.accounts() });
       const producer = new Producer(options, engine, number);
       await producer.#finaliseOwnBlock();
@@ -101,14 +101,18 @@ export class Producer {
     return outcome;
   }
 
-  /** Changes the state without a transaction, such as a balance. No block repeats that, so the state is saved with the next one. */
+  /**
+   * Changes the state without a transaction, such as a balance. Replaying blocks would not reproduce such a change, so
+   * the whole state is saved with the next block.
+   */
   async alter(method: string, params: readonly unknown[]): Promise<Outcome> {
     return this.#inTurn(async () => {
       const outcome = await this.#engine.ask(method, params);
       if ("error" in outcome) return outcome;
       this.#candidate = undefined;
       await this.#mine(true);
-      // The engine has the altered state for the previous block too.
+      // Finalise a new block: the change also altered the engine's state for the previous block, which breaks its
+      // proofs.
       await this.#finaliseOwnBlock();
       return outcome;
     });
@@ -132,7 +136,7 @@ export class Producer {
     }
   }
 
-  /** After a failure the engine may be ahead of the disk, so nothing runs any more. */
+  /** Runs work sequentially. Rejects all work after a failure, since the engine may then be ahead of the disk. */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     return this.#queue.run(async () => {
       if (this.#failure !== undefined) throw this.#failure;
@@ -168,7 +172,10 @@ export class Producer {
     if (savesState) this.#savedAt = number;
   }
 
-  /** Mines until the finalised block is one whose state this engine can prove. */
+  /**
+   * Mines `FINALITY_LAG + 1` blocks, so that the finalised block is newly mined. Validators request state proofs at the
+   * finalised block, and anvil may be unable to produce them for earlier blocks.
+   */
   async #finaliseOwnBlock(): Promise<void> {
     for (let i = 0; i <= FINALITY_LAG; i++) await this.#mine();
   }
@@ -195,7 +202,9 @@ export class Producer {
       isLeft = await store.thin(Math.min(this.#savedAt, store.newest - retention.whole));
   }
 
-  /** If this fails, the present engine continues, and a later state is tried. */
+  /**
+   * Replaces the engine with one started from `state`. On failure the current engine stays, and a later state is tried.
+   */
   async #renew(state: SavedState): Promise<void> {
     const { store, accounts } = this.#options;
     let spare: Engine | undefined;

@@ -1,10 +1,13 @@
-/** The port of a kept chain on loopback: JSON-RPC over HTTP and WebSocket, with subscriptions to heads and logs. */
+/**
+ * The persistent local chain's server on loopback: JSON-RPC over HTTP and WebSocket, with subscriptions to new block
+ * headers and logs.
+ */
 import type { IncomingMessage, ServerResponse } from "node:http";
 
 import { type WebSocket, WebSocketServer } from "ws";
 
+import * as v from "../../base/encoding/schema.js";
 import { type HttpLimits, plainServer } from "../../base/net/http-listener.js";
-import { isJsonObject } from "../../base/statements/json.js";
 import { type KeptBlock, quantity } from "./blocks.js";
 import type { Outcome } from "./engine.js";
 import { type LogFilter, RPC_ERROR, RpcError, logFilter, matchingLogs } from "./methods.js";
@@ -17,11 +20,17 @@ const LIMITS: HttpLimits = {
   requestMilliseconds: 120_000,
 };
 const MAXIMUM = { requestBytes: 4 << 20, batch: 10_000, subscriptions: 256, unsentBytes: 64 << 20 } as const;
-/** Longer than clients keep an idle connection, so that no request meets a closing one. */
+/**
+ * How long an idle connection stays open. It exceeds the clients' own limit, so the server never closes a connection
+ * just as a client reuses it.
+ */
 const KEEP_ALIVE_MILLISECONDS = 600_000;
-/** Pages on loopback, and extensions of a browser. Any other page could rewrite the revocation list by `anvil_setStorageAt`. */
+/**
+ * The allowed web origins: pages on loopback, and browser extensions. Without this limit, any website could rewrite the
+ * revocation list with `anvil_setStorageAt`.
+ */
 const OWN_ORIGIN = /^(https?:\/\/(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d{1,5})?|[a-z-]+-extension:\/\/[\w-]+)$/;
-/** For explorers and wallets in a browser. */
+/** The response headers. CORS is allowed so that explorers and wallets can connect from a browser. */
 const HEADERS = {
   "content-type": "application/json",
   "access-control-allow-origin": "*",
@@ -29,7 +38,7 @@ const HEADERS = {
 } as const;
 
 type Handler = (method: string, params: readonly unknown[]) => Promise<Outcome>;
-/** By id; undefined stands for heads. */
+/** Log filters by subscription id; undefined for a subscription to new block headers. */
 type Subscriptions = Map<string, LogFilter | undefined>;
 
 export interface RpcServer {
@@ -38,7 +47,10 @@ export interface RpcServer {
   close(): Promise<void>;
 }
 
-/** @throws SwarmkeepError `port-in-use` */
+/**
+ * Starts the JSON-RPC server on loopback.
+ * @throws SwarmkeepError `port-in-use`
+ */
 export async function startRpcServer(port: number, handle: Handler): Promise<RpcServer> {
   const http = plainServer(LIMITS, (request, response) => serve(request, response, handle));
   http.server.keepAliveTimeout = KEEP_ALIVE_MILLISECONDS;
@@ -130,10 +142,8 @@ function withSubscriptions(subscriptions: Subscriptions, handle: Handler): Handl
 
 /** Answers a request or a batch; never rejects. */
 async function respond(text: string, handle: Handler): Promise<string> {
-  let message: unknown;
-  try {
-    message = JSON.parse(text);
-  } catch {
+  const message = v.tryJson(v.unknown(), text);
+  if (message === undefined) {
     return JSON.stringify(failure(null, RPC_ERROR.parse, "the request is not JSON"));
   }
   try {
@@ -141,13 +151,13 @@ async function respond(text: string, handle: Handler): Promise<string> {
     if (message.length > MAXIMUM.batch) throw new RangeError(`a batch may have ${MAXIMUM.batch} requests`);
     return JSON.stringify(await Promise.all(message.map((one: unknown) => respondTo(one, handle))));
   } catch (error) {
-    // Also an answer that exceeds the length of a string.
+    // This also catches a response that exceeds the maximum string length.
     return JSON.stringify(failure(null, RPC_ERROR.limit, (error as Error).message));
   }
 }
 
 async function respondTo(request: unknown, handle: Handler): Promise<unknown> {
-  const { id = null, method, params } = isJsonObject(request) ? request : ({} as Record<string, unknown>);
+  const { id = null, method, params } = v.fieldsOf(request);
   const list = params ?? [];
   if (typeof method !== "string" || !Array.isArray(list)) {
     return failure(id, RPC_ERROR.request, "a request needs a method and a list of parameters");

@@ -1,5 +1,5 @@
 /**
- * Takes the place of a consensus client: has geth build blocks, and makes them its head by the Engine API
+ * Takes the place of a consensus client: has geth build blocks, and makes them the tip of its chain by the Engine API
  * (ethereum/execution-apis, `engine` and `testing`). A block is final once the next one exists.
  */
 import { randomBytes } from "node:crypto";
@@ -7,10 +7,11 @@ import { randomBytes } from "node:crypto";
 import { ZeroAddress, ZeroHash, sha256, toQuantity } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
+import * as v from "../../base/encoding/schema.js";
 import { LedgerError } from "../../base/ledger/errors.js";
 import { type Clock, pause, seconds, systemClock } from "../../base/runtime/clock.js";
-import type { GethSocket } from "./geth-socket.js";
-import type { Block, RecentBlocks } from "./recent-blocks.js";
+import { type GethSocket, BLOBS_BUNDLE, FORK_CHOICE, PAYLOAD_STATUS, askGeth } from "../../chain/geth/geth-socket.js";
+import { type Block, type RecentBlocks, PAYLOAD } from "./recent-blocks.js";
 
 /** There is no beacon chain. */
 const BEACON_ROOT = ZeroHash;
@@ -22,12 +23,10 @@ interface Head {
   readonly timestamp: number;
 }
 
-interface Status {
-  readonly status: string;
-  readonly validationError: string | null;
-}
+type Status = v.InferOutput<typeof PAYLOAD_STATUS>;
 
-type Envelope = Omit<Block, "blobHashes"> & { readonly blobsBundle: { readonly commitments: readonly string[] } };
+const ENVELOPE = v.object({ executionPayload: PAYLOAD, executionRequests: v.strings, blobsBundle: BLOBS_BUNDLE });
+const HEADER = v.object(v.each(["number", "hash", "parentHash", "timestamp"], v.string()));
 
 export class BlockProducer {
   readonly #geth: GethSocket;
@@ -44,10 +43,10 @@ export class BlockProducer {
 
   /** Gives geth the blocks that it has lost. @throws LedgerError `node-ended` if it has lost more than are kept */
   static async resume(geth: GethSocket, recent: RecentBlocks, clock = systemClock): Promise<BlockProducer> {
-    const found = await geth.send<Record<keyof Head, string>>("eth_getBlockByNumber", "latest", false);
+    const found = await askGeth(geth, HEADER, "eth_getBlockByNumber", "latest", false);
     const head = { ...found, number: Number(found.number), timestamp: Number(found.timestamp) };
     const producer = new BlockProducer(geth, recent, clock, head);
-    // Until it has been told a head once, geth ignores blocks whose state it has lost.
+    // Send a fork choice update first. Until it has had one, geth ignores blocks whose state it has lost.
     await producer.#choose(head);
     for await (const block of recent.replay()) {
       const next = headOf(block);
@@ -80,12 +79,12 @@ export class BlockProducer {
       parentBeaconBlockRoot: BEACON_ROOT,
     };
     // Unlike `engine_getPayload`, which returns an empty block if geth is not ready, this waits for the full one.
-    const built = await this.#geth.send<Envelope>("testing_buildBlockV1", this.#head.hash, attributes, null, null);
+    const built = await askGeth(this.#geth, ENVELOPE, "testing_buildBlockV1", this.#head.hash, attributes, null, null);
     const { executionPayload, executionRequests, blobsBundle } = built;
     // EIP-4844, `kzg_to_versioned_hash`.
     const blobHashes = blobsBundle.commitments.map((commitment) => `0x01${sha256(commitment).slice(4)}`);
     const block = { executionPayload, blobHashes, executionRequests };
-    // First, so that only valid blocks are kept. Clients do not see the block yet.
+    // Execute before storing, so that only valid blocks are stored. Clients do not see the block yet.
     await this.#execute(block);
     await this.#recent.add(block);
     await this.#choose(headOf(block));
@@ -93,13 +92,16 @@ export class BlockProducer {
 
   async #execute({ executionPayload, blobHashes, executionRequests }: Block): Promise<void> {
     const words = [executionPayload, blobHashes, BEACON_ROOT, executionRequests];
-    expectValid(await this.#geth.send<Status>("engine_newPayloadV4", ...words), Number(executionPayload.blockNumber));
+    expectValid(
+      await askGeth(this.#geth, PAYLOAD_STATUS, "engine_newPayloadV4", ...words),
+      Number(executionPayload.blockNumber),
+    );
   }
 
   async #choose(head: Head): Promise<void> {
     const final = head.number === 0 ? head.hash : head.parentHash;
     const choice = { headBlockHash: head.hash, safeBlockHash: final, finalizedBlockHash: final };
-    const answer = await this.#geth.send<{ payloadStatus: Status }>("engine_forkchoiceUpdatedV3", choice, null);
+    const answer = await askGeth(this.#geth, FORK_CHOICE, "engine_forkchoiceUpdatedV3", choice, null);
     expectValid(answer.payloadStatus, head.number);
     this.#head = head;
   }

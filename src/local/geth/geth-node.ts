@@ -14,37 +14,25 @@ import { type Clock, pause } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";
 import { BlockProducer } from "./block-producer.js";
-import { GETH, expectGeth, gethEnvironment, localGenesis } from "./geth-program.js";
-import { type GethSocket, openGethSocket } from "./geth-socket.js";
+import { GETH, GETH_STORAGE, expectGeth, gethEnvironment, localGenesis } from "../../chain/geth/geth-program.js";
+import { type GethSocket, openGethSocket, serveOnLoopback } from "../../chain/geth/geth-socket.js";
 import { RecentBlocks } from "./recent-blocks.js";
 
 export interface GethOptions {
-  /** Gets genesis and settings, geth's own folder `data`, and the journal `recent`. */
+  /** Folder for the genesis and settings files, geth's own folder `data`, and the journal `recent`. */
   readonly folder: string;
   readonly port: number;
   readonly clock?: Clock;
 }
 
 const LOOPBACK = "127.0.0.1";
-const INTERFACES = "eth,net,web3";
 const ALONE = ["--nodiscover", "--maxpeers=0", "--nat=none"];
-/** No option of the command line closes the port for peers. */
+/** geth's configuration file. It is needed because no command-line option closes the peer-to-peer port. */
 const SETTINGS = '[Node.P2P]\nListenAddr = ""\nNoDial = true\n';
-const STORAGE = [
-  "--syncmode=full",
-  "--cache=128",
-  // Without a write buffer, a crash loses the state of 128 blocks, instead of all since the buffer was last full.
-  "--cache.gc=0",
-  "--datadir.minfreedisk=256",
-  // Dealings and the explorer's pages are found by the hashes of their transactions, which geth forgets after 27 days
-  // of such blocks.
-  "--history.transactions=0",
-  "--history.logs=0",
-];
 const IN_USE = "finds its database in use by another geth";
-/** The geth of a killed `up` writes its state before it exits. */
+/** How long to wait for a geth process left by a killed `swarmkeep up`, which writes its state before exiting. */
 const RELEASE_MILLISECONDS = 30_000;
-/** Time for the reason of geth's exit, which says more than the request that it broke. */
+/** How long to wait for geth's exit reason, which is more informative than the failed request's error. */
 const EXIT_MILLISECONDS = 2_000;
 
 /**
@@ -66,7 +54,8 @@ export async function startGethNode({ folder, port, clock }: GethOptions): Promi
     await recent.close();
   };
   try {
-    // Paths of sockets have at most 107 bytes, which the data folder may exceed. Only its owner can enter this one.
+    // Put the IPC socket into a private temporary folder: socket paths have at most 107 bytes, which the data folder's
+    // path may exceed.
     const meeting = await mkdtemp(join(tmpdir(), "swarmkeep-geth-"));
     try {
       child = await startGeth(folder, genesis, join(meeting, "ipc"));
@@ -77,7 +66,7 @@ export async function startGethNode({ folder, port, clock }: GethOptions): Promi
     const producer = await BlockProducer.resume(socket, recent, clock);
     // geth answers requests for receipts with an error until a first block has started its indexer.
     await producer.produce();
-    await serve(socket, port);
+    await serveOnLoopback(socket, port);
     const stopping = new AbortController();
     const ended = supervise(producer.run(stopping.signal), child).finally(close);
     return {
@@ -104,11 +93,12 @@ function startGeth(folder: string, genesis: string, socket: string): Promise<Nod
     `--override.genesis=${genesis}`,
     `--networkid=${LOCAL_CHAIN_ID}`,
     `--ipcpath=${socket}`,
-    // Not used, but it cannot be switched off, and its usual port may belong to another node.
+    // The authenticated RPC port is unused but cannot be disabled. Pick a free port, since the default may be taken.
     `--authrpc.addr=${LOOPBACK}`,
     "--authrpc.port=0",
     ...ALONE,
-    ...STORAGE,
+    "--datadir.minfreedisk=256",
+    ...GETH_STORAGE,
   ];
   const start = (): Promise<NodeProcess> =>
     startNodeProcess({
@@ -121,12 +111,6 @@ function startGeth(folder: string, genesis: string, socket: string): Promise<Nod
     });
   const delayAfter = (error: unknown) => (error instanceof Error && error.message.endsWith(IN_USE) ? 500 : undefined);
   return retry(start, { milliseconds: RELEASE_MILLISECONDS, delayAfter });
-}
-
-/** Opens the port, which geth does not do by itself, so that no client sees the chain before it is complete. */
-async function serve(geth: GethSocket, port: number): Promise<void> {
-  await geth.send("admin_startHTTP", LOOPBACK, port, null, INTERFACES, "localhost");
-  await geth.send("admin_startWS", LOOPBACK, port, null, INTERFACES);
 }
 
 /** Resolves when no more blocks are produced: with undefined if that was asked for, otherwise with the reason. */

@@ -1,29 +1,31 @@
 /**
- * The newest blocks of a local chain, on disk before geth makes them its head. geth holds the state of 128 blocks in
- * memory and does not synchronise its writes. After a crash it falls back, and expects the lost blocks from its
- * consensus client.
+ * Stores each new block of a local chain on disk before geth appends it. geth holds the state of 128 blocks in memory
+ * and does not synchronise its writes. After a crash it falls back, and expects the lost blocks from its consensus
+ * client.
  */
+import * as v from "../../base/encoding/schema.js";
 import { MAXIMUM_RECORD } from "../../base/runtime/journal-format.js";
 import { type Journal, openJournal } from "../../base/runtime/journal.js";
 
-/** Blocks that geth may lose: those 128, and those of half an hour, within which a system writes its caches. */
+/**
+ * Covers the blocks that geth may lose in a crash: the 128 in memory, plus half an hour's worth that the operating
+ * system may not have flushed to disk.
+ */
 const KEPT_BLOCKS = 2_048;
 const SEGMENT_BYTES = 1 << 20;
-/** A block may exceed a record. The first byte of each record says whether it begins and whether it ends a block. */
+/**
+ * A block may be split over several journal records. These flags, in each record's first byte, mark a block's first and
+ * last record.
+ */
 const [BEGINS, ENDS] = [1, 2];
 const PART_BYTES = MAXIMUM_RECORD - 1;
 
+/** The other fields of a payload are kept, because geth gets them back. */
+export const PAYLOAD = v.looseObject(v.each(["blockNumber", "blockHash", "parentHash", "timestamp"], v.string()));
+const BLOCK = v.object({ executionPayload: PAYLOAD, blobHashes: v.strings, executionRequests: v.strings });
+
 /** Arguments of `engine_newPayloadV4`, of which only the fields that this program reads are named. */
-export interface Block {
-  readonly executionPayload: {
-    readonly blockNumber: string;
-    readonly blockHash: string;
-    readonly parentHash: string;
-    readonly timestamp: string;
-  };
-  readonly blobHashes: readonly string[];
-  readonly executionRequests: readonly string[];
-}
+export type Block = v.InferOutput<typeof BLOCK>;
 
 export class RecentBlocks {
   readonly #journal: Journal;
@@ -36,7 +38,10 @@ export class RecentBlocks {
     this.#kept = kept;
   }
 
-  /** @throws SwarmkeepError `journal-damaged`, and those of files */
+  /**
+   * Opens the journal of recent blocks in `folder`.
+   * @throws SwarmkeepError `journal-damaged`, and those of files
+   */
   static async open(folder: string, kept = KEPT_BLOCKS): Promise<RecentBlocks> {
     return new RecentBlocks(await openJournal(folder, { segmentBytes: SEGMENT_BYTES }), kept);
   }
@@ -50,7 +55,7 @@ export class RecentBlocks {
       block?.parts.push(payload.subarray(1));
       if (block === undefined || !(marks & ENDS)) continue;
       this.#beginnings.push(block.sequence);
-      yield JSON.parse(Buffer.concat(block.parts).toString("utf8")) as Block;
+      yield v.readJson(BLOCK, Buffer.concat(block.parts), v.damagedFile("the journal of geth's recent blocks"));
     }
   }
 

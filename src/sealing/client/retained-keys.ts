@@ -1,6 +1,7 @@
 /**
- * The keys with which a device opens data that it sealed under earlier versions (docs/protocol.md, section 20.10). The
- * file has no seed and no shard, so the one-time keys of those versions cannot be rebuilt from it.
+ * The file with the keys with which a device opens data that it sealed under earlier shard versions
+ * (docs/protocol/shards.md, section 20.10). It contains neither shards nor the secret ("seed") rebuilt from them, so
+ * the one-time signing keys of those versions cannot be derived from it.
  */
 import { readIfPresent, replaceErasing } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

@@ -1,4 +1,6 @@
-/** Seals data on a device, and opens it for as long as its version is retained (docs/sealing.md). */
+/**
+ * Seals data on a device, and opens it for as long as the shard version that sealed it is retained (docs/sealing.md).
+ */
 import type { ShardMapTerms } from "../../shards/core/shard-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { GatherError } from "../../committee/core/gather.js";
@@ -8,7 +10,7 @@ import { wipe } from "../../base/runtime/kdf.js";
 import { type ShardContext, deviceShardKeys, shardId } from "../../shards/keys/derivation.js";
 import { type Source, messageKeys } from "../../shards/keys/deterministic-aead.js";
 import { type VersionKeys, isSameVersion, openDeviceKeys, wipeDeviceKeys, withVersion } from "../keys/device-keys.js";
-import type { InForce, KeyAccess, Retaining, UseOptions } from "../../shards/client/device/key-user.js";
+import type { InForce, KeyAccess, Retaining, UseOptions } from "../../shards/client/key-user.js";
 import { joinKeys, splitKeys, unwrapKeys, wrapKeys } from "../../shards/keys/envelope.js";
 import { ShardError } from "../../shards/core/errors.js";
 import { firstGood } from "../../shards/keys/first-good.js";
@@ -36,9 +38,12 @@ export type SealOptions = UseOptions & DataContext;
 
 export interface SealedVersion {
   readonly version: number;
-  /** Seconds since 1970 until which the data opens. */
+  /** Time until which the data can be decrypted, in seconds since 1970. */
   readonly retainedUntil: number;
-  /** Whether the next version ends that time at once: the registrar has set a retention of zero. */
+  /**
+   * True if the registrar set a retention of zero, so that the data becomes unreadable as soon as the next version
+   * starts.
+   */
   readonly endsWithVersion: boolean;
 }
 
@@ -66,12 +71,14 @@ export interface DeviceSealing {
   restoreKeys(content: Uint8Array, options?: UseOptions): Promise<readonly number[]>;
 }
 
-/** A damaged file of retained keys does not fail the steps of `Retaining`: signing does not depend on it. */
+/**
+ * Creates a device's sealing functions. The `Retaining` hooks ignore a damaged key file, so that signing keeps working.
+ */
 export function createSealing(options: KeyAccess, retained: RetainedKeys): DeviceSealing & Retaining {
   const { own, clock, budget } = options;
   const { meshId, device, fleetId } = own;
 
-  /** Adds the keys of the stored shards, if they are missing. */
+  /** Adds the decryption keys of the version whose shards the device has cached, if `versions` lacks them. */
   const withStored = async (root: Uint8Array, versions: readonly VersionKeys[]): Promise<readonly VersionKeys[]> => {
     const stored = await options.storedShards();
     if (stored === undefined) return versions;
@@ -91,8 +98,9 @@ export function createSealing(options: KeyAccess, retained: RetainedKeys): Devic
         const hasOpening = before.some((one) => isSameVersion(one, current) && one.opening !== null);
         if (!hasOpening) opening = await fetchOpeningKey({ meshId, device, version: terms.version }, inForce);
         const versions = withVersion(before, { ...current, opening });
-        // The swarm has signed this time: a wrong clock erases nothing.
-        const kept = versions.filter((one) => isSameVersion(one, current) || one.until > terms.validFrom);
+        // Erase keys only if they have expired by both the device's clock and the time in the committee-signed map.
+        const time = Math.min(terms.validFrom, seconds(clock));
+        const kept = versions.filter((one) => isSameVersion(one, current) || one.until > time);
         return kept.length === versions.length ? versions : kept;
       });
     } finally {
@@ -124,7 +132,7 @@ export function createSealing(options: KeyAccess, retained: RetainedKeys): Devic
       }
     }, given);
 
-  /** Returns the version in force if it can be rebuilt. The attempt also learns of a revocation. */
+  /** Returns the current version's number if its seed can be rebuilt. The attempt also detects a revocation. */
   const refresh = async (given: UseOptions): Promise<number | undefined> => {
     try {
       return await options.rebuild(({ terms }) => terms.version, given);
@@ -144,7 +152,8 @@ export function createSealing(options: KeyAccess, retained: RetainedKeys): Devic
     let versions: readonly VersionKeys[] = [];
     try {
       versions = await retained.read(root);
-      // Not stored: no map has confirmed the clock, and a date from a wrong one would have the keys erased.
+      // Use the cached shards' keys without storing them. No signed shard map has confirmed the device's clock, and
+      // stored keys with an expiry from a wrong clock could be erased too early.
       if (inForce === undefined) versions = await withStored(root, versions);
       const { label } = data;
       const usable = versions.filter(({ version, until }) => version === inForce || seconds(clock) < until);
@@ -171,7 +180,8 @@ export function createSealing(options: KeyAccess, retained: RetainedKeys): Devic
   function* candidates(versions: readonly VersionKeys[], label: Label | undefined): Generator<Candidate> {
     for (const { version, message, opening } of versions) {
       if (version !== (label?.version ?? version)) continue;
-      // With the opening key a modified envelope is detected here, and not first by the owner.
+      // The data's "envelope" is a copy of its keys, wrapped for the fleet's owner. Prefer that copy to the device's
+      // own, so that the device detects a modified envelope before the owner does.
       const keys = label?.envelope && opening ? unwrapKeys(opening, label.envelope) : message && splitKeys(message);
       if (keys) yield { fleetId, device, version, keys };
     }
@@ -193,7 +203,7 @@ export function createSealing(options: KeyAccess, retained: RetainedKeys): Devic
       return { ...(await seal({ length, chunks }, write, given)), from };
     },
     async restoreKeys(content, given = {}) {
-      // A device without a root from the factory gets it with its shards.
+      // Refresh first, because a device without a factory-installed root secret receives it with its shards.
       await refresh(given);
       const root = await options.root();
       let added: readonly VersionKeys[] = [];
@@ -211,7 +221,9 @@ export function createSealing(options: KeyAccess, retained: RetainedKeys): Devic
   };
 }
 
-/** Refusals by holders, which members of earlier releases do not give. */
+/**
+ * Error codes with which holders refuse an excluded device. Members that run an older version do not report exclusions.
+ */
 const EXCLUDED: ReadonlySet<string> = new Set(["revoked", "map-limited"]);
 
 const endOf = ({ validUntil, graceSeconds }: ShardMapTerms): number => validUntil + graceSeconds;
@@ -230,7 +242,10 @@ function versionKeysOf({ seed, terms, entry }: InForce): VersionKeys {
   return { version: terms.version, until, message: keysOfSeed(seed), opening: null };
 }
 
-/** Returns null if the version has none, or no holder has it now: only sealing needs it, and reports that. */
+/**
+ * Fetches the key that wraps message keys for the fleet's owner. Returns null if the version has none or no holder
+ * supplies it. Only sealing needs the key, and reports its absence.
+ */
 async function fetchOpeningKey(
   context: ShardContext,
   { root, terms, entry, connect, signal }: InForce,

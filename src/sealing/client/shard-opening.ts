@@ -1,4 +1,7 @@
-/** Opens devices' sealed data with a registrar's master, and delegates that (docs/sealing.md). Needs no connection. */
+/**
+ * Decrypts devices' sealed data with a registrar's master secret, and exports keys with which others can do so
+ * (docs/sealing.md). Works offline.
+ */
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { wipe } from "../../base/runtime/kdf.js";
@@ -9,7 +12,7 @@ import { type OpenOptions, listed, openWithKeys } from "../keys/fleet-opening.js
 import { joinKeys } from "../../shards/keys/envelope.js";
 import type { Pieces } from "../../shards/keys/pieces.js";
 import { type OpenedData, type SealedData, openSealed } from "../keys/sealed-data.js";
-import { openSharedRegistrar } from "../../ca/client/registrar/registrar-folder.js";
+import { openSharedRegistrar } from "../../fleet/registrar-folder.js";
 import { withFleetLock } from "../../shards/client/registrar/fleet-lock.js";
 import { openMaster } from "../../shards/client/registrar/shard-master.js";
 import {
@@ -55,7 +58,7 @@ export interface SealingMasterOptions {
 
 /**
  * Opens the master in a registrar's folder, also while `shards run` runs there.
- * @throws SwarmkeepError `no-registrar`, `wrong-passphrase`, `no-shard-master`, and those of the token
+ * @throws SwarmkeepError `no-registrar`, `wrong-passphrase`, `no-shard-master`, and errors from the token
  * @example
  * ```ts
  * const master = await openSealingMaster(registrar, passphrase);
@@ -140,8 +143,9 @@ export async function openSealingMaster(
 }
 
 /**
- * The secret of a version that was begun follows from the chain that is to be replaced. It cannot be drawn again: the
- * version may have reached the ledger.
+ * Refuses to replace the hash chain from which versions get their secrets while a version is only partly generated.
+ * That version's secret comes from the old chain, so earlier delegated keys would open it. It cannot get a new secret,
+ * because it may already be on the ledger.
  */
 function expectFinished({ key: { fleetId, next }, runs }: Retention): void {
   const version = next - 1;

@@ -1,6 +1,6 @@
 /**
- * The keys that a device retains for its sealed data (docs/protocol.md, section 20.10), encrypted under its root. The
- * device stores them in this form, and its registrar writes the same form for a device that lost its folder.
+ * The keys that a device retains for its sealed data (docs/protocol/shards.md, section 20.10), encrypted under its
+ * root. The device stores them in this form, and its registrar writes the same form for a device that lost its folder.
  */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
@@ -13,9 +13,9 @@ import { MAXIMUM_KEY_BYTES, MAXIMUM_RETAINED } from "../../shards/keys/fleet-key
 
 export interface VersionKeys {
   readonly version: number;
-  /** Seconds since 1970, or `WHILE_IN_FORCE`. */
+  /** End of retention in seconds since 1970, or `WHILE_IN_FORCE`. */
   readonly until: number;
-  /** Both message keys (`joinKeys`), for data without an envelope. */
+  /** The version's IV key and encryption key (`joinKeys`). They open data that carries no wrapped copy of them. */
   readonly message: Uint8Array | null;
   readonly opening: Uint8Array | null;
 }
@@ -71,12 +71,18 @@ export function wipeDeviceKeys(versions: readonly VersionKeys[]): void {
   for (const { message, opening } of versions) wipe(message ?? undefined, opening ?? undefined);
 }
 
-/** Returns whether both have the same keys: a device's own map and its fleet's can have equal version numbers. */
+/**
+ * Returns whether two entries are the same shard version. It compares the keys too, because a device's own shard map
+ * and its fleet's can have equal version numbers.
+ */
 export function isSameVersion(a: VersionKeys, b: VersionKeys): boolean {
   return a.version === b.version && (a.message === null || b.message === null || equalBytes(a.message, b.message));
 }
 
-/** Adds keys to a list. An end of retention never moves to an earlier time, since `seal` has printed it. */
+/**
+ * Merges a version's keys into a list. Retention is never shortened, because `seal` has already promised that date to
+ * the user.
+ */
 export function withVersion(versions: readonly VersionKeys[], added: VersionKeys): readonly VersionKeys[] {
   const known = versions.find((one) => isSameVersion(one, added));
   if (known === undefined) return [...versions, added];

@@ -1,4 +1,4 @@
-/** Opens sealed data with the key of its fleet (docs/protocol.md, section 20.10). */
+/** Opens sealed data with the key of its fleet (docs/protocol/shards.md, section 20.10). */
 import { wipe } from "../../base/runtime/kdf.js";
 import { unwrapKeys } from "../../shards/keys/envelope.js";
 import {
@@ -22,7 +22,10 @@ import {
   otherOrigin,
 } from "./sealed-data.js";
 
-/** Steps of the chain for one message, whose label anybody can write: 216 years of rotations every 19 hours. */
+/**
+ * Limit on hash chain steps for one message, whose version number an attacker can choose. Covers 216 years of rotations
+ * every 19 hours.
+ */
 const MAXIMUM_STEPS = 100_000;
 
 export interface OpenOptions extends DataContext {
@@ -44,7 +47,7 @@ export async function openWithFleetKey(key: FleetKey, sealed: Pieces, options: O
   return openSealed(sealed, (data) => openWithKeys([key], data, options));
 }
 
-/** Opens data with the key of its fleet, or with any key if it names none. @throws as `openWithFleetKey` */
+/** Opens data with the key of its fleet, or with any key if it names none. @throws errors from `openWithFleetKey` */
 export function openWithKeys(keys: readonly FleetKey[], data: SealedData, options: OpenOptions): OpenedData {
   const { label } = data;
   if (label === undefined) return openWith(data, options, listed(keys, options.device));
@@ -69,7 +72,7 @@ function ahead({ next, chain: first }: Retained, label: Label): RetainedVersion 
   return { version: label.version, until: 0, secret: step.secret, envelopes: new Uint8Array() };
 }
 
-/** Returns the message keys in the rows of all retained versions, of one device or of all. */
+/** Yields the message keys that the fleet keys store for their retained versions, for one device or for all. */
 export function* listed(keys: readonly FleetKey[], only: number | undefined): Generator<Candidate> {
   for (const key of keys) {
     for (const retained of key.versions) {

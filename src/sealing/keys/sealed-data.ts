@@ -1,5 +1,5 @@
 /**
- * Sealed data that names its fleet, device and version (docs/protocol.md, section 20.10): a message of
+ * Sealed data that names its fleet, device and version (docs/protocol/shards.md, section 20.10): a message of
  * deterministic-aead.ts with a label after its header. The label's envelope has the message keys, wrapped with the
  * device's opening key, so that the fleet's owner opens the data without the seed, from which signing keys follow.
  *
@@ -30,7 +30,7 @@ export interface Origin {
 }
 
 export interface Label extends Origin {
-  /** Missing if the version was generated without opening keys. */
+  /** The message keys, wrapped for the fleet's owner. Undefined if the version was generated without opening keys. */
   readonly envelope: Uint8Array | undefined;
 }
 
@@ -46,7 +46,7 @@ export const DEFAULT_DOMAIN = "file";
 
 /** Sealed data whose header was read. */
 export interface SealedData {
-  /** Missing in the output of `seal` and `sealStream`. */
+  /** Undefined for the unlabelled format that `seal` and `sealStream` produce. */
   readonly label: Label | undefined;
   /** The header of the message without its label. */
   readonly header: Uint8Array;
@@ -67,7 +67,7 @@ export function contextAt(version: number, { domain, associatedData }: DataConte
   return { domain: domain ?? DEFAULT_DOMAIN, epoch: version, associatedData: associatedData ?? new Uint8Array() };
 }
 
-/** Seals data under the version that `label` names. @throws as `sealStream` */
+/** Seals data under the version that `label` names. @throws errors from `sealStream` */
 export async function* sealLabelled(
   keys: MessageKeys,
   label: Label,
@@ -157,7 +157,7 @@ export function otherOrigin({ fleetId, device, version }: Origin, own: string): 
   return new ShardError("other-origin", message, { fleetId, device, version });
 }
 
-/** @param why follows "which" */
+/** @param why completes the message "the data was sealed under version V of fleet F, which ..." */
 export function notRetained({ fleetId, device, version }: Origin, why: string): ShardError {
   const message = `the data was sealed under version ${version} of fleet ${fleetId}, which ${why}`;
   return new ShardError("not-retained", message, { fleetId, device, version });

@@ -1,4 +1,4 @@
-/** Verifies a device's one-time signature against the ledger of its mesh (docs/protocol.md, section 20.6). */
+/** Verifies a device's one-time signature against the ledger of its mesh (docs/protocol/shards.md, section 20.6). */
 import type { ContractRunner } from "ethers";
 
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
@@ -10,25 +10,25 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { scopeContains, scopesOverlap } from "../../base/statements/scope.js";
 import { type MeshContracts, contractsAt } from "../../base/ledger/contracts.js";
 import { placesOf, type Places } from "../../base/ledger/places.js";
-import { ShardBook, type MapVersion } from "../ledger/shard-book.js";
+import { ShardMapState, type MapVersion } from "../ledger/shard-map-state.js";
 import type { Projection } from "../../base/ledger/projection.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { withLedger } from "../../committee/client/ledger.js";
-import { type StateOptions, readMeshState, readThroughProvider } from "../../committee/client/mesh/mesh-state.js";
+import { type StateOptions, readMeshState, readThroughProvider } from "../../committee/client/mesh-state.js";
 
 /** A mesh, with the values of its mesh file. */
 export interface VerifierMesh {
-  /** Address of the first trust anchor. */
+  /** Address of the mesh's original TrustAnchor contract, even if the mesh has moved to new contracts. */
   readonly anchor: string;
-  /** Trusted for the state of the ledger. */
+  /** Connection to a node, which is trusted to report the ledger's state correctly. */
   readonly provider: ContractRunner;
   /** First block to search for events; 0 by default. */
   readonly deployedBlock?: number | undefined;
-  /** Without it, holds because of an attestation are not checked. */
+  /** Address of the attestation log. If omitted, holds that result from attestation are not checked. */
   readonly attestationLog?: string | undefined;
   /**
-   * With the mesh file, the committee's snapshot replaces old events, which are then read at the file's endpoints. Without it,
-   * the provider has to have all events since `deployedBlock`.
+   * The mesh file. If given, old events are replaced by the committee's snapshot, and the file's endpoints are used.
+   * Otherwise the provider must serve all events since `deployedBlock`.
    */
   readonly file?: MeshFile | undefined;
 }
@@ -37,9 +37,9 @@ export interface SignerOptions {
   /** The device that has to be the signer. Without it and `fleetId`, any device of any registrar is accepted. */
   readonly device?: number | undefined;
   readonly fleetId?: number | undefined;
-  /** Scope in the device's certificate; needed only while a part of its fleet's scopes is limited. */
+  /** The scope in the device's certificate. Needed only while the registrar excludes some of the fleet's scopes. */
   readonly scope?: string | undefined;
-  /** Indexes of this device and version that the verifier has accepted; the index is added. */
+  /** One-time key indexes already accepted for this device and version. The signature's index is added on success. */
   readonly used?: Set<number> | undefined;
   /** Seconds since 1970; by default this machine's time, or that of the newest block if it is later. */
   readonly now?: number | undefined;
@@ -49,32 +49,37 @@ export interface OneTimeSigner {
   readonly device: number;
   readonly fleetId: number;
   readonly version: number;
-  /** State of the version now. A signature has no time: under an ended version, it may be made after the end. */
+  /**
+   * The version's current status. Signatures carry no timestamp, so one under an ended version may have been made after
+   * the end.
+   */
   readonly status: "active" | "grace" | "ended";
   /** Root of the device's one-time keys. */
   readonly root: Uint8Array;
 }
 
-/** A fleet, and the contracts that it has had, the current ones first. */
+/** A fleet, with every contract deployment on which it has existed, newest first. */
 interface Fleet {
   readonly fleetId: number;
   readonly places: readonly [MeshContracts, ...MeshContracts[]];
-  /** Those that its policy allows. */
+  /** The scopes that the fleet's policy allows. */
   readonly scopes: readonly string[];
-  readonly book: ShardBook;
+  readonly book: ShardMapState;
 }
 
 type Signer = Pick<OneTimeSigner, "device" | "fleetId" | "version">;
 
-/** Served states by their number in `IShardMap.Status`. */
+/** Maps the `IShardMap.Status` values in which holders serve shards to their names. */
 const STATUS: Readonly<Record<number, OneTimeSigner["status"]>> = { 2: "active", 3: "grace" };
 
 /**
- * Returns the device and version that made a signature, unless the device is revoked, held or limited, or the version
- * invalidated. That refuses earlier signatures too, since a signature has no time.
+ * Verifies a one-time signature, and returns the device and shard version that made it. Fails if the device is now
+ * revoked, held or excluded from that version, or if the version is invalidated. This also applies to signatures made
+ * earlier, since a signature carries no time.
  * @param digest result of `messageDigest` in `swarmkeep/shards`
- * @throws SwarmkeepError `no-entry`, `bad-signature`, `wrong-signer`, `revoked`, `on-hold`, `map-limited`, `scope-needed`;
- * ShardError `map-mismatch`, `map-invalid`, `map-pending`, `key-used`; Refusal `malformed`; errors of the provider
+ * @throws SwarmkeepError `no-entry`, `bad-signature`, `wrong-signer`, `revoked`, `on-hold`, `map-limited`,
+ *   `scope-needed`; ShardError `map-mismatch`, `map-invalid`, `map-pending`, `key-used`; Refusal `malformed`; errors of
+ * the provider
  * @example
  * ```ts
  * const signer = await verifyDeviceSignature(signature, digest, { anchor: address, provider }, { fleetId: 1 });
@@ -110,15 +115,18 @@ export async function verifyDeviceSignature(
   if (now < map.map.validFrom) throw new ShardError("map-pending", `${signedBy(signer)}, which has not begun`, signer);
   await expectNotBarred(fleet, mesh, signer);
   expectNotLimited(fleet, map, signer, options.scope, now);
-  // A version that a move did not copy has no state in the current contract.
+  // A version that was not copied when the mesh moved to new contracts has no status there, and counts as ended.
   const status =
     STATUS[Number(await fleet.places[0].shards.statusAt(fleet.fleetId, map.subject, version, now))] ?? "ended";
-  // Last, so that a refused signature uses up no index.
+  // Mark the index as used last, so that a rejected signature does not consume it.
   verifyOnce(signature, oneTime.root, digest, options.used);
   return { ...signer, status, root: oneTime.root };
 }
 
-/** The fleet follows from the device's index: a registrar can put any index into its own map. */
+/**
+ * Looks up the device's fleet on the ledger. A map's claim is not trusted, since a registrar can put any device index
+ * into its own map.
+ */
 async function fleetOfDevice(mesh: VerifierMesh, device: number): Promise<Fleet> {
   const places = await placesOf(mesh.anchor, mesh.provider, mesh.file);
   const projection = await fleetsOf(mesh, places);
@@ -128,19 +136,19 @@ async function fleetOfDevice(mesh: VerifierMesh, device: number): Promise<Fleet>
       device,
     });
   }
-  // Contracts before its registration may have another tenant's fleet under the same number.
+  // Skip deployments that predate the fleet, where the same number may have belonged to another tenant's fleet.
   const first = places.all.indexOf(places.at(fleet.batches[0]?.blockNumber ?? Infinity));
   const own = places.all.slice(first).map(({ addresses }) => contractsAt(addresses, mesh.provider));
   return {
     fleetId: Number(fleet.fleetId),
     places: own.toReversed() as [MeshContracts, ...MeshContracts[]],
     scopes: fleet.policy.scopes,
-    book: projection.stateOf(ShardBook),
+    book: projection.stateOf(ShardMapState),
   };
 }
 
 async function fleetsOf({ file, provider, deployedBlock = 0 }: VerifierMesh, places: Places): Promise<Projection> {
-  const options: StateOptions = { contracts: ["shards"], parts: [ShardBook] };
+  const options: StateOptions = { contracts: ["shards"], parts: [ShardMapState] };
   const state =
     file === undefined
       ? readThroughProvider(provider, places, deployedBlock, options)
@@ -148,7 +156,10 @@ async function fleetsOf({ file, provider, deployedBlock = 0 }: VerifierMesh, pla
   return (await state).projection;
 }
 
-/** Finds the version in the fleet's map or the device's own. A move copies only the newest two versions. */
+/**
+ * Finds the version in the fleet's map or the device's own. Searches earlier deployments too, because a move to new
+ * contracts copies only the newest two versions.
+ */
 async function mapOfEntry(
   { fleetId, places }: Fleet,
   signer: Signer,
@@ -206,7 +217,10 @@ async function expectNotBarred(
   });
 }
 
-/** Uses the limits of events, since the contract keeps only the newest, and an earlier one still applies to its versions. */
+/**
+ * Rejects a device that its registrar has excluded from this version. Reads limits from events, because the contract
+ * stores only the newest limit while earlier ones still apply.
+ */
 function expectNotLimited(fleet: Fleet, map: MapVersion, signer: Signer, scope: string | undefined, now: number): void {
   const limited: string[] = [];
   const collect = (one: string): boolean => {
@@ -223,7 +237,10 @@ function expectNotLimited(fleet: Fleet, map: MapVersion, signer: Signer, scope: 
   });
 }
 
-/** The ledger has only the scopes that a fleet allows; the device's own word about its scope would not count. */
+/**
+ * Whether the device is in an excluded scope. The ledger knows only the fleet's allowed scopes, and the device's own
+ * claim cannot be trusted, so the caller may have to supply the certified scope.
+ */
 function isInScopes(
   { scopes: allowed }: Fleet,
   signer: Signer,
@@ -253,7 +270,7 @@ function noEntry(): SwarmkeepError {
     kind: "refused",
     code: "no-entry",
     advice:
-      "Have the device sign again with this release, or verify with --one-time-root, which does not check the signer.",
+      "Have the device sign again with this version of Swarmkeep, or verify with --one-time-root, which does not check the signer.",
   });
 }
 

@@ -46,6 +46,7 @@ const ADVICE: Readonly<Record<ShardErrorCode, string>> = {
 };
 
 /**
+ * The error thrown by operations on shards and on the keys rebuilt from them.
  * @example
  * ```ts
  * new ShardError("key-used", "key 7 signed before").advice; // => "Sign with the next one-time key."

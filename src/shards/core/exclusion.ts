@@ -1,12 +1,18 @@
-/** Reasons for which members give a device no shard map (docs/protocol.md, section 20.5). */
+/** Reasons for which members give a device no shard map (docs/protocol/shards.md, section 20.5). */
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { deviceOnHold } from "../../ca/core/issuance-rules.js";
 
-/** Revoked permanently; held by its registrar; held because of its attestation; limited in this version. */
+/**
+ * The device is permanently revoked, suspended by its registrar, suspended for its attestation, or excluded from this
+ * version.
+ */
 export const EXCLUSIONS = ["revoked", "held", "unattested", "limited"] as const;
 export type Exclusion = (typeof EXCLUSIONS)[number];
 
-/** Returns the error with the code that holders use for the same reason; `details.exclusion` is the exact one. */
+/**
+ * Returns the error for an excluded device. Its code is the one that holders use, and `details.exclusion` gives the
+ * exact reason.
+ */
 export function excluded(index: number, exclusion: Exclusion): SwarmkeepError {
   const details = { index, exclusion };
   if (exclusion === "unattested") {
@@ -17,7 +23,7 @@ export function excluded(index: number, exclusion: Exclusion): SwarmkeepError {
     return new SwarmkeepError(`device ${index} is excluded from the current version of its shards`, {
       kind: "refused",
       code: "map-limited",
-      advice: "Its registrar limited this version for it; use the next version.",
+      advice: "Its registrar ended this version early for this device; use the next version.",
       details,
     });
   }

@@ -1,6 +1,6 @@
 /**
- * Bodies of a shard holder's HTTP interface (docs/protocol.md, section 20.8) for generator and devices, and the names
- * of collections.
+ * Bodies of a shard holder's HTTP interface (docs/protocol/shards.md, section 20.8) for generator and devices, and the
+ * names of collections. A collection is the shards that a holder stores for one version of a shard map.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { keccak_256 } from "@noble/hashes/sha3.js";
@@ -11,7 +11,10 @@ import { bytes, list, nullable, tuple, uint } from "../../base/encoding/reader.j
 import { MAXIMUM_X509_LENGTH } from "../../base/encoding/x509/x509-frame.js";
 import { TAG } from "../../base/statements/tags.js";
 
-/** One version of one subject's map: the unit that a holder stores and deletes. */
+/**
+ * Identifies one version of a shard map, the unit that a holder stores and deletes. `subject` is 0 for a whole fleet,
+ * or a device's index + 1.
+ */
 export interface MapName {
   readonly fleetId: number;
   readonly subject: number;
@@ -22,7 +25,7 @@ export function collectionName({ fleetId, subject, version }: MapName): string {
   return `${fleetId}-${subject}-${version}`;
 }
 
-/** Returns the map of a collection; undefined for other names. */
+/** Parses a collection name, `FLEET-SUBJECT-VERSION`; undefined for any other name. */
 export function mapOfCollection(name: string): MapName | undefined {
   const [, fleetId, subject, version] = /^(\d{1,15})-(\d{1,15})-(\d{1,10})$/.exec(name) ?? [];
   if (version === undefined) return undefined;
@@ -70,7 +73,7 @@ export function encodeSignedContent({ content, expiry, signature }: SignedConten
   return encodeCbor([content, expiry, signature]);
 }
 
-/** @throws Refusal `malformed`, like every decoder here */
+/** Decodes a CBOR-encoded `SignedContent`. @throws Refusal `malformed`, like every decoder here */
 export function decodeSignedContent(encoded: Uint8Array): SignedContent {
   return readSigned(decodeCbor(encoded, "signedContent", LARGE), "signedContent");
 }
@@ -83,7 +86,7 @@ export function decodeDeliveryContent(content: Uint8Array): ShardDelivery {
   return readDelivery(decodeCbor(content, "delivery", LARGE), "delivery");
 }
 
-/** The generator's request for samples: shards by id, or without ids only their number. */
+/** The generator's request for sample shards, by id. With no ids, it asks only how many shards the holder has. */
 export interface SampleRequest extends MapName {
   readonly ids: readonly Uint8Array[];
 }
@@ -111,11 +114,11 @@ export function decodeShardRequest(encoded: Uint8Array): readonly Uint8Array[] {
 
 /** A request of a device that shows no certificate in TLS, since its key cannot leave its hardware. */
 export interface SignedShardRequest {
-  /** As of a device that does. */
+  /** The output of `encodeShardRequest`. */
   readonly request: Uint8Array;
   /** X.509, DER. */
   readonly certificate: Uint8Array;
-  /** By the certified key over `shardRequestToSign`, 64 bytes. */
+  /** The device's signature on `shardRequestToSign`, 64 bytes. */
   readonly signature: Uint8Array;
 }
 
@@ -125,7 +128,10 @@ const readSignedRequest = tuple<SignedShardRequest>({
   signature: bytes(64),
 });
 
-/** @param channelBinding of the connection, so that nobody can repeat the request on another one */
+/**
+ * Returns the bytes that a device signs to request shards.
+ * @param channelBinding the TLS channel binding, which prevents a replay on another connection
+ */
 export function shardRequestToSign(meshId: Uint8Array, channelBinding: Uint8Array, request: Uint8Array): Uint8Array {
   return concatBytes(utf8ToBytes(TAG.shardRequest), meshId, channelBinding, sha256(request));
 }
@@ -139,7 +145,8 @@ export function decodeSignedShardRequest(encoded: Uint8Array): SignedShardReques
 }
 
 /**
- * Bytes by id in the order of the request, null for missing ones, and the total amount of the version at this holder.
+ * The requested shards in order, with null for missing ones. For the registrar, also the count and size of the
+ * version's shards at this holder.
  */
 export interface ShardAnswer {
   readonly shards: readonly (Uint8Array | null)[];

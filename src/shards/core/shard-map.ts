@@ -1,7 +1,7 @@
 /**
- * A version of a shard map, signed by the committee for devices, which do not read the ledger (docs/protocol.md, section
- * 20.5). It is a deterministic function of the ledger, so all members sign the same bytes. Also the list of holders in
- * it.
+ * A version of a shard map, signed by the committee for devices, which do not read the ledger (docs/protocol/shards.md,
+ * section 20.5). It is a deterministic function of the ledger, so all members sign the same bytes. Also the list of
+ * holders in it.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -18,7 +18,7 @@ import { compareBytes } from "../../base/crypto/bytes.js";
 
 /** A holder of shards. */
 export interface Holder {
-  /** SHA-256 of the SubjectPublicKeyInfo of its TLS key, which identifies it. */
+  /** The SHA-256 digest of the holder's TLS public key (SPKI), which identifies the holder. */
   readonly tlsPin: Uint8Array;
   /** `host:port` */
   readonly endpoint: string;
@@ -81,6 +81,7 @@ export function encodeHolders(holders: readonly Holder[]): Uint8Array {
 }
 
 /**
+ * Decodes a CBOR list of holders, which must be sorted by pin.
  * @throws Refusal `malformed`
  * @example
  * ```ts
@@ -139,6 +140,7 @@ export function shardMapPayload(terms: ShardMapTerms): Uint8Array {
 }
 
 /**
+ * Decodes a CBOR-encoded `ShardMapTerms`.
  * @throws Refusal `malformed`
  * @example
  * ```ts
@@ -152,6 +154,7 @@ export function decodeShardMapPayload(payload: Uint8Array): ShardMapTerms {
 }
 
 /**
+ * Returns the bytes that the committee signs for a shard map.
  * @example
  * ```ts
  * const payload = shardMapPayload(map);
@@ -164,6 +167,7 @@ export function shardMapToSign(externalAad: Uint8Array, payload: Uint8Array): Ui
 }
 
 /**
+ * Encodes a shard map's payload and signature as COSE_Sign1.
  * @example
  * ```ts
  * const payload = shardMapPayload(map);
@@ -193,7 +197,7 @@ export function decodeShardMap(
 
 /**
  * Returns the map if the committee signed it. The caller has to check its validity period.
- * @param now seconds since 1970, to decide whether a map under the previous keys is still accepted
+ * @param now seconds since 1970, to decide whether a map signed by the previous group keys is still accepted
  * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown` or `bad-signature`
  * @example
  * ```ts

@@ -1,18 +1,19 @@
 /**
- * Keys derived from the master (docs/protocol.md, section 20.1). The only operation on the master is HMAC-SHA-256, so it can stay inside a
- * token. Derived from it are
+ * Keys derived from the master (docs/protocol/shards.md, section 20.1). The only operation on the master is
+ * HMAC-SHA-256, so it can stay inside a token. Derived from it are
  *
  * - the device root, which the device receives once, and which opens only its own shards;
  * - the key stream of a device and version, which is never sent to a device, and which also depends on the ratchet;
- * - the ratchet: the generator computes each chain from the previous one and random bytes, and overwrites the previous
- *   one. An attacker who steals master and chain cannot derive the streams of past versions.
+ * - the ratchet, whose state for one version is called a chain: the generator computes each chain from the previous one
+ *   and random bytes, and overwrites the previous one. An attacker who steals master and chain cannot derive the
+ *   streams of past versions.
  */
 import { TAG } from "../../base/statements/tags.js";
 import { hkdf, hkdfExpand, hkdfExtract, hmac, u16, u64, wipe } from "../../base/runtime/kdf.js";
 
 /** Bytes of a master, chain, root, seed or key. */
 export const KEY_LENGTH = 32;
-/** Index that stands for the id of the device's entry. */
+/** Reserved shard index from which the id of the device's entry is derived. */
 export const ENTRY_INDEX = 0xffff;
 
 /** Access to a master in a sealed file or a token. */
@@ -33,15 +34,15 @@ export interface ShardContext {
 
 /** Secrets of one device, derived from its root by the device and by the generator. */
 export interface DeviceShardKeys {
-  /** Input of the shards' sealing keys. */
+  /** Secret from which the shards' encryption keys are derived. */
   readonly sealing: Uint8Array;
-  /** Input of the shards' ids, which are secret so that others cannot request them. */
+  /** Secret from which the shards' ids are derived, so that nobody else can request them. */
   readonly naming: Uint8Array;
   wipe(): void;
 }
 
 /**
- * Identifies a master: 32 bytes without other use.
+ * Returns a 32-byte fingerprint that identifies a master, and is used for nothing else.
  * @example
  * ```ts
  * (await masterName(source)).length; // => 32
@@ -63,6 +64,7 @@ export async function deviceRoot(source: KeySource, meshId: Uint8Array, device: 
 }
 
 /**
+ * Derives the secrets for encrypting and naming a device's shards from its root secret.
  * @example
  * ```ts
  * const keys = deviceShardKeys(root);

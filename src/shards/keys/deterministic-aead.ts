@@ -1,6 +1,6 @@
 /**
- * `iv`, `seal` and `open`: deterministic authenticated encryption for data of any size (docs/protocol.md, section
- * 20.7).
+ * `iv`, `seal` and `open`: deterministic authenticated encryption for data of any size (docs/protocol/shards.md,
+ * section 20.7).
  *
  * The IV is a MAC of all sealed data, so no random numbers are needed and no nonce can repeat for different messages:
  * the principle of AES-SIV (RFC 5297) and AES-GCM-SIV (RFC 8452). The MAC is HMAC-SHA-256 and the cipher AES-256-GCM of
@@ -60,7 +60,10 @@ export interface Source {
   chunks(): Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 }
 
-/** Counts messages. `take` is called before each one. @throws ShardError `budget-spent` */
+/**
+ * Limits the number of messages sealed under one version's keys. `take` is called before each message.
+ * @throws ShardError `budget-spent`
+ */
 export interface MessageBudget {
   take(epoch: number): void | Promise<void>;
 }
@@ -80,7 +83,7 @@ export function messageKeys(seed: Uint8Array): MessageKeys {
 }
 
 /**
- * A budget for the lifetime of the process.
+ * Returns a message counter that is kept in memory, and so starts again with each process.
  * @example
  * ```ts
  * const budget = memoryBudget(1);
@@ -100,6 +103,7 @@ export function memoryBudget(limit = MAXIMUM_MESSAGES): MessageBudget {
 }
 
 /**
+ * Creates the error for an epoch whose limit of sealed messages is reached.
  * @example
  * ```ts
  * budgetSpent(2, 100).code; // => "budget-spent"
@@ -112,7 +116,10 @@ export function budgetSpent(epoch: number, limit: number): ShardError {
   });
 }
 
-/** @throws ShardError `not-sealed` of kind usage */
+/**
+ * Encodes a message's context as the start of the MAC input.
+ * @throws ShardError `not-sealed` of kind usage
+ */
 function prefix({ domain, epoch, associatedData }: MessageContext): Buffer {
   if (!Number.isSafeInteger(epoch) || epoch < 0) {
     throw new ShardError(
@@ -195,8 +202,8 @@ function sealChunk(key: Uint8Array, number: number, isLast: boolean, plaintext: 
 }
 
 /**
- * Writes ciphertext and tag of a chunk to the start of `sealed`. Node returns ciphertext in new memory; in small pieces,
- * copying it takes a tenth of the time that a second buffer of the whole length would.
+ * Writes a chunk's ciphertext and tag to the start of `sealed`. Node allocates a new buffer for each `update`, and
+ * copying small pieces is ten times faster than using one buffer of the full length.
  */
 function sealInto(sealed: Buffer, key: Uint8Array, number: number, isLast: boolean, plaintext: Uint8Array): void {
   const cipher = createCipheriv("aes-256-gcm", key, chunkNonce(number, isLast));
@@ -352,7 +359,7 @@ function commitsTo({ encryption }: MessageKeys, commitment: Uint8Array, header: 
 }
 
 /**
- * Seals a message in memory. @throws as `sealStream`
+ * Seals a message in memory. @throws errors from `sealStream`
  * @example
  * ```ts
  * const message = { domain: "log", epoch: 2, associatedData: new Uint8Array() };

@@ -1,7 +1,7 @@
 /**
  * A device's entry in its fleet's shard map: ids and hashes of its shards, and the root of its one-time keys. Entries
  * are the leaves of the tree whose root is on the ledger; holders store each one together with its path
- * (docs/protocol.md, section 20.4).
+ * (docs/protocol/shards.md, section 20.4).
  */
 import { sha256 as nobleSha256 } from "@noble/hashes/sha2.js";
 
@@ -40,11 +40,12 @@ export interface PlacedEntry {
   readonly position: number;
   /** Number of devices in the map. */
   readonly count: number;
-  /** Siblings bottom-up, concatenated. */
+  /** The Merkle path: sibling hashes from the leaf upwards, concatenated. */
   readonly path: Uint8Array;
 }
 
 /**
+ * Encodes the entry that lists a device's shards.
  * @example
  * ```ts
  * encodeEntry(decodeEntry(entry)); // => entry
@@ -70,6 +71,7 @@ const readEntry = tuple({
 const ENTRY_LIMITS = { maximumLength: 4_096, maximumDepth: 1 };
 
 /**
+ * Decodes a CBOR-encoded `ShardEntry`.
  * @throws Refusal `malformed`; ShardError `bad-scheme`
  * @example
  * ```ts
@@ -95,6 +97,7 @@ export function decodeEntry(encoded: Uint8Array): ShardEntry {
 }
 
 /**
+ * Encodes an entry together with its Merkle path.
  * @example
  * ```ts
  * const placed = { entry, position: 0, count: 1, path: new Uint8Array() };
@@ -113,6 +116,7 @@ const readPlaced = tuple<PlacedEntry>({
 });
 
 /**
+ * Decodes a CBOR-encoded `PlacedEntry`.
  * @throws Refusal `malformed`
  * @example
  * ```ts
@@ -124,7 +128,7 @@ export function decodePlacedEntry(encoded: Uint8Array): PlacedEntry {
 }
 
 /**
- * SHA-256(0x00 | entry)
+ * Returns an entry's Merkle leaf, SHA-256(0x00 | entry).
  * @example
  * ```ts
  * entryLeaf(entry).length; // => 32

@@ -1,4 +1,7 @@
-/** Envelopes: a device's message keys, wrapped with its opening key (docs/protocol.md, section 20.10). */
+/**
+ * An envelope contains the two keys with which a device seals data, wrapped with its opening key. The fleet's owner can
+ * derive that opening key, and so decrypt the data (docs/protocol/shards.md, section 20.10).
+ */
 import { createCipheriv, createDecipheriv } from "node:crypto";
 
 import { wipe } from "../../base/runtime/kdf.js";
@@ -34,7 +37,7 @@ export function wrapKeys(openingKey: Uint8Array, keys: MessageKeys): Uint8Array 
   }
 }
 
-/** Returns undefined if the envelope was modified, or made with another key. */
+/** Decrypts an envelope. Returns undefined if it was modified, or made with another key. */
 export function unwrapKeys(openingKey: Uint8Array, envelope: Uint8Array): MessageKeys | undefined {
   const decipher = createDecipheriv(WRAP, openingKey, WRAP_IV);
   let both: Uint8Array | undefined;

@@ -6,10 +6,14 @@ import { ShardError } from "../core/errors.js";
 /** Time after which another holder is asked as well. */
 export const PATIENCE_MILLISECONDS = 750;
 
-/** A holder does not have the requested object. Other errors have their own reasons. */
+/** Marker error for a holder that lacks the object. `reasonsOf` omits it. */
 const MISSING = new ShardError("too-few-shards", "no holder has it");
 
-/** Returns the first answer that `ask` accepts: it returns undefined or throws for others. @throws GatherError */
+/**
+ * Returns the first valid copy that a holder has. `ask` requests and verifies one, and returns undefined or throws if
+ * it is missing or invalid.
+ * @throws GatherError
+ */
 export async function firstGood<T>(
   holders: readonly Holder[],
   signal: AbortSignal,
@@ -30,7 +34,7 @@ export async function firstGood<T>(
   return (parts[0] as { part: T }).part;
 }
 
-/** Returns the errors of all holders, also of those asked for the parts of a part. */
+/** Flattens nested `GatherError`s into the holders' individual errors. */
 export function reasonsOf(error: unknown): readonly unknown[] {
   if (error instanceof GatherError) return error.failures.flatMap((failure) => reasonsOf(failure.error));
   return error === MISSING ? [] : [error];

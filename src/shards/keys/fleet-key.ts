@@ -1,7 +1,8 @@
 /**
- * Keys with which a fleet's owner opens sealed data (docs/protocol.md, section 20.10). An opening key depends on the
- * master and on a secret of its version, so erasing that secret ends the version also for the master. The secrets come
- * from a hash chain: a copy of it opens later versions, and no earlier ones. No seed follows from any of them.
+ * Keys with which a fleet's owner decrypts sealed data (docs/protocol/shards.md, section 20.10). Each device wraps its
+ * sealing keys with an opening key; the result is called an envelope. An opening key derives from both the master
+ * secret and a per-version secret, so erasing the latter locks out even the master's owner. The per-version secrets
+ * form a hash chain, whose state yields later versions but no earlier ones. None of these keys reveals a device's seed.
  */
 import { randomBytes } from "node:crypto";
 
@@ -21,10 +22,10 @@ const FORMAT = 1;
 
 export interface RetainedVersion {
   readonly version: number;
-  /** Seconds since 1970, or `WHILE_IN_FORCE`. */
+  /** End of retention in seconds since 1970, or `WHILE_IN_FORCE`. */
   readonly until: number;
   readonly secret: Uint8Array;
-  /** Rows for data without an envelope of its own; usually empty. */
+  /** Wrapped message keys of each device, for sealed data that does not carry them itself. Usually empty. */
   readonly envelopes: Uint8Array;
 }
 
@@ -38,7 +39,7 @@ export interface Retained {
 /** Opens the data of one fleet: of its retained versions, and of all later ones. */
 export interface FleetKey extends Retained {
   readonly fleetId: number;
-  /** The master's part, 32 bytes. */
+  /** The fleet's secret derived from the master (`masterPart`), 32 bytes. */
   readonly key: Uint8Array;
 }
 
@@ -47,7 +48,7 @@ export async function masterPart(source: KeySource, meshId: Uint8Array, fleetId:
   return source.mac(Buffer.concat([Buffer.from(TAG.openingKey), meshId, u64(fleetId)]));
 }
 
-/** Returns the key of one device's envelopes, which the caller erases. */
+/** Derives a device's opening key for one version. The caller erases it. */
 export function openingKey(
   key: Uint8Array,
   { version, secret }: Pick<RetainedVersion, "version" | "secret">,
@@ -60,7 +61,7 @@ export function newChain(): Uint8Array {
   return randomBytes(KEY_LENGTH);
 }
 
-/** Returns the secret of the chain's version, and the chain of the next one. */
+/** Advances the hash chain: returns the current version's secret and the next state. */
 export function stepChain(chain: Uint8Array): { readonly secret: Uint8Array; readonly chain: Uint8Array } {
   const step = (purpose: number): Uint8Array => hmac(chain, TAG.openingChain, Uint8Array.of(purpose));
   return { secret: step(0), chain: step(1) };
@@ -93,7 +94,7 @@ const readFleetKey = tuple({
   retained: bytes(1, MAXIMUM_KEY_BYTES),
 });
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `Retained`. @throws Refusal `malformed` */
 export function decodeRetained(encoded: Uint8Array): Retained {
   const retained = readRetained(decodeCbor(plainView(encoded), "retained", LIMITS), "retained");
   if (retained.versions.every(({ envelopes }) => envelopes.length % ROW_LENGTH === 0)) return retained;

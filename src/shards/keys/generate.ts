@@ -26,26 +26,32 @@ export interface GeneratedDevice {
   readonly device: number;
   /** The encoded entry: the leaf of the map's tree. */
   readonly entry: Uint8Array;
-  /** Id under which holders store the placed entry. */
+  /** Id under which holders store the entry with its Merkle path. */
   readonly entryId: Uint8Array;
   /** Sealed shards, by index. */
   readonly shards: readonly { readonly id: Uint8Array; readonly bytes: Uint8Array }[];
-  /** The sealed opening key, which holders store like a shard; missing without `retention`. */
+  /**
+   * The encrypted opening key, with which the device makes its sealed data readable for the fleet's owner. Holders
+   * store it like a shard. Absent without `retention`.
+   */
   readonly opening?: { readonly id: Uint8Array; readonly bytes: Uint8Array };
 }
 
 export interface GenerateOptions {
   readonly source: KeySource;
-  /** Chain of the version. */
+  /** The ratchet's state for this version (`nextChain`). */
   readonly chain: Uint8Array;
   readonly sharing: Sharing;
   /** Number and type of one-time keys in the entry; 0 for none. */
   readonly oneTime: { readonly count: number; readonly type: KeyType };
-  /** Seconds for which the device retains the keys of its sealed data, and the key with which its owner opens that. */
+  /**
+   * How long the device keeps the keys of its sealed data, and the key with which the fleet's owner decrypts that data.
+   */
   readonly retention?: { readonly seconds: number; readonly openingKey: Uint8Array } | undefined;
 }
 
 /**
+ * Generates a device's shards for one version of the shard map.
  * @example
  * ```ts
  * const chain = await nextChain(source, context.meshId, context.version);

@@ -1,7 +1,7 @@
 /**
- * One-time signing keys (docs/protocol.md, section 20.6): keys are derived from the device's seed, and their public
- * keys are the leaves of a Merkle tree whose root is in the device's entry. A verifier needs only the signature, the
- * public key and its path. The signer has to ensure that a key signs once, by recording its index on disk before it
+ * One-time signing keys (docs/protocol/shards.md, section 20.6): keys are derived from the device's seed, and their
+ * public keys are the leaves of a Merkle tree whose root is in the device's entry. A verifier needs only the signature,
+ * the public key and its path. The signer has to ensure that a key signs once, by recording its index on disk before it
  * returns the signature; a verifier that records indexes detects reuse.
  */
 import { type KeyObject, createHash, createPrivateKey, createPublicKey, sign, verify } from "node:crypto";
@@ -44,7 +44,7 @@ export interface OneTimeSignature {
   readonly publicKey: Uint8Array;
   /** 64 bytes. */
   readonly signature: Uint8Array;
-  /** Siblings bottom-up, concatenated. */
+  /** The Merkle path: sibling hashes from the leaf upwards, concatenated. */
   readonly path: Uint8Array;
   /**
    * The signer's encoded `PlacedEntry`, which names its device and version, and leads to the root of a map on the
@@ -234,6 +234,7 @@ const readBare = tuple<Omit<OneTimeSignature, "entry">>(FIELDS);
 const readWithEntry = tuple<Required<OneTimeSignature>>({ ...FIELDS, entry: bytes(1, 8_192) });
 
 /**
+ * Encodes a one-time signature as CBOR.
  * @example
  * ```ts
  * const signature = signOnce(seed, 0, 4, 1, new Uint8Array(32));
@@ -254,6 +255,7 @@ export function encodeOneTimeSignature(signature: OneTimeSignature): Uint8Array 
 }
 
 /**
+ * Decodes a CBOR-encoded `OneTimeSignature`.
  * @throws Refusal `malformed`
  * @example
  * ```ts

@@ -1,6 +1,6 @@
 /**
  * Rebuilds a device's key: fetched shards are verified against the map, opened, and combined to the seed for a single
- * use. Whatever holders send, the result is the correct seed or an error (docs/protocol.md, section 20.4).
+ * use. Whatever holders send, the result is the correct seed or an error (docs/protocol/shards.md, section 20.4).
  */
 import type { Holder, ShardMapTerms } from "../core/shard-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -103,7 +103,7 @@ export async function fetchShards(
           );
         }),
     });
-    // An error of the entry is reported first.
+    // Suppress an unhandled rejection for now, so that a failure to fetch the entry is reported first.
     collecting.catch(() => undefined);
     const found = await finding.catch((error: unknown) => {
       throw noEntry(error, ofEntry.length, terms);
@@ -127,9 +127,8 @@ interface Kept {
 }
 
 /**
- * Returns the holders of entry and shards in the order in which to ask them, and the shards in the order in which to
- * request them. Holders that keep the entry and enough shards come first, unless `nearest` prefers others, so that one or
- * two requests suffice.
+ * Orders the holders and shards to request. Holders that store both the entry and enough shards come first, unless
+ * `nearest` prefers others, so that one or two requests suffice.
  */
 function keepersOf(
   entryId: Uint8Array,
@@ -154,7 +153,10 @@ function keepersOf(
   };
 }
 
-/** Ids are derived from the device's own key, so an entry with other ids was not created by the generator. */
+/**
+ * Checks that an entry lists the expected shard ids. They derive from the device root, so an entry with other ids was
+ * not created by the generator.
+ */
 function expectNames(entry: ShardEntry, ids: readonly Uint8Array[], { device }: ShardContext): void {
   const wrong = entry.shards.findIndex(({ id }, index) => !equalBytes(id, ids[index] ?? new Uint8Array()));
   if (wrong < 0) return;

@@ -1,6 +1,6 @@
 /**
- * The time for which data sealed under a version can be opened (docs/protocol.md, section 20.10). It is stated in the
- * salt of each entry: the map's root authenticates it there, and devices that do not know it still read the entry.
+ * Retention: how long data sealed under a version can still be decrypted (docs/protocol/shards.md, section 20.10). It
+ * is encoded in each entry's salt, where the map's root authenticates it and older devices simply ignore it.
  *
  *     salt = random (20) | u32 seconds | "retained"
  */
@@ -11,9 +11,12 @@ import { KEY_LENGTH } from "./derivation.js";
 const DAY = 86_400;
 export const DEFAULT_RETAIN_SECONDS = 90 * DAY;
 export const MAXIMUM_RETAIN_SECONDS = 36_500 * DAY;
-/** End of retention for a version that opens only while it is in force. */
+/** Special expiry value: the version's data can be decrypted only while it is the current version. */
 export const WHILE_IN_FORCE = 0;
-/** Index under which holders store a device's opening key, sealed like a shard. */
+/**
+ * Reserved shard index for a device's opening key, which makes its sealed data readable for the fleet's owner. Holders
+ * store that key like a shard.
+ */
 export const OPENING_INDEX = 0xfffe;
 
 const MARK = Buffer.from("retained");
@@ -26,7 +29,7 @@ export function saltWithRetention(seconds: number): Uint8Array {
   return salt;
 }
 
-/** Returns the seconds; undefined if the version was generated without opening keys. */
+/** Reads the retention in seconds from a salt. Returns undefined if the version was generated without opening keys. */
 export function retentionOf(salt: Uint8Array): number | undefined {
   return MARK.equals(salt.subarray(SECONDS_AT + 4)) ? Buffer.from(salt).readUInt32BE(SECONDS_AT) : undefined;
 }

@@ -1,7 +1,7 @@
 /**
  * Delivers the root of a device that did not receive it at the factory: sealed to the identity key in the manifest, and
- * stored by holders beside the shards (docs/protocol.md, section 20.9). Anybody can encrypt to a public key, so a root
- * is accepted only if an entry under the map's root has the ids derived from it.
+ * stored by holders beside the shards (docs/protocol/shards.md, section 20.9). Anybody can encrypt to a public key, so
+ * the device accepts a device root only if the shard ids derived from it appear in its entry in the signed shard map.
  */
 import type { KeyObject } from "node:crypto";
 
@@ -11,7 +11,10 @@ import { sha256, u64, wipe } from "../../base/runtime/kdf.js";
 import { KEY_LENGTH, type KeySource, type ShardContext, deviceRoot } from "./derivation.js";
 import { type HpkeContext, hpkeOpen, hpkeSeal } from "../../base/runtime/hpke.js";
 
-/** Id under which holders store it, 32 bytes. Anybody can compute it; holders return the root only to its device. */
+/**
+ * Returns the 32-byte id of a device's sealed root. Anybody can compute it, but holders serve the root only to its
+ * device.
+ */
 export function sealedRootId({ meshId, device, version }: ShardContext): Uint8Array {
   return sha256(TAG.sealedRoot, meshId, u64(device), u64(version));
 }

@@ -1,6 +1,6 @@
 /**
  * Encryption of a shard: AES-256-GCM with a unique key, so the nonce is constant. Mesh, device, version and index are
- * authenticated: a shard cannot replace another one (docs/protocol.md, section 20.3).
+ * authenticated: a shard cannot replace another one (docs/protocol/shards.md, section 20.3).
  */
 import { createCipheriv, createDecipheriv } from "node:crypto";
 
@@ -17,6 +17,7 @@ function associated({ meshId, device, version }: ShardContext, index: number): B
 }
 
 /**
+ * Encrypts one piece of a device's seed to produce a shard.
  * @example
  * ```ts
  * const { sealing } = deviceShardKeys(root);
@@ -59,7 +60,7 @@ export function sealShards(
   }
 }
 
-/** Erases the key. */
+/** Encrypts one shard, and then erases `key`. */
 function sealWith(key: Uint8Array, context: ShardContext, index: number, piece: Uint8Array): Uint8Array {
   try {
     const cipher = createCipheriv("aes-256-gcm", key, NONCE).setAAD(associated(context, index));
@@ -70,7 +71,8 @@ function sealWith(key: Uint8Array, context: ShardContext, index: number, piece: 
 }
 
 /**
- * Decrypts a sealed shard; the caller erases the result. @throws ShardError `shard-damaged`
+ * Decrypts a sealed shard; the caller erases the result.
+ * @throws ShardError `shard-damaged`
  * @example
  * ```ts
  * openShard(deviceShardKeys(root).sealing, context, new Uint8Array(32), 0, new Uint8Array(49)); // throws "shard-damaged"

@@ -1,8 +1,8 @@
 /**
- * Splits a key into pieces (docs/protocol.md, section 20.2). Segments: the key stream is divided into n pieces of 32
- * bytes, and HKDF over all of them gives the seed. Shamir: 32 bytes of the stream are split over GF(2^8) into n shares,
- * of which t rebuild it (`shamir-secret-sharing`, audited). Shamir's scheme does not detect a wrong share; the caller
- * verifies each one against the map first.
+ * Splits a key into pieces (docs/protocol/shards.md, section 20.2). Segments: the key stream is divided into n pieces
+ * of 32 bytes, and HKDF over all of them gives the seed. Shamir: 32 bytes of the stream are split over GF(2^8) into n
+ * shares, of which t rebuild it (`shamir-secret-sharing`, audited). Shamir's scheme does not detect a wrong share; the
+ * caller verifies each one against the map first.
  */
 import { randomBytes } from "node:crypto";
 
@@ -27,6 +27,7 @@ export interface Sharing {
 }
 
 /**
+ * Checks that the threshold and the number of shards are valid for the sharing scheme.
  * @throws ShardError `bad-scheme`
  * @example
  * ```ts
@@ -96,9 +97,9 @@ export async function splitStream(stream: Uint8Array, sharing: Sharing): Promise
 const MAXIMUM_INTERPOLATED = 6;
 
 /**
- * Draws the values of the first t - 1 shares and computes the others, which is equivalent to drawing a polynomial: with
- * the secret at 0, these values determine it. `combine` returns the value at 0 of the polynomial through some points;
- * adding x to all coordinates moves its value at x there.
+ * Makes Shamir shares by choosing the first t - 1 at random and interpolating the rest. With the secret at 0, that is
+ * equivalent to choosing a random polynomial. `combine` evaluates only at 0, so the value at x is obtained by adding x
+ * to all coordinates.
  */
 async function interpolated(secret: Uint8Array, { threshold, shards }: Sharing): Promise<Uint8Array[]> {
   const drawn = randomBytes(KEY_LENGTH * (threshold - 1));
@@ -116,7 +117,10 @@ async function interpolated(secret: Uint8Array, { threshold, shards }: Sharing):
   return pieces;
 }
 
-/** A share: the values of the polynomials, then the coordinate. */
+/**
+ * Encodes a Shamir share as the library expects: one polynomial value for each byte of the secret, then the x
+ * coordinate.
+ */
 function pointAt(x: number, values: Uint8Array): Uint8Array {
   const point = new Uint8Array(KEY_LENGTH + 1);
   point.set(values);

@@ -1,24 +1,28 @@
-/** Proves shard maps under the state root of a finalised block. */
+/**
+ * Proves shard maps under the state root of a finalised block. A map's subject is either a whole fleet or a single
+ * device.
+ */
 import { keccak256 } from "ethers";
 
 import { LedgerError } from "../../base/ledger/errors.js";
 import type { MeshReader } from "../../base/ledger/mesh-reader.js";
 import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
 import { mappingSlot } from "../../base/ledger/storage-layout.js";
-import type { MapFields, MapVersion } from "./shard-book.js";
+import type { MapFields, MapVersion } from "./shard-map-state.js";
 
-/** Slot 0 of `ShardMap` is the mapping of used statements. */
+/** Storage slots of the `ShardMap` contract. Slot 0, the mapping of used statements, is not needed here. */
 const SHARD_SLOTS = {
   /** uint32 from bit 0: the newest version of a subject's map. */
   latest: (fleetId: bigint, subject: bigint): bigint => mappingSlot(subject, mappingSlot(fleetId, 1n)),
   /**
-   * A version: the fields of `IShardMap.Map` before its root, in order from bit 0; the root; the hash of its holders.
+   * A version's three slots: the fields of `IShardMap.Map` that precede the root, packed from bit 0; the root; the
+   * holder list's hash.
    */
   record: (fleetId: bigint, subject: bigint, version: bigint): readonly [bigint, bigint, bigint] => {
     const first = mappingSlot(version, mappingSlot(subject, mappingSlot(fleetId, 4n)));
     return [first, first + 1n, first + 2n];
   },
-  /** bool from bit 0. */
+  /** A version's invalidation flag, a bool at bit 0. */
   invalidated: (fleetId: bigint, subject: bigint, version: bigint): bigint =>
     mappingSlot(version, mappingSlot(subject, mappingSlot(fleetId, 5n))),
 } as const;
@@ -26,7 +30,7 @@ const SHARD_SLOTS = {
 /**
  * Proves that the newest two versions of a shard map match the events, including changes of their validity, and that
  * no later version exists.
- * @param versions of one subject, the newest last
+ * @param versions the versions of one subject, the newest last
  * @throws LedgerError `bad-proof`
  */
 export async function proveShardMaps(
@@ -53,7 +57,7 @@ export async function proveShardMaps(
   throw new LedgerError("bad-proof", message, { fleetId, subject, blockNumber: block.number });
 }
 
-/** The first word of a version's record. */
+/** Packs a version's fields as the contract stores them in the first of its three storage slots. */
 function shardMapWord(map: MapFields): bigint {
   const { version, scheme, threshold, shards, replicas, validFrom, validUntil, graceSeconds, rotationSeconds } = map;
   const fields = [

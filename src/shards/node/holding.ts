@@ -1,9 +1,10 @@
 /**
- * Stores shards, in a validator or a gateway-class device (docs/protocol.md, section 20.8): accepts them from the
- * fleet's registrar, returns each only to its device while the map is active and the device is not revoked, returns
- * samples to the registrar, and deletes ended versions.
+ * Stores shards, in a validator or a gateway-class device (docs/protocol/shards.md, section 20.8): accepts them from
+ * the fleet's registrar, returns each only to its device while the map is active and the device is not revoked, returns
+ * samples to the registrar, and deletes ended versions. A map's subject is either a whole fleet or a single device.
  */
-import { type MapStatus, type MapVersion, SERVED, ShardBook } from "../ledger/shard-book.js";
+import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-time.js";
+import { type MapStatus, type MapVersion, SERVED, ShardMapState } from "../ledger/shard-map-state.js";
 import {
   type MapName,
   type ShardAnswer,
@@ -29,12 +30,14 @@ import {
   expectOfRegistrar,
 } from "../../committee/node/published.js";
 
-export interface HoldingOptions {
+export interface HoldingOptions extends ErasingOptions {
   readonly context: MeshContext;
   readonly ledger: Pick<ObservedLedger, "projection">;
   readonly store: ShardStore;
   readonly nowSeconds: () => number;
-  /** Maximum bytes of the store if registrars share it; not used by a holder that selected its fleets. */
+  /**
+   * Capacity in bytes that is divided equally among registrars. Unset for a holder that serves only selected fleets.
+   */
   readonly quota?: number;
   /** Returns whether this holder stores shards of a fleet; all fleets by default. */
   readonly isOffered?: (fleetId: number) => boolean;
@@ -42,7 +45,7 @@ export interface HoldingOptions {
 
 /** Versions of one subject that may be delivered before they are on the ledger. */
 const VERSIONS_AHEAD = 4;
-/** Limit of these versions for all subjects of a fleet. */
+/** Limit on a fleet's delivered versions that are not on the ledger yet, across all subjects. */
 const PENDING_VERSIONS = 64;
 const OVER: ReadonlySet<MapStatus> = new Set(["ended", "invalidated"]);
 /** Maximum validity of a registrar's signature, so that an old one is useless. */
@@ -121,23 +124,29 @@ export class Holding {
   /** Deletes ended versions. Returns their names. */
   async deleteExpired(): Promise<readonly string[]> {
     const { store } = this.#options;
+    const now = this.#options.nowSeconds();
     const over = store.usage().filter(({ collection }) => {
       const name = mapOfCollection(collection);
       if (name === undefined) return false;
       const version = this.#version(name);
-      return version === undefined ? this.#isDropped(name) : OVER.has(this.#statusOf(version));
+      if (version === undefined) return this.#isDropped(name);
+      // Erasure normally goes by witnessed time, in case the clock has jumped ahead. The system clock suffices once two
+      // newer versions exist, because the registrar itself keeps only two.
+      const isReplaced = this.#version({ ...name, version: name.version + 2 }) !== undefined;
+      return OVER.has(this.#statusOf(version, isReplaced ? now : erasureTime(this.#options, now)));
     });
     for (const { collection } of over) await store.drop(collection);
     return over.map(({ collection }) => collection);
   }
 
   /**
-   * Accepts only the next versions, of a whole fleet or a single device. @throws SwarmkeepError `wrong-subject`,
-   * `version-ahead`
+   * Checks that a delivery is at most `VERSIONS_AHEAD` versions ahead of the ledger, and that a single device's map
+   * contains only that device's shards.
+   * @throws SwarmkeepError `wrong-subject`, `version-ahead`
    */
   #expectNext({ fleetId, subject, version, shards }: ShardDelivery): void {
     const { ledger } = this.#options;
-    const newest = ledger.projection.stateOf(ShardBook).newest(BigInt(fleetId), BigInt(subject));
+    const newest = ledger.projection.stateOf(ShardMapState).newest(BigInt(fleetId), BigInt(subject));
     if (subject !== 0 && shards.some(({ device }) => device + 1 !== subject)) {
       throw new SwarmkeepError(`subject ${subject} is not the device of all these shards`, {
         kind: "refused",
@@ -160,8 +169,8 @@ export class Holding {
   }
 
   /**
-   * Drops the oldest versions beyond the fleet's limit that are not on the ledger, since these cost the registrar
-   * nothing.
+   * Evicts a fleet's oldest unregistered versions beyond the limit. A registrar could otherwise create any number for
+   * free.
    */
   async #makeRoom(delivery: MapName): Promise<void> {
     const { store } = this.#options;
@@ -175,7 +184,10 @@ export class Holding {
     for (const old of pending.slice(0, tooMany)) await store.drop(old);
   }
 
-  /** Limits each registrar to an equal share of a common store. @throws SwarmkeepError `share-full` */
+  /**
+   * Checks that a registrar stays within its equal part of this holder's storage.
+   * @throws SwarmkeepError `share-full`
+   */
   #expectShare({ fleetId, shards }: ShardDelivery): void {
     const { ledger, store, quota } = this.#options;
     if (quota === undefined) return;
@@ -202,16 +214,15 @@ export class Holding {
   }
 
   #version({ fleetId, subject, version }: MapName): MapVersion | undefined {
-    return this.#options.ledger.projection.stateOf(ShardBook).version(BigInt(fleetId), BigInt(subject), version);
+    return this.#options.ledger.projection.stateOf(ShardMapState).version(BigInt(fleetId), BigInt(subject), version);
   }
 
   #isDropped({ fleetId, subject, version }: MapName): boolean {
-    return this.#options.ledger.projection.stateOf(ShardBook).isDropped(BigInt(fleetId), BigInt(subject), version);
+    return this.#options.ledger.projection.stateOf(ShardMapState).isDropped(BigInt(fleetId), BigInt(subject), version);
   }
 
-  #statusOf(version: MapVersion): MapStatus {
-    const { ledger, nowSeconds } = this.#options;
-    return ledger.projection.stateOf(ShardBook).statusAt(version, nowSeconds());
+  #statusOf(version: MapVersion, time = this.#options.nowSeconds()): MapStatus {
+    return this.#options.ledger.projection.stateOf(ShardMapState).statusAt(version, time);
   }
 
   #expectServed(name: MapName, index: number, scope: string): void {
@@ -220,11 +231,11 @@ export class Holding {
     const status = version === undefined ? "pending" : this.#statusOf(version);
     if (version === undefined || !SERVED.has(status)) throw notServed(name, status);
     const covers = (limited: string): boolean => scopesOverlap(limited, scope);
-    if (!ledger.projection.stateOf(ShardBook).isLimited(version, BigInt(index), covers, nowSeconds())) return;
+    if (!ledger.projection.stateOf(ShardMapState).isLimited(version, BigInt(index), covers, nowSeconds())) return;
     throw new SwarmkeepError(`device ${index} is excluded from version ${name.version} of its shards`, {
       kind: "refused",
       code: "map-limited",
-      advice: "Its registrar limited this version for it; use the next version.",
+      advice: "Its registrar ended this version early for this device; use the next version.",
       details: { index, ...name },
     });
   }

@@ -12,12 +12,15 @@ import { MapProver } from "./map-prover.js";
 import { askingDevice, mapForSubject, signMap } from "./map-signing.js";
 import { type IpfsSettings, type ShardStoreOptions, openIpfsKeys, openShardStore } from "./shard-store.js";
 import { proveShardMaps } from "../ledger/map-proof.js";
-import { ShardBook } from "../ledger/shard-book.js";
+import { ShardMapState } from "../ledger/shard-map-state.js";
 
 /** Default maximum of shards in bytes that a validator stores for devices. */
 const VALIDATOR_QUOTA_BYTES = 2 ** 30;
 
-/** A validator stores the shards of all fleets, whose registrars share its quota. */
+/**
+ * Opens a validator's shard module. It stores shards of all fleets, and divides its storage limit among their
+ * registrars.
+ */
 export async function openValidatorShards(
   host: ValidatorHost,
   settings: { readonly shardQuotaBytes?: number; readonly ipfs?: IpfsSettings },
@@ -49,7 +52,7 @@ export async function openValidatorShards(
   return { ...holding, routes: [...routes, ...holding.routes] };
 }
 
-/** A holder stores the shards of the fleets to which their registrars added it. */
+/** Opens the shard module of a stand-alone holder, which stores shards only for fleets whose registrar has added it. */
 export function openHolderShards(
   host: DaemonHost,
   store: Pick<ShardStoreOptions, "quota" | "ipfs">,
@@ -59,7 +62,7 @@ export function openHolderShards(
   const isOffered = (fleetId: number): boolean => {
     if (!hasCaughtUp()) throw catchingUp();
     return host.projection
-      .stateOf(ShardBook)
+      .stateOf(ShardMapState)
       .offered(BigInt(fleetId))
       .some(({ tlsPin }) => tlsPin.toLowerCase() === pin);
   };
@@ -67,15 +70,15 @@ export function openHolderShards(
 }
 
 async function openHolding(
-  { folder, projection, log, atEnd, connect }: DaemonHost,
+  { folder, projection, witnessed, log, atEnd, connect }: DaemonHost,
   settings: Pick<ShardStoreOptions, "quota" | "ipfs">,
   rules: Pick<HoldingOptions, "quota" | "isOffered">,
 ): Promise<DaemonModule> {
-  projection.register(ShardBook);
+  projection.register(ShardMapState);
   const { context, calling, nowSeconds } = await connect();
   const store = await openShardStore({ ...settings, folder, meshId: context.meshId, log });
   atEnd(() => store.close());
-  const holding = new Holding({ ...rules, context, ledger: calling.ledger, store, nowSeconds });
+  const holding = new Holding({ ...rules, context, ledger: calling.ledger, store, nowSeconds, witnessed });
   return {
     routes: holderRoutes(holding, calling),
     async onFinalised() {
@@ -85,7 +88,10 @@ async function openHolding(
   };
 }
 
-/** Until then the holder may not have read its offer, and a refusal would make the registrar give up. */
+/**
+ * A transient error for use during start-up. The holder may not have read its own registration yet, and a refusal would
+ * make the registrar give up.
+ */
 function catchingUp(): SwarmkeepError {
   return new SwarmkeepError("this holder is still reading the ledger after its start", {
     kind: "network",

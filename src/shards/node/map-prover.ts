@@ -1,10 +1,11 @@
 /**
  * Proves from the ledger's state, not only from logs, that a shard map is current before this member signs it: an
  * endpoint that hides or invents a rotation, an invalidation or a shortened schedule gets no signature
- * (docs/protocol.md, sections 10 and 20.5).
+ * (docs/protocol/ledger.md, section 10; docs/protocol/shards.md, section 20.5). A map's subject is either a whole fleet
+ * or a single device.
  */
 import { BoundedMap } from "../../base/collections/bounded-map.js";
-import type { MapVersion } from "../ledger/shard-book.js";
+import type { MapVersion } from "../ledger/shard-map-state.js";
 import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
 
 /** Blocks for which a proof is reused: many devices request the same map. */
@@ -19,7 +20,7 @@ interface Known {
   readonly proof: Promise<void>;
 }
 
-/** `proveShardMaps` with its reader. */
+/** Checks versions of a shard map against storage proofs under a block's state root. */
 type Prove = (versions: readonly MapVersion[], header: VerifiedHeader) => Promise<void>;
 
 export class MapProver {
@@ -31,6 +32,7 @@ export class MapProver {
   }
 
   /**
+   * Checks a shard map against the ledger's state, or reuses a recent proof of the same versions.
    * @param versions all of one subject according to events, the newest last; at least one
    * @throws LedgerError `bad-proof` if logs and state differ, and errors of reading
    */

@@ -1,6 +1,7 @@
 /**
- * Shard maps for devices, which read no ledger (docs/protocol.md, section 20.5): returns the current version on this
- * member's finalised ledger, and in office this member's part of the swarm's signature over it.
+ * Serves shard maps to devices, which do not read the ledger (docs/protocol/shards.md, section 20.5). Any validator
+ * returns the current finalised version, and committee members also return a partial signature on it. A map's subject
+ * is either a whole fleet or a single device.
  */
 import { fromHex0x } from "../../base/encoding/hex.js";
 import {
@@ -11,7 +12,7 @@ import {
   shardMapToSign,
 } from "../core/shard-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { type MapVersion, SERVED, ShardBook } from "../ledger/shard-book.js";
+import { type MapVersion, SERVED, ShardMapState } from "../ledger/shard-map-state.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import type { PartialAnswer } from "../../committee/core/api.js";
 import { excluded } from "../core/exclusion.js";
@@ -36,7 +37,7 @@ export function currentMap(
   subject: number,
 ): Uint8Array {
   const { office } = signingStatus.projection;
-  const shards = signingStatus.projection.stateOf(ShardBook);
+  const shards = signingStatus.projection.stateOf(ShardMapState);
   const newest = (of: bigint): MapVersion | undefined =>
     shards.versions(BigInt(fleetId), of).findLast((version) => SERVED.has(shards.statusAt(version, nowSeconds())));
   const current = newest(BigInt(subject)) ?? newest(0n);
@@ -65,7 +66,10 @@ function expectNotListed({ signingStatus }: MapSigningOptions, index: number): v
   throw excluded(index, bitmap.isRevoked(index) ? "revoked" : bitmap.isBarred(index) ? "held" : "unattested");
 }
 
-/** The device that asks, by its own word: the answer only lets it stop itself, and the ledger is public. */
+/**
+ * The index and scope that a device states in its request, unauthenticated. That is safe: they only decide whether it
+ * is told that it is excluded, which is public on the ledger anyway.
+ */
 export interface AskingDevice {
   readonly index: number;
   readonly scope: string;
@@ -77,10 +81,13 @@ export function askingDevice(query: ReadonlyMap<string, string>): AskingDevice |
   return { index: indexParameter(query.get("device")), scope: query.get("scope") ?? "" };
 }
 
-/** @throws SwarmkeepError `revoked`, `on-hold`, `map-limited` */
+/**
+ * Checks that the device is not revoked, held, or excluded from this version.
+ * @throws SwarmkeepError `revoked`, `on-hold`, `map-limited`
+ */
 function expectIncluded(options: MapSigningOptions, terms: ShardMapTerms, { index, scope }: AskingDevice): void {
   expectNotListed(options, index);
-  const shards = options.signingStatus.projection.stateOf(ShardBook);
+  const shards = options.signingStatus.projection.stateOf(ShardMapState);
   const version = shards.version(BigInt(terms.fleetId), BigInt(terms.subject), terms.version);
   const covers = (limited: string): boolean => scopesOverlap(limited, scope);
   if (version !== undefined && shards.isLimited(version, BigInt(index), covers, options.nowSeconds())) {
@@ -93,10 +100,10 @@ export interface MapProofOptions extends MapSigningOptions {
 }
 
 /**
- * Returns this member's part of the swarm's signature, if the payload equals that of `currentMap` and is proven from
- * the state.
+ * Returns this member's part of the committee's signature, if the payload equals that of `currentMap` and is proven
+ * from the state.
  * @throws SwarmkeepError `map-differs`, `no-shard-map`, `revoked`, `on-hold`, `map-limited`, and those of
- * `SigningStatus.inOffice`; LedgerError `bad-proof`
+ *   `SigningStatus.inOffice`; LedgerError `bad-proof`
  */
 export async function signMap(
   options: MapProofOptions,
@@ -107,17 +114,18 @@ export async function signMap(
   const { fleetId, subject } = decodeShardMapPayload(payload);
   const { projection } = signingStatus.inOffice();
   const read = (): readonly MapVersion[] => [
-    ...projection.stateOf(ShardBook).versions(BigInt(fleetId), BigInt(subject)),
+    ...projection.stateOf(ShardMapState).versions(BigInt(fleetId), BigInt(subject)),
   ];
   let proven: readonly MapVersion[] = [];
-  // Events that arrive during a proof count, and are proven as well.
+  // Events may change the map while it is being proven, so repeat until the proof covers the latest state.
   for (let versions = read(); !isSame(versions, proven); versions = read()) {
     await maps.prove(versions, signingStatus.inOffice().finalised);
     proven = versions;
   }
   const { signer } = signingStatus.inOffice();
   const current = currentMap(options, fleetId, subject);
-  // First: the payload comes from a single member, which must not be able to hide an exclusion from the device.
+  // Check for an exclusion before comparing payloads. The device got the payload from one member. By falsifying it,
+  // that member could otherwise make all others answer `map-differs`, and hide the exclusion from the device.
   if (device !== undefined) expectIncluded(options, decodeShardMapPayload(current), device);
   if (!equalBytes(payload, current)) {
     throw new SwarmkeepError("this member has another current shard map", {
@@ -136,11 +144,11 @@ function isSame(some: readonly MapVersion[], others: readonly MapVersion[]): boo
 
 function payloadOf({ projection }: SigningStatus, version: MapVersion, generation: number): Uint8Array {
   const { fleetId, subject, map, holders } = version;
-  const next = projection.stateOf(ShardBook).version(fleetId, subject, Number(map.version) + 1);
+  const next = projection.stateOf(ShardMapState).version(fleetId, subject, Number(map.version) + 1);
   return shardMapPayload({
     generation,
     fleetId: Number(fleetId),
-    // A device with its fleet's map gets that subject, so that the same bytes are signed for all of them.
+    // Use the map's own subject, not the requesting device's, so that all devices of a fleet get the same signed bytes.
     subject: Number(subject),
     version: Number(map.version),
     scheme: Number(map.scheme) as 1 | 2,

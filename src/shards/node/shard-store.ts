@@ -39,7 +39,10 @@ const PURPOSE = "IPFS node";
 const MAXIMUM_PEERS = 32;
 const NETWORK_KEY_BYTES = 1_024;
 
-/** @throws SwarmkeepError `ipfs-missing`, `ipfs-not-started`, and those of files */
+/**
+ * Opens the holder's store in the folder `shards`, with an IPFS node if one is configured.
+ * @throws SwarmkeepError `ipfs-missing`, `ipfs-not-started`, and file system errors
+ */
 export async function openShardStore(options: ShardStoreOptions): Promise<ShardStore> {
   const { quota, ipfs, meshId, log } = options;
   const folder = await options.folder.folder("shards");
@@ -51,7 +54,10 @@ export async function openShardStore(options: ShardStoreOptions): Promise<ShardS
   return store;
 }
 
-/** @throws SwarmkeepError `bad-endpoint`, `bad-number` */
+/**
+ * Validates the IPFS node's listening address and its list of peers.
+ * @throws SwarmkeepError `bad-endpoint`, `bad-number`
+ */
 export function checkIpfsSettings(settings: IpfsSettings | null): void {
   const { listen, peers } = settings ?? {};
   parseListen(String(listen));
@@ -68,7 +74,7 @@ export function checkIpfsSettings(settings: IpfsSettings | null): void {
 /**
  * Creates the node's secrets, unless the folder has them and no network key is given. The packages must be installed.
  * @param networkFile the `swarm.key` of the network; created if it does not exist, for the first node of a network
- * @throws SwarmkeepError `ipfs-missing`, `ipfs-network`, and those of files
+ * @throws SwarmkeepError `ipfs-missing`, `ipfs-network`, and file system errors
  */
 export async function initialiseIpfs(
   folder: DataFolder,

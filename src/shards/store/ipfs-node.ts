@@ -10,7 +10,7 @@ import type { Connection, Libp2p, PeerId } from "@libp2p/interface";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import type { CID } from "multiformats/cid";
 
-import type { Endpoint } from "../../base/net/endpoint.js";
+import { type Endpoint, formatEndpoint } from "../../base/net/endpoint.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { cidOf } from "../keys/cid.js";
@@ -53,7 +53,10 @@ export interface IpfsNodeOptions {
 export interface IpfsNode {
   /** Multiaddresses of this node, with its peer id. */
   readonly addresses: readonly string[];
-  /** Announces in the hash table, now and regularly, that this node has the blocks of a topic (32 bytes). */
+  /**
+   * Announces in the distributed hash table, now and regularly, that this node has the blocks of a topic. A topic is a
+   * 32-byte name for a set of blocks that is announced as one.
+   */
   announce(topic: Uint8Array): void;
   withdraw(topic: Uint8Array): void;
   /** Peer ids of the other nodes that announced the topic. */
@@ -143,7 +146,10 @@ async function loadIpfs(): Promise<Packages> {
   }
 }
 
-/** @throws SwarmkeepError `ipfs-missing`, `ipfs-not-started` */
+/**
+ * Starts an IPFS node, and connects it to its peers.
+ * @throws SwarmkeepError `ipfs-missing`, `ipfs-not-started`
+ */
 export async function startIpfsNode({ listen, peers, keys, block, log }: IpfsNodeOptions): Promise<IpfsNode> {
   const ipfs = await loadIpfs();
   const cids = (hash: Uint8Array): CID => ipfs.CID.parse(cidOf(hash));
@@ -227,7 +233,8 @@ export async function startIpfsNode({ listen, peers, keys, block, log }: IpfsNod
     withdraw(topic) {
       const cid = cids(topic);
       pending.delete(String(cid));
-      // The announcements stored by other nodes expire within two days.
+      // This only stops repeating the announcement. The copies that other nodes store expire by themselves within two
+      // days.
       routing.cancelReprovide(cid).catch((error: unknown) => log.debug({ error }, "an announcement was not withdrawn"));
     },
     async providers(topic) {
@@ -296,7 +303,7 @@ async function started(ipfs: Packages, listen: Endpoint, { seed, network }: Ipfs
       },
     })) as Libp2p;
   } catch (cause) {
-    const address = `${listen.host}:${listen.port}`;
+    const address = formatEndpoint(listen);
     throw new SwarmkeepError(`the IPFS node cannot listen on ${address}`, {
       kind: "environment",
       code: "ipfs-not-started",
@@ -334,7 +341,7 @@ export function formatNetworkKey(key: Uint8Array): string {
   return `/key/swarm/psk/1.0.0/\n/base16/\n${bytesToHex(key)}\n`;
 }
 
-/** Parses a `swarm.key` file. @param name of the file, for errors. @throws SwarmkeepError `ipfs-network` */
+/** Parses a `swarm.key` file. @param name the file's name, for errors. @throws SwarmkeepError `ipfs-network` */
 export function parseNetworkKey(text: string, name: string): Uint8Array {
   const [, digits] = NETWORK_KEY.exec(text) ?? [];
   if (digits !== undefined) return hexToBytes(digits);

@@ -20,20 +20,25 @@ export interface IpfsStoreOptions extends PackStoreOptions, Omit<IpfsNodeOptions
 }
 
 export interface IpfsStore extends ShardStore {
-  /** Multiaddresses of its node. */
+  /** The multiaddresses of the store's IPFS node. */
   readonly addresses: readonly string[];
 }
 
-/** SHA-256 in the CID of the topic under which a version of a map is announced (docs/protocol.md, section 20.8). */
+/**
+ * SHA-256 in the CID of the topic under which a version of a map is announced (docs/protocol/shards.md, section 20.8).
+ */
 export function shardTopic(meshId: Uint8Array, collection: string): Uint8Array {
   return sha256(TAG.shardTopic, meshId, collection);
 }
 
-/** @throws SwarmkeepError `ipfs-missing`, `ipfs-not-started`, and those of files */
+/**
+ * Opens the embedded store, and starts the IPFS node that serves its shards.
+ * @throws SwarmkeepError `ipfs-missing`, `ipfs-not-started`, and file system errors
+ */
 export async function openIpfsStore(options: IpfsStoreOptions): Promise<IpfsStore> {
   const { meshId, log } = options;
   const packs = await openPackStore(options);
-  /** Ids of shards, by collection and hash. */
+  /** Shard ids, keyed by collection (a version of a map) and then by the SHA-256 of the shard. */
   const places = new Map<string, Map<string, Uint8Array>>();
   const learn = (collection: string, id: Uint8Array, hash: Uint8Array): void => {
     const own = places.get(collection) ?? new Map<string, Uint8Array>();
@@ -57,7 +62,7 @@ export async function openIpfsStore(options: IpfsStoreOptions): Promise<IpfsStor
     for (const [collection, own] of places) {
       const id = own.get(keyOf(hash));
       const found = id && (await here(collection, id));
-      // The id may have belonged to an older shard.
+      // Verify the hash, because the shard under this id may have been replaced.
       if (found !== undefined && sha256(found.bytes).equals(hash)) return found.bytes;
     }
     return undefined;
@@ -78,10 +83,10 @@ export async function openIpfsStore(options: IpfsStoreOptions): Promise<IpfsStor
     const mended = { id, device: header.device, bytes: Uint8Array.from(bytes) };
     // The collection was dropped in the meantime, so it is not stored again.
     if (!packs.collectionsOf(id).includes(collection)) return undefined;
-    log.warn({ collection, device: header.device }, "a shard whose bytes had changed was got from another node");
+    log.warn({ collection, device: header.device }, "fetched an intact copy of a corrupted shard");
     await packs
       .put(collection, [mended])
-      .catch((error: unknown) => log.warn({ error, collection }, "and cannot be kept here"));
+      .catch((error: unknown) => log.warn({ error, collection }, "the intact copy could not be stored"));
     return mended;
   };
 

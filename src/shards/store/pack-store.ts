@@ -1,7 +1,7 @@
 /**
- * A holder's embedded store: sealed shards in append-only files, one for each collection (a version of a map), so that an expired version
- * is deleted as one file. Each shard is stored with the SHA-256 of its bytes, which determines its CID; shards that no longer match it are
- * not returned. `put` returns when everything is on disk.
+ * A holder's embedded store: sealed shards in append-only files, one for each collection (a version of a map), so that
+ * an expired version is deleted as one file. Each shard is stored with the SHA-256 of its bytes, which determines its
+ * CID; shards that no longer match it are not returned. `put` returns when everything is on disk.
  *
  *     record = header | bytes
  *     header = u32 length | SHA-256 of bytes | id 32 | u64 device | the first 8 bytes of the SHA-256 of the preceding fields
@@ -22,7 +22,7 @@ export interface PackStoreOptions {
   readonly quota: number;
 }
 
-/** Header of a record; its bytes may be corrupted. */
+/** The header of a stored shard. It has its own checksum, so it stays usable if the shard's bytes are corrupted. */
 export interface ShardHeader {
   /** 32 bytes. */
   readonly id: Uint8Array;
@@ -31,7 +31,7 @@ export interface ShardHeader {
   readonly hash: Uint8Array;
 }
 
-/** A store that keeps the hash of shards whose bytes were corrupted. */
+/** A store that can still return the hash of a corrupted shard, so that an intact copy can be fetched elsewhere. */
 export interface PackStore extends ShardStore {
   /** Returns `undefined` if there is no such shard, or if its header is corrupted. */
   header(collection: string, id: Uint8Array): Promise<ShardHeader | undefined>;
@@ -43,18 +43,24 @@ const HEADER_LENGTH = CHECKED_LENGTH + 8;
 const NAME = /^[a-z0-9-]{1,80}$/;
 const SUFFIX = ".pack";
 
-interface Place {
+interface RecordLocation {
   readonly offset: number;
   readonly length: number;
 }
 
-/** Files are opened only for reading and writing: there may be more of them than a process can keep open. */
+/**
+ * The index of one pack file. Files are opened only for each read or write, since there may be more than a process can
+ * keep open.
+ */
 interface Pack {
-  readonly places: Map<string, Place>;
+  readonly places: Map<string, RecordLocation>;
   length: number;
 }
 
-/** @throws those of files */
+/**
+ * Opens the store, and builds the index of each file in its folder.
+ * @throws file system errors
+ */
 export async function openPackStore({ folder, quota }: PackStoreOptions): Promise<PackStore> {
   const packs = new Map<string, Pack>();
   const collections = new Map<string, Set<string>>();
@@ -69,7 +75,7 @@ export async function openPackStore({ folder, quota }: PackStoreOptions): Promis
   const changes = new WorkQueue();
   const total = (): number => [...packs.values()].reduce((sum, { length }) => sum + length, 0);
 
-  /** Returns `undefined` if the collection was dropped in the meantime. */
+  /** Reads bytes from a collection's file. Returns `undefined` if the collection was deleted in the meantime. */
   const read = async (collection: string, offset: number, length: number): Promise<Buffer | undefined> => {
     const bytes = Buffer.alloc(length);
     try {
@@ -82,7 +88,7 @@ export async function openPackStore({ folder, quota }: PackStoreOptions): Promis
     }
   };
 
-  const readHeader = async (collection: string, { offset }: Place): Promise<ShardHeader | undefined> => {
+  const readHeader = async (collection: string, { offset }: RecordLocation): Promise<ShardHeader | undefined> => {
     const header = await read(collection, offset, HEADER_LENGTH);
     return header && decodeHeader(header);
   };
@@ -122,7 +128,7 @@ export async function openPackStore({ folder, quota }: PackStoreOptions): Promis
             pack.length += length;
           }
         } catch (error) {
-          // Removes a partially written batch, so that the next one follows valid records.
+          // Cut off the partially written records, so that the next write follows valid ones.
           await truncate(pathOf(collection), pack.length).catch(() => undefined);
           throw fileError(pathOf(collection), error);
         }
@@ -215,7 +221,7 @@ function decodeRecord(record: Buffer): StoredShard | undefined {
   return { id: header.id, device: header.device, bytes };
 }
 
-/** Number of bytes after a damaged header in which the next valid one is searched. */
+/** Size of the window in which to search for the next valid header after a damaged one. */
 const SCANNED_BYTES = 1 << 16;
 
 /**
@@ -223,7 +229,7 @@ const SCANNED_BYTES = 1 << 16;
  * next valid one is searched.
  */
 async function readPack(path: string): Promise<Pack> {
-  // Not for appending: Windows does not truncate through such a handle.
+  // Do not open in append mode, because Windows cannot truncate through such a handle.
   const file = await open(path, constants.O_RDWR | constants.O_CREAT, 0o600);
   try {
     return await readOpen(file);
@@ -234,7 +240,7 @@ async function readPack(path: string): Promise<Pack> {
 
 async function readOpen(file: FileHandle): Promise<Pack> {
   const { size } = await file.stat();
-  const places = new Map<string, Place>();
+  const places = new Map<string, RecordLocation>();
   const header = Buffer.alloc(HEADER_LENGTH);
   let offset = 0;
   while (offset + HEADER_LENGTH <= size) {

@@ -32,7 +32,10 @@ export interface ShardStore {
    * available immediately.
    */
   get(collection: string, id: Uint8Array): Promise<StoredShard | undefined>;
-  /** Same as `get`, but only from local storage: a proof of retention must not fetch copies. */
+  /**
+   * Like `get`, but never fetches a copy from other nodes. Used when the registrar checks that this holder itself still
+   * stores the shard.
+   */
   kept(collection: string, id: Uint8Array): Promise<StoredShard | undefined>;
   /** The collections that contain the id, in the order of storing: different tenants may use the same id. */
   collectionsOf(id: Uint8Array): readonly string[];

@@ -34,6 +34,7 @@ import { codeOf } from "../../errors.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { Dealer, PERIOD_SECONDS } from "./dealer.js";
 import { CredentialMembers, type Member, answerBy } from "./members.js";
+import { expectNoSecret } from "../../secrets.js";
 
 const SESSION = { audience: "gate 7", sessionKey: seed("session key"), challenge: seed("challenge") };
 
@@ -98,7 +99,7 @@ describe("anonymous credentials of a device", () => {
     const before = requests();
     await credentials.obtain();
     expect(requests()).to.equal(before);
-    expect(await readFile(join(device.path, "credentials.sealed"))).not.to.include(Buffer.from(policy));
+    expectNoSecret(await readFile(join(device.path, "credentials.sealed")), [policy]);
     await device.agent.close();
     device = await openTestDevice(mesh, device.path, () => expect.fail("a presentation opened a connection"));
     credentials = await device.agent.anonymous();

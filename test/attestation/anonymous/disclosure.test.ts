@@ -25,6 +25,7 @@ import { codeOfCall } from "../../errors.js";
 import { mutate, numbers } from "../../fuzz-inputs.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { answerBy } from "./members.js";
+import { expectNoSecret } from "../../secrets.js";
 
 describe("disclosure of single measurements", () => {
   let tls: TlsMesh;
@@ -72,9 +73,7 @@ describe("disclosure of single measurements", () => {
     expect([index, key]).to.deep.equal([257, opened.keystore.identity.key]);
     expect([...measurements]).to.deep.equal([[file("kernel"), digestOf("kernel 1")]]);
     const record = decodeAttestationRecord(await readFile(file("device/attestation.cbor")));
-    for (const hidden of [digestOf("secret 1"), Buffer.from(file("secret")), record.measurements]) {
-      expect(hex(disclosure)).not.to.contain(hex(hidden));
-    }
+    expectNoSecret(disclosure, [digestOf("secret 1"), file("secret"), record.measurements]);
     const commitmentsOf = (encoded: Uint8Array): string[] => {
       const [signed] = decodeCbor(encoded, "disclosure") as [Uint8Array];
       return [...hex(signed).matchAll(/825820(.{64})5820(.{64})/g)].flatMap((match) => match.slice(1));

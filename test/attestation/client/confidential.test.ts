@@ -7,7 +7,7 @@ import { basename, dirname, join } from "node:path";
 
 import { expect } from "chai";
 
-import { evidenceSettings } from "../../../src/attestation/cli/evidence-options.js";
+import { evidenceSettings } from "../../../src/commands/attestation/evidence-options.js";
 import { type MakeEvidence, withCollateral } from "../../../src/attestation/client/collectors/collateral.js";
 import { nitroSource } from "../../../src/attestation/client/collectors/nitro.js";
 import {
@@ -21,8 +21,8 @@ import { decodeSevSnp } from "../../../src/attestation/evidence/kinds/sev-snp.js
 import { concatBytes, toBytes } from "../../../src/base/crypto/bytes.js";
 import { type CborValue, decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { pem } from "../../../src/base/encoding/pem.js";
-import { type Clock, systemClock } from "../../../src/base/runtime/clock.js";
-import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/device/identity.js";
+import type { Clock } from "../../../src/base/runtime/clock.js";
+import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/provisioning/identity.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { expectFailure } from "../../device/device-fixture.js";
@@ -145,11 +145,15 @@ describe("confidential machines", () => {
   let requests: string[];
   let now: number;
   let cache: string;
-  const clock: Clock = { ...systemClock, now: () => 1_000 * now };
+  /** Headers of the next answers, which have the status 429. */
+  let limited: Record<string, string>[] = [];
+  const waits: number[] = [];
+  const clock: Clock = { now: () => 1_000 * now, sleep: async (milliseconds) => void waits.push(milliseconds / 1_000) };
 
   before(async () => {
     server = createServer(({ url = "" }, response) => {
       requests.push(url);
+      if (limited.length > 0) return void response.writeHead(429, { ...limited.shift(), connection: "close" }).end();
       const answer = answers[url];
       response
         .writeHead(answer === undefined ? 404 : 200, { ...answer?.headers, connection: "close" })
@@ -239,6 +243,41 @@ describe("confidential machines", () => {
       await expectFailure(collect(), "collateral-unavailable");
       answers = good;
       await expectFailure(collect(), "evidence-expired");
+    });
+
+    it("wait for a service that limits requests, but not for ever", async () => {
+      const made = intelMachine("tdx");
+      const collect = () => fetching(made)([decodeDcap(made.evidence).quote]);
+      answers = answersOfIntel(made.evidence);
+      for (limited of [[{ "retry-after": "3600" }], [{}, {}, {}, {}]]) {
+        expect((await expectFailure(collect(), "collateral-unavailable")).message).to.contain("status 429");
+      }
+      expect(waits.splice(0)).to.have.length(3);
+      limited = [{ "retry-after": "2" }, {}, { "retry-after": new Date(1_000 * (now + 30)).toUTCString() }];
+      expect(toHex((await collect()).evidence)).to.equal(toHex(made.evidence));
+      for (const [at, asked] of [2, 10, 30].entries()) expect(waits[at]).to.be.within(asked, 1.5 * asked);
+    });
+
+    withVectors("collateral of several platforms", () => {
+      it("take that of their own platform from files for several", async () => {
+        const machines = [
+          ...["sgx", "tdx"].map((tee) =>
+            ["", "_collateral.json"].map((end) => readVectorBytes("attestation", `dcap/${tee}_quote${end}`)),
+          ),
+          ...["alibaba-v5", "automata-v4"].map((name) =>
+            ["quote", "collateral.json"].map((end) => readVectorBytes("attestation-field", `tdx/${name}.${end}`)),
+          ),
+        ];
+        const all = machines.map(([, collateral]) => collateral!);
+        for (const files of machines) {
+          const platform = async (given: readonly Uint8Array[]) => {
+            const { tcbInfo } = decodeDcap((await OFFLINE(given)).evidence).collateral;
+            const { id, fmspc } = JSON.parse(Buffer.from(tcbInfo).toString());
+            return `${id} ${fmspc}`.toLowerCase();
+          };
+          expect(await platform([files[0]!, ...all])).to.equal(await platform(files));
+        }
+      });
     });
 
     it("renew it in its last day, and replace a damaged file", async () => {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
-import { evidenceSettings } from "../../../src/attestation/cli/evidence-options.js";
+import { evidenceSettings } from "../../../src/commands/attestation/evidence-options.js";
 import { type EvidenceSettings, storeEvidenceSettings } from "../../../src/attestation/client/collectors/settings.js";
 import { Tpm } from "../../../src/attestation/client/collectors/tpm.js";
 import { TPM2 } from "../../../src/attestation/evidence/kinds/tpm2.js";
@@ -17,13 +17,14 @@ import { concatBytes } from "../../../src/base/crypto/bytes.js";
 import { DER, DerReader, derBitString, derSequence } from "../../../src/base/encoding/der.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 import { missingForTpm } from "../../../src/demo/software-tpm.js";
-import { writeTlsFolder, COMBINED_PEM } from "../../../src/device/tls-folder.js";
+import { writeTlsFolder, COMBINED_PEM } from "../../../src/device/tls/tls-folder.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { type TestDevice, expectFailure, makeDevice } from "../../device/device-fixture.js";
 import { LeapingClock, TestMesh } from "../../device/mesh-fixture.js";
 import { letMembersAttest } from "../evidence/attesting-members.js";
 import { type Issued, issue, signDer } from "../evidence/test-vendor.js";
 import { TpmMachine } from "./tpm-machine.js";
+import { expectNoSecret } from "../../secrets.js";
 
 const missing = await missingForTpm();
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
@@ -190,9 +191,9 @@ describe("endorsement of a TPM", () => {
       expect(await reasonOf()).to.include({ reason: "endorsement-password" });
       process.env["SWARMKEEP_TPM_ENDORSEMENT_PASSWORD"] = "hex:00ff2233";
       expect((await agent.enrol()).key).to.deep.equal((await tpm.identity()).key);
-      expect(await readFile(machine.path("arguments"), "utf8"))
-        .to.match(/-c e file:-/)
-        .and.not.match(/owner-secret|00ff2233|wrong/);
+      const passed = await readFile(machine.path("arguments"), "utf8");
+      expect(passed).to.match(/-c e file:-/);
+      expectNoSecret(passed, ["owner-secret", "00ff2233", "wrong"]);
     } finally {
       process.env["PATH"] = PATH;
       delete process.env["SWARMKEEP_TPM_OWNER_PASSWORD_FILE"];

@@ -24,6 +24,7 @@ import { answerBy } from "../anonymous/members.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type TestDevice, expectFailure, makeDevice } from "../../device/device-fixture.js";
 import { LeapingClock, TestMesh, checks } from "../../device/mesh-fixture.js";
+import { expectNoSecret } from "../../secrets.js";
 
 const REGISTERS = [0, 4, 7];
 const stage = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);
@@ -143,7 +144,7 @@ describe("a machine with a TPM", () => {
       ]);
       const { measurements } = TPM2.verify((await (await agent.evidence()).source(stage(0))).evidence, 0);
       for (const hidden of ["attestationKey", "pcr4"]) {
-        expect(Buffer.from(disclosure).includes(Buffer.from(measurements.get(hidden) ?? [])), hidden).to.equal(false);
+        expectNoSecret(disclosure, [measurements.get(hidden) as Uint8Array]);
       }
       await machine.boot({ ...APPROVED, 4: stage(0xbb) });
       await expectFailure(agent.disclose(["pcr7"]), "other-measurements");

@@ -162,6 +162,19 @@ describe("rules over the event log", () => {
     );
   });
 
+  it("fix PCR 8 and 12 if the command line is unreadable, and are not made unless both are quoted", () => {
+    const binary = (value: number) => ({ register: 12, measured: Uint8Array.of(1, 0, 1, 64, value, 0) });
+    const claims = claimsAfter([...GOOD, binary(1)]);
+    const policy = throughFile(policyFor(TPM2, claims, 3_600, { rules: true }));
+    expect(detailAfter([...GOOD, binary(1)], policy)).to.equal("");
+    expect(detailAfter([...GOOD, binary(2)], policy)).to.match(/^pcr12/);
+    expect(detailAfter([...bootEvents({ line: `${LINE} single` }), binary(1)], policy)).to.match(/^pcr8/);
+    const explained = new Map([...claims.boot!.explained].filter(([register]) => register !== 8));
+    const measurements = new Map([...claims.measurements].filter(([name]) => name !== "pcr8"));
+    const partial = { ...claims, measurements, boot: { ...claims.boot!, explained } };
+    expect(codeOfCall(() => policyFor(TPM2, partial, 3_600, { rules: true }))).to.equal("rules-unsatisfied");
+  });
+
   it("have one encoding, and leave that of other policies as it was", () => {
     const [age, [row]] = decodeCbor(encodePolicy(rulesPolicy()), "policy") as [number, [CborValue[]]];
     const withRules = (rules: CborValue): Uint8Array => encodeCbor([age, [[...row.slice(0, 5), rules]]]);

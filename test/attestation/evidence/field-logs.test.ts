@@ -51,6 +51,14 @@ describe("event logs of real machines", () => {
       }
     });
 
+    it("satisfy a policy of their own registers", () => {
+      for (const { name } of entries()) {
+        expect(judge(machine(name), TPM2, throughFile(policyFor(TPM2, machine(name), 3_600))).detail, name).to.equal(
+          "",
+        );
+      }
+    });
+
     it("satisfy their own rules, which require Secure Boot where it is on, and SHA-1 only by approval", () => {
       const enforced = entries().filter(({ name, gap }) => {
         const policy = throughFile(policyFor(TPM2, machine(name), 3_600, { rules: true }));

@@ -18,7 +18,7 @@ import { DER, der, derInteger, derOid, derSequence } from "../../../src/base/enc
 import { pem } from "../../../src/base/encoding/pem.js";
 import { extension } from "../../../src/base/encoding/x509/x509.js";
 import { concatBytes, toBytes } from "../../../src/base/crypto/bytes.js";
-import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/device/identity.js";
+import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/provisioning/identity.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { psaToken } from "./psa-device.js";
 import { FROM, type Issued, issue, revocationList, rootsOf, signRaw } from "./test-vendor.js";

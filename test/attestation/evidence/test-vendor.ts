@@ -76,13 +76,13 @@ export function issue(name: string, curve: VendorCurve, issuer?: Issued, options
   return { ...own, certificate };
 }
 
-export function revocationList(issuer: Issued, serials: readonly number[], until = UNTIL): Uint8Array {
+export function revocationList(issuer: Issued, serials: readonly number[], until = UNTIL, from = FROM): Uint8Array {
   const entries = serials.map((serial) => derSequence(derInteger(Uint8Array.of(serial)), derTime(FROM)));
   const tbs = derSequence(
     derInteger(Uint8Array.of(1)),
     SIGNATURE[issuer.curve].identifier,
     distinguishedName(issuer.name),
-    derTime(FROM),
+    derTime(from),
     derTime(until),
     ...(entries.length === 0 ? [] : [derSequence(...entries)]),
   );

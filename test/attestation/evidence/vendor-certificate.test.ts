@@ -13,7 +13,7 @@ import {
   verifyChain,
   verifyEndorsementChain,
 } from "../../../src/attestation/evidence/vendor-certificate.js";
-import { checkNotRevoked } from "../../../src/attestation/evidence/vendor-crl.js";
+import { checkNotRevoked, listIssuer, newestList } from "../../../src/attestation/evidence/vendor-crl.js";
 import { readVendorCertificate } from "../../../src/attestation/evidence/vendor-x509.js";
 import { concatBytes } from "../../../src/base/crypto/bytes.js";
 import { pem } from "../../../src/base/encoding/pem.js";
@@ -134,6 +134,12 @@ describe("a vendor's revocation list", () => {
   it("refuses the certificates that it lists", () => {
     expect(listCode(revocationList(authority, [4, 6]))).to.equal("done");
     expect(listCode(revocationList(authority, [4, 5, 6]))).to.equal("evidence-revoked");
+  });
+
+  it("is the newest of its issuer among several files", () => {
+    const [old, newer] = [revocationList(authority, []), revocationList(authority, [5], undefined, FROM + 1)];
+    const lists = [old, revocationList(root, [], undefined, FROM + 2), newer, old];
+    expect(newestList(lists, listIssuer(old, field))).to.equal(newer);
   });
 
   it("is refused if it is old, or from another authority or key", () => {

@@ -4,7 +4,7 @@ import { getBytes, hexlify, sha256 } from "ethers";
 import { network } from "hardhat";
 
 import {
-  type LogPlace,
+  type LogLocation,
   readBatches,
   readFleetAppraisalPolicy,
   readLogHead,
@@ -24,7 +24,7 @@ describe("the log of attestation records", () => {
   let served: Served;
   let source: LedgerSource;
   let made: Awaited<ReturnType<typeof withLog>>;
-  let place: LogPlace;
+  let place: LogLocation;
   const heads: Uint8Array[] = [new Uint8Array(32)];
 
   before(async () => {
@@ -46,7 +46,7 @@ describe("the log of attestation records", () => {
       (error: { code: string }) => error.code,
     );
   /** An endpoint that changes the events. */
-  const lying = (change: (logs: Awaited<ReturnType<LedgerSource["logs"]>>) => typeof logs): LogPlace => ({
+  const lying = (change: (logs: Awaited<ReturnType<LedgerSource["logs"]>>) => typeof logs): LogLocation => ({
     ...place,
     source: {
       storage: (...given) => source.storage(...given),
@@ -121,7 +121,7 @@ describe("the log of attestation records", () => {
     const pruned = lying(() => {
       throw historyMissing({ label: "node" }, 1, "pruned");
     });
-    const readWith = async (from: LogPlace, known: string) =>
+    const readWith = async (from: LogLocation, known: string) =>
       readFleetAppraisalPolicy(from, 1n, await source.finalised(), async () => known);
     for (const from of [pruned, lying(() => [])]) expect(await readWith(from, POLICIES[1])).to.deep.equal(await read());
     expect(await codeOf(readWith(pruned, POLICIES[0]))).to.equal("history-missing");

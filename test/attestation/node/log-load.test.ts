@@ -4,7 +4,7 @@ import { getBytes, sha256 } from "ethers";
 
 import { ATTESTATION_REASON } from "../../../src/ca/core/attestation-record.js";
 import { ENFORCED_AT_ONCE } from "../../../src/attestation/ledger/attestation-holds.js";
-import { CHAINS } from "../../../src/committee/client/mesh/chains.js";
+import { CHAINS } from "../../../src/committee/client/chains.js";
 import {
   PAGE_RECORDS,
   decodeBatchContent,

@@ -21,7 +21,7 @@ import { silentLogger } from "../../../src/base/runtime/log.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
 import { BatchFiles } from "../../../src/attestation/node/batch-files.js";
-import { DeadlineBook } from "../../../src/attestation/node/deadline-book.js";
+import { DeadlineStore } from "../../../src/attestation/node/deadline-store.js";
 import { LogKeeper } from "../../../src/attestation/node/log-keeper.js";
 import { PendingRecords } from "../../../src/attestation/node/pending-records.js";
 import type { Witnesses } from "../../../src/attestation/node/witnesses.js";
@@ -35,7 +35,7 @@ import { BATCH, POLICY } from "../../contracts/shard-map-fixture.js";
 import { type Served, serve } from "../../base/ledger/support/serve.js";
 import { scratchFolder, scratchJournal } from "../../base/runtime/scratch.js";
 import { payloadAt } from "./payloads.js";
-import { AttestationBook } from "../../../src/attestation/ledger/attestation-book.js";
+import { AttestationLogState } from "../../../src/attestation/ledger/attestation-log-state.js";
 
 const SEATS = [1, 2, 3, 4] as const;
 const QUORUM = quorumOf(SEATS.length);
@@ -56,11 +56,11 @@ export type Answer = (path: string, body?: Uint8Array) => Promise<Uint8Array>;
 
 export class LogMember {
   readonly seat: number;
-  readonly projection = new Projection().register(AttestationBook);
+  readonly projection = new Projection().register(AttestationLogState);
   readonly status = new SigningStatus(this.projection);
   pending!: PendingRecords;
   files!: BatchFiles;
-  deadlines!: DeadlineBook;
+  deadlines!: DeadlineStore;
   keeper!: LogKeeper;
   /** Members with different values cannot reach each other. */
   side = 0;
@@ -93,7 +93,7 @@ export class LogMember {
     const batches = join(this.#folder, "batches");
     await makeFolder(batches);
     this.files = await BatchFiles.open(batches);
-    this.deadlines = await DeadlineBook.open(this.deadlinesPath, silentLogger);
+    this.deadlines = await DeadlineStore.open(this.deadlinesPath, silentLogger);
     const share = encodeScalar(shareOf(seat));
     const signer = {
       seat,

@@ -25,7 +25,7 @@ import { silentLogger } from "../../../src/base/runtime/log.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { statementDigest } from "../../../src/base/statements/eip712.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
-import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/device/identity.js";
+import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/provisioning/identity.js";
 import { encodePartialAnswer } from "../../../src/committee/core/api.js";
 import type { Peers } from "../../../src/committee/node/network/peers.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";

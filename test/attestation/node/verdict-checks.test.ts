@@ -8,7 +8,7 @@ import { encodePolicy, policyDigest } from "../../../src/attestation/evidence/po
 import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { attestationNonce } from "../../../src/attestation/core/attestation-request.js";
 import { softwareSource } from "../../../src/attestation/client/collectors/software.js";
-import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/device/identity.js";
+import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/provisioning/identity.js";
 import { Participation } from "../../../src/committee/core/participation.js";
 import { encodeVerdictCheck } from "../../../src/attestation/core/verdict-check.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";

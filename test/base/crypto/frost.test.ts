@@ -238,6 +238,17 @@ function frostTests(): void {
     third.discard();
     used(third);
     expect(JSON.stringify(nonces[3])).not.to.match(/nonces/);
+    expect(Reflect.ownKeys(nonces[3] as FrostNonces), "fields that a log could show").to.deep.equal(["commitment"]);
+  });
+
+  it("a signer refuses another signer's hiding commitment outside the prime-order subgroup", () => {
+    const { nonces, session } = begin([1, 2, 3, 4, 5]);
+    const commitments = session.commitments.map((one) =>
+      one.seat === 2 ? { ...one, hiding: ed.decode(one.hiding).add(EIGHT_TORSION).toBytes() } : one,
+    );
+    expect(() => nonces[0]?.sign(key, shareOf(1), { ...session, commitments }))
+      .to.throw(CryptoError)
+      .with.property("code", "point");
   });
 
   it("a session with a missing, repeated or forged commitment is refused", () => {

@@ -8,7 +8,7 @@ import { Follower } from "../../../src/base/ledger/follower.js";
 import { Places } from "../../../src/base/ledger/places.js";
 import { LedgerSource, type LedgerLog } from "../../../src/base/ledger/source.js";
 import type { MeshLedger } from "../../../src/committee/client/ledger.js";
-import { readRotationHistory } from "../../../src/committee/client/mesh/rotation-history.js";
+import { readRotationHistory } from "../../../src/operator/mesh/rotation-history.js";
 import { deployRecorder, endpointOf, startChain, type Recorder, type TestChain } from "./support/chain.js";
 import { failure } from "./support/failure.js";
 import { Proxy, type Refusal } from "./support/proxy.js";

@@ -13,6 +13,7 @@ import { endpointOf, startChain, type TestChain } from "./support/chain.js";
 import { Proxy } from "./support/proxy.js";
 import { failure } from "./support/failure.js";
 import { TwoWays } from "./support/two-ways.js";
+import { expectNoSecret } from "../../secrets.js";
 
 describe("ledger endpoint", () => {
   let chain: TestChain;
@@ -105,7 +106,7 @@ describe("ledger endpoint", () => {
     await new Promise((resolve) => server.close(resolve).closeAllConnections());
     const error = await failure(endpoint.send("eth_blockNumber"));
     expect(error.code).to.equal("refused");
-    expect(inspect(error, { depth: 9 })).not.to.match(/p@ss|p%40ss/);
+    expectNoSecret(inspect(error, { depth: 9 }), ["p@ss"]);
     endpoint.close();
   });
 
@@ -277,7 +278,7 @@ describe("ledger endpoint", () => {
     for (const scheme of ["http", "ws"]) {
       const endpoint = endpointOf(`${scheme}://user:secret@127.0.0.1:1/v3/secret?key=secret`);
       const error = await failure(endpoint.send("eth_blockNumber"));
-      expect(`${error.message} ${JSON.stringify(error.details)}`).not.to.include("secret");
+      expectNoSecret(`${error.message} ${JSON.stringify(error.details)}`, ["secret"]);
       endpoint.close();
     }
   });

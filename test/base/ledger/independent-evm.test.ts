@@ -9,7 +9,7 @@ import { expectFitNodes } from "../../../src/base/ledger/node-check.js";
 import { MeshReader } from "../../../src/base/ledger/mesh-reader.js";
 import { provenAddresses, provenPlaces } from "../../../src/base/ledger/proven-places.js";
 import { LedgerSource } from "../../../src/base/ledger/source.js";
-import { estimateDeployment } from "../../../src/committee/client/mesh/deployment-cost.js";
+import { estimateDeployment } from "../../../src/operator/mesh/deployment-cost.js";
 import { deployMesh } from "../../contracts/ceremony-fixture.js";
 import { endpointOf } from "./support/chain.js";
 import { ETHEREUMJS, startEthereumJs, type IndependentChain } from "./support/ethereumjs.js";

@@ -14,7 +14,7 @@ import { Projection } from "../../../src/base/ledger/projection.js";
 import { RevocationProofs } from "../../../src/base/ledger/revocation-proofs.js";
 import { REVOCATION_SLOTS } from "../../../src/base/ledger/storage-layout.js";
 import { TransactionSender } from "../../../src/base/ledger/sender.js";
-import { type MapVersion, ShardBook } from "../../../src/shards/ledger/shard-book.js";
+import { type MapVersion, ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
 import { LedgerSource } from "../../../src/base/ledger/source.js";
 import { FAR, PARAMETERS, SCOPES, openMesh, registrationOf, secretOf, word, type Mesh } from "../../contracts/mesh.js";
 import { HOLDERS, mapOf } from "../../contracts/shard-map-fixture.js";
@@ -83,7 +83,7 @@ describe("ledger layer on a mesh", () => {
   }
 
   async function project(): Promise<Projection> {
-    const projection = new Projection().register(ShardBook);
+    const projection = new Projection().register(ShardMapState);
     for (const event of await events()) projection.apply(event);
     return projection;
   }
@@ -260,7 +260,7 @@ describe("ledger layer on a mesh", () => {
     await shards.rotate(1, { ...map, version: 2n, validFrom: now + 60n }, HOLDERS);
     await shards.shorten(1, 0, 2, now + 1_800n, 30);
     await shards.invalidate(1, 0, 1);
-    const versions = (await project()).stateOf(ShardBook).versions(1n, 0n);
+    const versions = (await project()).stateOf(ShardMapState).versions(1n, 0n);
     const [first, second] = versions as [MapVersion, MapVersion];
     const block = await source.finalised();
     await proveShardMaps(reader, versions, block);
@@ -281,7 +281,7 @@ describe("ledger layer on a mesh", () => {
   });
 
   it("detects a node that invents a batch, from the state", async () => {
-    const invented = new Projection().register(ShardBook);
+    const invented = new Projection().register(ShardMapState);
     for (const event of await events()) {
       const forged =
         event.name === "BatchAppended" ? { ...event, args: { ...event.args, manifestRoot: word(666) } } : event;

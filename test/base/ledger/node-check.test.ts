@@ -7,6 +7,7 @@ import { systemClock } from "../../../src/base/runtime/clock.js";
 import { deployRecorder, endpointOf, startChain, type Recorder, type TestChain } from "./support/chain.js";
 import { failure } from "./support/failure.js";
 import { Proxy, type Lie, type Refusal } from "./support/proxy.js";
+import { expectFitChain } from "../../../src/base/ledger/chain-trial.js";
 
 /** A clock whose sleeps take no time. */
 const clock = { ...systemClock, sleep: async () => undefined };
@@ -113,6 +114,37 @@ describe("requirements of a node", () => {
     const other = endpointOf(chain.url);
     await expectFitNodes([endpoint, other], 0, clock);
     other.close();
+  });
+
+  describe("before a deployment", () => {
+    before(async () => void (await recorder.record(1n, 1n)));
+    type Proof = { readonly storageProof: readonly { readonly key: string }[] };
+    const proofs = (change: (entries: Proof["storageProof"]) => unknown): Lie =>
+      answer("eth_getProof", (r) => ({ ...(r as Proof), storageProof: change((r as Proof).storageProof) }));
+
+    it("are met by a node that sorts proofs, and has none for an absent account, like Besu", async () => {
+      proxy.lie = proofs((all) => (all.length === 1 ? [] : all.toSorted((a, b) => Number(a.key) - Number(b.key))));
+      await expectFitChain(endpoint, 0);
+    });
+
+    const further: Record<string, Lie> = {
+      "block-numbers": answer("eth_call", (r, p) => (Number.isNaN(to(p)) ? "0x01000000" : r)),
+      receipts: answer("eth_getTransactionReceipt", (r) => ({ ...(r as object), type: "0x6a" })),
+      logs: answer("eth_getLogs", () => []),
+      proofs: proofs((all) => all.slice(0, 100)),
+    };
+    for (const [missing, lie] of Object.entries(further)) {
+      it(`include ${missing}`, async () => {
+        proxy.lie = lie;
+        expect((await failure(expectFitChain(endpoint, 0))).details["missing"]).to.equal(missing);
+      });
+    }
+
+    it("include proofs at the greatest age of the chain's final block", async () => {
+      const newest = await chain.rpc("eth_blockNumber");
+      proxy.refuse = ({ method, params }) => (method === "eth_getProof" && params[2] !== newest ? "old" : undefined);
+      expect((await failure(expectFitChain(endpoint, 0, 4))).message).to.include("no state that is 4 blocks old");
+    });
   });
 
   describe("a chain that was reset", () => {

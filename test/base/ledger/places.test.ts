@@ -21,7 +21,7 @@ import { move, prepare, register, revoke, use } from "../../contracts/move-fixtu
 import { release1 } from "../../contracts/releases.js";
 import { endpointOf } from "./support/chain.js";
 import { type Served, serve } from "./support/serve.js";
-import { ShardBook } from "../../../src/shards/ledger/shard-book.js";
+import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
 import { proveShardMaps } from "../../../src/shards/ledger/map-proof.js";
 
 describe("the ledger of a mesh that moves", () => {
@@ -33,7 +33,7 @@ describe("the ledger of a mesh that moves", () => {
   let source: LedgerSource;
   /** The history of a validator that ran all the time. */
   let history: MeshHistory;
-  const projection = new Projection().register(ShardBook);
+  const projection = new Projection().register(ShardMapState);
   let read = 0;
 
   /** Reads the history like a new validator. */
@@ -127,9 +127,9 @@ describe("the ledger of a mesh that moves", () => {
       [false, true],
       [false, false],
     ]);
-    const versions = projection.stateOf(ShardBook).versions(1n, 0n);
+    const versions = projection.stateOf(ShardMapState).versions(1n, 0n);
     const time = now.timestamp;
-    expect(versions.map((version) => projection.stateOf(ShardBook).statusAt(version, time))).to.deep.equal([
+    expect(versions.map((version) => projection.stateOf(ShardMapState).statusAt(version, time))).to.deep.equal([
       "invalidated",
       "invalidated",
       "active",
@@ -142,7 +142,7 @@ describe("the ledger of a mesh that moves", () => {
     await register(next, 3);
     await takeNew();
     history = await open();
-    const late = new Projection().register(ShardBook);
+    const late = new Projection().register(ShardMapState);
     for (const log of await history.logs(0, read)) late.apply(history.decode(log));
     expect(late.members()).to.deep.equal(projection.members());
     expect(late.office).to.deep.equal(projection.office);

@@ -95,7 +95,7 @@ describe("projection", () => {
       apply({ name }: LedgerEvent): void {
         this.seen.push(name);
       }
-      leavePlace(): void {
+      onMove(): void {
         this.seen.push("left");
       }
     }

@@ -2,7 +2,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 
-import { AttestationBook } from "../../../src/attestation/ledger/attestation-book.js";
+import { AttestationLogState } from "../../../src/attestation/ledger/attestation-log-state.js";
 import { toHex0x } from "../../../src/base/encoding/hex.js";
 import { RevocationBitmap } from "../../../src/base/ledger/bitmap.js";
 import type { LedgerEvent } from "../../../src/base/ledger/events.js";
@@ -11,7 +11,7 @@ import { Projection } from "../../../src/base/ledger/projection.js";
 import { type SnapshotSources, beginSnapshot, restoreSnapshot } from "../../../src/base/ledger/snapshot-making.js";
 import { type EncodedSnapshot, SNAPSHOT_FORMAT, decodeSnapshot } from "../../../src/base/ledger/snapshot.js";
 import { decodeLedgerState, ledgerStatePieces } from "../../../src/base/ledger/state-codec.js";
-import { ShardBook } from "../../../src/shards/ledger/shard-book.js";
+import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
 import { ledgerEvent, registerFleet } from "./support/events.js";
 import {
   BLOCK_SECONDS,
@@ -26,7 +26,7 @@ const RATES = { words: 2, revocationsADay: 2, holdsADay: 12, start: 1_000_000 };
 const SCOPE = { chainId: 1n, meshId: madeUpWord("mesh"), anchor: MADE_UP_ACCOUNTS[0] ?? "", attestationLog: undefined };
 const [ACCOUNT = ""] = MADE_UP_ACCOUNTS;
 const timeOf = (block: number): number => RATES.start + BLOCK_SECONDS * block;
-const fresh = (): Projection => new Projection().register(ShardBook).register(AttestationBook);
+const fresh = (): Projection => new Projection().register(ShardMapState).register(AttestationLogState);
 
 function founded(projection = fresh()): Projection {
   const parameters = { headSeconds: 600n, headLifetimeSeconds: 3_600n, minimumStake: 1n };
@@ -148,7 +148,7 @@ describe("snapshot", function () {
   });
 
   it("drops versions of a shard map a month after their end, and numbers the others as before", () => {
-    const [book, all] = [restored.stateOf(ShardBook), whole.stateOf(ShardBook)];
+    const [book, all] = [restored.stateOf(ShardMapState), whole.stateOf(ShardMapState)];
     expect(book.versions(1n, 0n)).to.deep.equal(all.versions(1n, 0n).slice(12));
     expect(book.version(1n, 0n, 40)).to.deep.equal(all.version(1n, 0n, 40));
     expect([12, 13, 44].map((version) => book.isDropped(1n, 0n, version))).to.deep.equal([true, false, false]);
@@ -156,7 +156,7 @@ describe("snapshot", function () {
   });
 
   it("serves a reader with fewer parts, and not one with more", async () => {
-    const holder = new Projection().register(ShardBook);
+    const holder = new Projection().register(ShardMapState);
     restoreSnapshot(holder, decodeSnapshot(snapshot.content));
     const { content } = await snapshotOf(holder, endOf(DAYS), endOf(DAYS));
     expect(() => restoreSnapshot(fresh(), decodeSnapshot(content))).to.throw("no state of the part attestation");

@@ -7,9 +7,9 @@ import { expect } from "chai";
 import { getBytes } from "ethers";
 import { network } from "hardhat";
 
-import { AttestationBook } from "../../../src/attestation/ledger/attestation-book.js";
+import { AttestationLogState } from "../../../src/attestation/ledger/attestation-log-state.js";
 import { placesOf } from "../../../src/base/ledger/places.js";
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { Projection, type SavedProjection } from "../../../src/base/ledger/projection.js";
 import { provenPlaces } from "../../../src/base/ledger/proven-places.js";
 import type { SnapshotServer } from "../../../src/base/ledger/snapshot-client.js";
 import {
@@ -24,13 +24,13 @@ import {
   statementOf,
   writeSnapshotFile,
 } from "../../../src/base/ledger/snapshot.js";
-import { type LedgerLog, LedgerSource } from "../../../src/base/ledger/source.js";
+import { LedgerSource } from "../../../src/base/ledger/source.js";
 import { StateFollower, type StateOptions, readState } from "../../../src/base/ledger/state-follower.js";
 import { RECOVERY_SLOTS } from "../../../src/base/ledger/storage-layout.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { HistoryMark } from "../../../src/committee/node/chain/history-mark.js";
-import { ShardBook } from "../../../src/shards/ledger/shard-book.js";
+import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
 import { deployLog } from "../../contracts/attestation-log-fixture.js";
 import { GROUP_SECRET, type Mesh, officeOf, openMesh, secretOf, word } from "../../contracts/mesh.js";
 import { cancelGrant, giveGrant, move, revoke, transferFleet, use } from "../../contracts/move-fixture.js";
@@ -38,8 +38,10 @@ import { release1 } from "../../contracts/releases.js";
 import { errorOf } from "../../errors.js";
 import { endpointOf } from "./support/chain.js";
 import { Proxy } from "./support/proxy.js";
-import { omitBefore, refuseBefore } from "./support/pruning.js";
+import { hideLogs, omitBefore, refuseBefore } from "./support/pruning.js";
 import { type Served, serve } from "./support/serve.js";
+import { decodeLedgerState, ledgerStatePieces } from "../../../src/base/ledger/state-codec.js";
+import { INTERFACES } from "../../../src/base/ledger/contracts.js";
 
 describe("the start of a reader of the ledger", function () {
   this.timeout(300_000);
@@ -62,7 +64,7 @@ describe("the start of a reader of the ledger", function () {
       const anchor = await mesh.anchor.getAddress();
       const { addresses } = (await placesOf(anchor, endpoint.provider)).first;
       const places = await provenPlaces([{ addresses, move: undefined }], mesh, source, await source.finalised());
-      const projection = new Projection().register(ShardBook).register(AttestationBook);
+      const projection = new Projection().register(ShardMapState).register(AttestationLogState);
       const warn = (_: unknown, message: string): void => void warnings.push(message);
       const read = await readState({
         source,
@@ -233,12 +235,146 @@ describe("the start of a reader of the ledger", function () {
       ["GrantCancelled", "the registrar of grant 1"],
     ] as const) {
       const { topicHash } = next.fleets.interface.getEvent(name);
-      proxy.lie = ({ method }, result) =>
-        method === "eth_getLogs" ? (result as LedgerLog[]).filter(({ topics }) => topics[0] !== topicHash) : result;
+      hideLogs(proxy, ({ topics }) => topics[0] === topicHash);
       expect((await errorOf(start())).message).to.include(`${what} differs from the proven state`);
     }
     proxy.lie = (_, result) => result;
     expect(await start()).to.include({ origin: "file" });
+  });
+
+  it("finds that a node has omitted a grant, the cancellation of a grant of names, or an appraisal policy", async () => {
+    const next = await move(mesh);
+    await giveGrant(next, next.registrar.address, { scopes: ["grp:-dns/com/example"] });
+    const grantId = await next.fleets.grantCount();
+    await cancelGrant(next, grantId);
+    const contract = await deployLog(next);
+    await contract.connect(next.registrar).changePolicy(1, "0x01");
+    const log = await contract.getAddress();
+    for (const [{ topicHash }, what] of [
+      [next.fleets.interface.getEvent("GrantGiven"), `grant ${grantId}`],
+      [next.fleets.interface.getEvent("GrantCancelled"), `the registrar of grant ${grantId}`],
+      [contract.interface.getEvent("PolicyChanged"), "the appraisal policy of fleet 1"],
+    ] as const) {
+      hideLogs(
+        proxy,
+        ({ topics }) => topics[0] === topicHash && topics[1] === word(what.endsWith("fleet 1") ? 1 : grantId),
+      );
+      proxy.refuse = () => undefined;
+      expect((await errorOf(start({ log, path: undefined }))).message).to.include(`, ${what} differs from the proven`);
+    }
+  });
+
+  it("refuses a snapshot with false values beside the true hashes", async () => {
+    const snapshot = decodeSnapshot(first.content);
+    const cases: readonly [string, (state: SavedProjection) => unknown, object][] = [
+      ["fleet 1", ({ fleets }) => fleets.get(1n), { registrar: mesh.stranger.address }],
+      ["fleet 1", ({ fleets }) => fleets.get(1n)?.policy, { scopes: ["grp:other"] }],
+      ["batch 0 of fleet 1", ({ fleets }) => fleets.get(1n)?.batches[0], { manifestRoot: word(99) }],
+      ["grant 1", ({ grants }) => grants.get(1n), { scopes: ["grp:-dns/com"] }],
+      ["grant 1", ({ grants }) => grants.get(1n), { expiry: 5n }],
+    ];
+    for (const [what, select, change] of cases) {
+      const saved = decodeLedgerState(snapshot.state) as SavedProjection;
+      Object.assign(select(saved) as object, change);
+      const state = Buffer.concat([...ledgerStatePieces(saved)]);
+      await writeSnapshotFile(path, encodeSnapshot({ ...snapshot, state }));
+      expect((await errorOf(start())).message).to.include(`, ${what} differs from the proven state`);
+    }
+  });
+
+  describe("and a gap in the logs afterwards", () => {
+    const PROVEN_BLOCKS = 16;
+    let close: () => Promise<void>;
+    afterEach(() => close());
+
+    /** Follows the mesh. The node answers truly from the first reported failure on. */
+    async function follow() {
+      const source = new LedgerSource({ endpoints: [endpointOf(proxy.url)], ownNode: true, finalityBlocks: 0 });
+      const [projection, failures] = [new Projection(), [] as string[]];
+      const batches = new StateFollower({
+        source,
+        places: await placesOf(await mesh.anchor.getAddress(), source.endpoint.provider),
+        projection,
+        mesh: { ...mesh, meshId: getBytes(mesh.meshId), deployedBlock: 1 },
+        servers: () => Promise.resolve([]),
+        pollMs: 10,
+        provenBlocks: PROVEN_BLOCKS,
+        onHealth({ error }) {
+          if (error === undefined) return;
+          failures.push(`${error.code}: ${error.message}`);
+          proxy.lie = (_, result) => result;
+        },
+      })[Symbol.asyncIterator]();
+      close = async () => void (await batches.return().finally(() => source.close()));
+      /** Returns whether the device of `revoke` is listed in the next state by which a member would sign. */
+      const listsNext = async (): Promise<boolean> =>
+        (await batches.next()).value?.upToDate === false ? listsNext() : projection.bitmap.lists(259);
+      proxy.refuse = () => undefined;
+      return { listsNext, failures };
+    }
+
+    it("does not arise from empty answers to eth_getLogs, and costs no proofs", async () => {
+      refuseBefore(proxy, 0);
+      const { listsNext, failures } = await follow();
+      expect(await listsNext()).to.equal(false);
+      proxy.lie = ({ method }, result) => (method === "eth_getLogs" ? [] : result);
+      proxy.calls.length = 0;
+      await revoke(mesh, [1], [8n]);
+      await mesh.on.networkHelpers.mine();
+      expect([await listsNext(), failures]).to.deep.equal([true, []]);
+      expect(proxy.calls.map(({ method }) => method)).not.to.include("eth_getProof");
+    });
+
+    for (const [age, blocks, reason] of [
+      ["recent", 1, /^logs-incomplete: .* does not return the receipts/],
+      ["old", PROVEN_BLOCKS, /^logs-incomplete: .* word 1 of the revocation list differs/],
+    ] as const) {
+      it(`is reported and repaired in ${age} blocks, before the state is used`, async () => {
+        refuseBefore(proxy, 0);
+        const { listsNext, failures } = await follow();
+        await listsNext();
+        hideLogs(proxy, () => true);
+        await revoke(mesh, [1], [8n]);
+        await mesh.on.networkHelpers.mine(blocks);
+        await mesh.on.networkHelpers.mine();
+        expect(await listsNext()).to.equal(true);
+        expect(failures.join()).to.match(reason);
+      });
+    }
+
+    it("does not hide the revocations that a move has copied", async () => {
+      refuseBefore(proxy, 0);
+      await revoke(mesh, [1], [8n]);
+      const { listsNext, failures } = await follow();
+      await listsNext();
+      await move(mesh);
+      await mesh.on.networkHelpers.mine(PROVEN_BLOCKS);
+      await mesh.on.networkHelpers.mine();
+      const { topicHash } = INTERFACES.revocations.getEvent("Revoked") ?? {};
+      hideLogs(proxy, ({ topics }) => topics[0] === topicHash);
+      expect(await listsNext()).to.equal(true);
+      expect(failures.join()).to.include("of the revocation list differs");
+    });
+
+    it("does not hide a move, and the revocations at the new contracts", async () => {
+      refuseBefore(proxy, 0);
+      const { listsNext } = await follow();
+      await listsNext();
+      await revoke(await move(mesh), [1], [8n]);
+      await mesh.on.networkHelpers.mine(PROVEN_BLOCKS);
+      await mesh.on.networkHelpers.mine();
+      const { topicHash } = INTERFACES.anchor.getEvent("SuccessorNamed") ?? {};
+      hideLogs(proxy, ({ topics }) => topics[0] === topicHash);
+      expect(await listsNext()).to.equal(true);
+    });
+
+    it("delays a start, and does not end it", async () => {
+      await revoke(mesh, [1], [8n]);
+      hideLogs(proxy, () => true);
+      const { listsNext, failures } = await follow();
+      expect(await listsNext()).to.equal(true);
+      expect(failures.join()).to.match(/^history-missing: the state of the mesh cannot be read/);
+    });
   });
 
   it("reads the history if no member has a snapshot", async () => {
@@ -258,8 +394,7 @@ describe("the start of a reader of the ledger", function () {
       await change();
       await passSnapshot();
       // Only the logs of the mesh, so that a comparison with blooms finds nothing.
-      proxy.lie = ({ method, params }, result) =>
-        method === "eth_getLogs" && "address" in (params[0] as object) ? [] : result;
+      hideLogs(proxy, () => true);
       const { code, message } = await errorOf(start());
       expect(code).to.equal("history-missing");
       expect(message).to.include(`${what} differs from the proven state`);

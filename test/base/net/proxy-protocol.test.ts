@@ -9,7 +9,7 @@ import { readProxyHeader } from "../../../src/base/net/proxy-protocol.js";
 import { type RunningServer, startServer } from "../../../src/base/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
-import { checkPublicAddresses, publicOrigin } from "../../../src/ca/node/est/public-address.js";
+import { checkPublicAddresses, publicOrigin } from "../../../src/est/node/public-address.js";
 
 const binary = (hex: string): Buffer => Buffer.from(`0d0a0d0a000d0a515549540a${hex}`, "hex");
 const LINE = "PROXY TCP4 192.0.2.7 192.0.2.1 50000 443\r\n";

@@ -14,7 +14,7 @@ import {
 } from "../../../src/base/net/server.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
-import { SwarmkeepError } from "../../../src/base/runtime/errors.js";
+import { SwarmkeepError, fileError } from "../../../src/base/runtime/errors.js";
 import { UNHURRIED } from "./unhurried.js";
 
 export const PSK_IDENTITY = "swarmkeep/0123456789abcdef/7";
@@ -70,6 +70,13 @@ const routes: readonly Route[] = [
     path: "/v1/fault",
     handle: () => {
       throw new Error("an inner secret");
+    },
+  },
+  {
+    method: "GET",
+    path: "/v1/disk-full",
+    handle: () => {
+      throw fileError("/srv/private/issued.sqlite", Object.assign(new Error(), { code: "ENOSPC" }));
     },
   },
 ];

@@ -21,6 +21,7 @@ import { createMetrics } from "../../../src/base/runtime/metrics.js";
 import { type Fixture, closeAll, onClose, raw, serve, untilClosed } from "./server-fixture.js";
 import { eventually } from "../../e2e/waiting.js";
 import { errorOf } from "../../errors.js";
+import { expectNoSecret } from "../../secrets.js";
 
 /** Sends one request from a given loopback address. */
 function statusFrom(port: number, localAddress: string): Promise<{ status: number; retryAfter: string | undefined }> {
@@ -128,7 +129,14 @@ describe("a validator's server", () => {
     const { client } = await serve();
     const fault = await errorOf(client().request({ method: "GET", path: "/v1/fault" }));
     expect(fault).to.include({ status: 500, code: "internal" });
-    expect(JSON.stringify(fault) + fault.message).to.not.include("inner secret");
+    expectNoSecret(JSON.stringify(fault) + fault.message, ["inner secret"]);
+  });
+
+  it("reports a full disk without the folder of the file", async () => {
+    const { client } = await serve();
+    const fault = await errorOf(client().request({ method: "GET", path: "/v1/disk-full" }));
+    expect(fault).to.include({ status: 503, code: "disk-full" });
+    expectNoSecret(JSON.stringify(fault) + fault.message, ["/srv/private"]);
   });
 
   it("refuses bodies that are too large, of another type, or endless", async () => {

@@ -11,7 +11,7 @@ import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
 import { openJournal } from "../../../src/base/runtime/journal.js";
 import { openPackStore } from "../../../src/shards/store/pack-store.js";
 import { SqliteStore } from "../../../src/base/runtime/sqlite-store.js";
-import { UseBook } from "../../../src/ca/node/est/use-book.js";
+import { UseStore } from "../../../src/est/node/use-store.js";
 
 const STEPS = 40;
 
@@ -45,7 +45,7 @@ async function main(what: string | undefined, folder: string): Promise<void> {
     }
     case "uses": {
       const store = await SqliteStore.open(join(folder, "issued.sqlite"), "");
-      const book = await UseBook.open(store, join(folder, "uses"));
+      const book = await UseStore.open(store, join(folder, "uses"));
       for (let step = 1; step <= STEPS; step++) {
         await book.use(new Uint8Array(32).fill(step), new Uint8Array(32), 1_000, 0);
         acknowledge(step);

@@ -13,7 +13,7 @@ import type { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { openJournal } from "../../../src/base/runtime/journal.js";
 import { openPackStore } from "../../../src/shards/store/pack-store.js";
 import { SqliteStore } from "../../../src/base/runtime/sqlite-store.js";
-import { UseBook } from "../../../src/ca/node/est/use-book.js";
+import { UseStore } from "../../../src/est/node/use-store.js";
 import { removeScratchFolders, scratchFolder } from "./scratch.js";
 import { BUILT_SOURCES } from "../../tools.js";
 
@@ -102,7 +102,7 @@ describe("a process that is killed while it writes", () => {
       const { last, signal } = await run("uses", folder, `${name}:9`);
       expect([signal, last]).to.deep.equal(["SIGKILL", 8]);
       const store = await SqliteStore.open(join(folder, "issued.sqlite"), "");
-      const book = await UseBook.open(store, join(folder, "uses"));
+      const book = await UseStore.open(store, join(folder, "uses"));
       const isUsed = (step: number): boolean =>
         book.isUsed(new Uint8Array(32).fill(step), new Uint8Array(32).fill(1), 0);
       for (let step = 1; step <= last; step++) expect(isUsed(step), `use ${step}`).to.equal(true);

@@ -12,10 +12,10 @@ import { expect } from "chai";
 
 import { isKernelLockHeld } from "../../../src/base/runtime/kernel-lock.js";
 import { lockHolder, takeLock, waitForLock } from "../../../src/base/runtime/lock.js";
-import { LeaseBook } from "../../../src/committee/node/signing/lease-book.js";
+import { LeaseStore } from "../../../src/committee/node/signing/lease-store.js";
 import { formatMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { MAIN, PASSPHRASE, expectSentence } from "../../cli/command-line.js";
-import { ROLES, filesOf, json, passphraseFile } from "../../cli/folders/roles.js";
+import { ROLES, filesOf, json, passphraseFile } from "../../commands/folders/roles.js";
 import { codeOf } from "../../errors.js";
 import { BUILT_SOURCES, run } from "../../tools.js";
 import { removeScratchFolders, scratchFolder } from "./scratch.js";
@@ -175,7 +175,7 @@ describe("the lock of a folder", () => {
 
     it("stops a change of the passphrase and a second validator, and tells a backup", async () => {
       await ROLES["validator"]?.make(folder);
-      const lease = await LeaseBook.open(join(folder, "presence.cbor"));
+      const lease = await LeaseStore.open(join(folder, "presence.cbor"));
       for (let i = 0; i < 5; i++) await lease.next();
       const [mesh, archive, restored] = [join(top, "mesh.json"), join(top, "backup.tgz"), join(top, "restored")];
       await writeFile(mesh, formatMeshFile(TEST_MESH));
@@ -194,7 +194,7 @@ describe("the lock of a folder", () => {
 
       expect(JSON.parse((await beside("--json", "backup", "--out", archive)).stdout).leftOut).to.deep.equal([]);
       await json(["restore", archive, "--data", restored]);
-      expect((await LeaseBook.open(join(restored, "presence.cbor"))).number, "marked as old").to.equal(3);
+      expect((await LeaseStore.open(join(restored, "presence.cbor"))).number, "marked as old").to.equal(3);
     });
   });
 });

@@ -4,6 +4,7 @@ import { FakeClock, seconds, systemClock } from "../../../src/base/runtime/clock
 import { SwarmkeepError, exitCode } from "../../../src/base/runtime/errors.js";
 import { createLogger } from "../../../src/base/runtime/log.js";
 import { createMetrics } from "../../../src/base/runtime/metrics.js";
+import { expectNoSecret } from "../../secrets.js";
 
 function logged(write: (logger: ReturnType<typeof createLogger>) => void, level = "info"): Record<string, unknown>[] {
   const lines: string[] = [];
@@ -25,6 +26,7 @@ describe("logs", () => {
       blsSecretKeys: ["leak"],
       shares: ["leak"],
       seed: "leak",
+      others: { secret: "leak", preSharedKey: "leak", mnemonic: "leak", nonce: "leak", ikm: "leak", kek: "leak" },
       groupKeyShare: "leak",
       publicKey: "shown",
       error: new SwarmkeepError("refused", {
@@ -37,7 +39,7 @@ describe("logs", () => {
     };
     const [line] = logged((log) => log.warn(fields, "message"));
     const text = JSON.stringify(line);
-    expect(text).to.not.include("leak");
+    expectNoSecret(text, ["leak"]);
     expect(text).to.include("shown").and.include("[secret]").and.include('"code":"refused"').and.include('"index":5');
   });
 

@@ -41,6 +41,11 @@ describe("mesh file", () => {
     });
   }
 
+  it("is refused without the API key in an endpoint's address", () => {
+    const text = withField("rpc", "https://example.org/secret");
+    expect(() => parseMeshFile(text, "mesh.json")).to.throw(/^(?!.*secret).*field rpc/);
+  });
+
   it("is refused with a typed error for any other content", () => {
     fc.assert(
       fc.property(fc.oneof(fc.string(), fc.json()), (text) => {

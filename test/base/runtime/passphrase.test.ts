@@ -3,10 +3,10 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { contextOf } from "../../../src/cli/shared/command.js";
-import { withOperator } from "../../../src/cli/shared/sessions.js";
-import { createOperatorFolder } from "../../../src/committee/client/mesh/operator-folder.js";
-import { LOCAL_PARAMETERS } from "../../../src/committee/client/mesh/parameters.js";
+import { contextOf } from "../../../src/terminal/command.js";
+import { withOperator } from "../../../src/commands/shared/sessions.js";
+import { createOperatorFolder } from "../../../src/operator/mesh/operator-folder.js";
+import { LOCAL_PARAMETERS } from "../../../src/committee/client/parameters.js";
 import { readPassphrase, readPin } from "../../../src/base/runtime/passphrase.js";
 import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
 import { savedForms } from "../../saved-texts.js";

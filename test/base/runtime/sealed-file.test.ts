@@ -1,5 +1,8 @@
-import { readFile, readdir, writeFile } from "node:fs/promises";
+import crypto from "node:crypto";
+import { readFile, writeFile } from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
+import { mock } from "node:test";
 
 import { expect } from "chai";
 import { Wallet } from "ethers";
@@ -12,6 +15,7 @@ import { exitCode } from "../../../src/base/runtime/errors.js";
 import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
 import { removeScratchFolders, scratchFolder } from "./scratch.js";
 import { codeOf } from "../../errors.js";
+import { expectNoSecretInFolder } from "../../secrets.js";
 
 const secret = Uint8Array.from({ length: 32 }, (_, i) => i + 1);
 
@@ -56,14 +60,27 @@ describe("sealed files", () => {
   it("never contain the secret, and cannot be read once the sealing key is erased", async () => {
     const sealer = await openSealer(join(folder, "sealing.json"), "correct horse", LIGHT_KDF);
     await sealer.write(join(folder, "share"), "share/1", secret);
-    for (const name of await readdir(folder)) {
-      const content = await readFile(join(folder, name));
-      expect(content.includes(Buffer.from(secret)), name).to.equal(false);
-      expect(content.includes(Buffer.from(secret).toString("hex")), name).to.equal(false);
-      expect(content.includes(Buffer.from(secret).toString("base64")), name).to.equal(false);
-    }
+    await expectNoSecretInFolder(folder, [secret, "correct horse"]);
     sealer.wipe();
     expect(await codeOf(sealer.read(join(folder, "share"), "share/1"))).to.equal("sealer-closed");
+  });
+
+  it("have the key of each file overwritten after use, and the sealing key when it is erased", async () => {
+    const sealer = await openSealer(join(folder, "sealing.json"), "correct horse", LIGHT_KDF);
+    const derivations = mock.method(crypto, "hkdfSync").mock;
+    syncBuiltinESMExports();
+    try {
+      sealer.unseal("share/1", sealer.seal("share/1", secret), "share");
+    } finally {
+      derivations.restore();
+      syncBuiltinESMExports();
+    }
+    const fileKeys = derivations.calls.map(({ result }) => new Uint8Array(result as ArrayBuffer));
+    expect(fileKeys).to.deep.equal([new Uint8Array(32), new Uint8Array(32)]);
+    const sealingKey = derivations.calls[0]?.arguments[1] as Uint8Array;
+    expect(sealingKey.some(Boolean)).to.equal(true);
+    sealer.wipe();
+    expect(sealingKey.some(Boolean)).to.equal(false);
   });
 
   it("refuse a key derivation that would exhaust the memory", async () => {

@@ -1,4 +1,4 @@
-import { copyFile, readFile, stat, writeFile } from "node:fs/promises";
+import { type FileHandle, copyFile, open, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -37,6 +37,35 @@ for (const [name, engine] of Object.entries(ENGINES)) {
       const again = await SqliteStore.open(copy, SCHEMA, engine);
       expect(numbers(again)).to.deep.equal([1, 2, 3, 4, 5, 6, 7, 8]);
       await again.close();
+    });
+
+    it("synchronises an unsynced write only with a durable write, or before a checkpoint", async () => {
+      const { path, store } = await fresh();
+      const handle = await open(`${path}.probe`, "w");
+      await handle.close();
+      const prototype = Object.getPrototypeOf(handle) as FileHandle;
+      const { datasync } = prototype;
+      const names = new Map([
+        [(await stat(path)).ino, "database"],
+        [(await stat(`${path}-wal`)).ino, "log"],
+      ]);
+      const synced: string[] = [];
+      prototype.datasync = async function (this: FileHandle) {
+        const name = names.get((await this.stat()).ino);
+        if (name !== undefined) synced.push(name);
+        return datasync.call(this);
+      };
+      try {
+        await store.writeUnsynced(() => add(store, 1));
+        expect([numbers(store), synced]).to.deep.equal([[1], []]);
+        await Promise.all([store.writeUnsynced(() => add(store, 2)), store.write(() => add(store, 3))]);
+        expect(synced.splice(0)).to.deep.equal(["log"]);
+        await store.writeUnsynced(() => add(store, 4, 5 << 20));
+        await store.close();
+        expect(synced).to.deep.equal(["log", "database", "log"]);
+      } finally {
+        prototype.datasync = datasync;
+      }
     });
 
     it("passes on a refusal to its writer alone, and undoes a write that fails", async () => {

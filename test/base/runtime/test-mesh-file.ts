@@ -1,7 +1,8 @@
 /** A mesh file without a ledger, for code that reads none. */
 import { type MeshFile, fingerprintOf } from "../../../src/base/runtime/mesh-file.js";
+import { makeRoot } from "../../ca/core/fixtures.js";
 
-const rootCertificate = Uint8Array.from({ length: 301 }, (_, i) => i & 0xff);
+const rootCertificate = await makeRoot();
 
 export const TEST_MESH: MeshFile = {
   meshId: new Uint8Array(32).fill(7),

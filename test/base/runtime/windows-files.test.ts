@@ -8,7 +8,7 @@ import { setAside } from "../../../src/base/runtime/data-folder.js";
 import { replaceTogether, syncAll } from "../../../src/base/runtime/file-group.js";
 import { takeLock } from "../../../src/base/runtime/lock.js";
 import { readPassphrase } from "../../../src/base/runtime/passphrase.js";
-import { openHeadMemory } from "../../../src/ca/client/device/head-file.js";
+import { openHeadMemory } from "../../../src/device/revocation/head-file.js";
 import { openEntryFile } from "../../../src/shards/client/registrar/shard-folder.js";
 import { openPackStore } from "../../../src/shards/store/pack-store.js";
 import { codeOf } from "../../errors.js";

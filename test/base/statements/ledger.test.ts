@@ -27,9 +27,13 @@ const OFF_LEDGER: readonly StatementName[] = ["FleetIssuer", "PolicyTrial", "Rec
 
 describe("the ledger and the programs have the same", () => {
   it("every statement's type, and its hash", () => {
-    const libraries = ["Statements", "CustodyStatements", "AttestationStatements", "CredentialStatements"].map((name) =>
-      readFileSync(new URL(`../../../contracts/libraries/${name}.sol`, import.meta.url), "utf8"),
-    );
+    const libraries = [
+      "Statements",
+      "CustodyStatements",
+      "AttestationStatements",
+      "CredentialStatements",
+      "RootStatements",
+    ].map((name) => readFileSync(new URL(`../../../contracts/libraries/${name}.sol`, import.meta.url), "utf8"));
     const onLedger = [...libraries.join("").matchAll(/=\s+keccak256\(\s*"(\w+)\((.*)\)"/g)].map(([, name, fields]) => [
       name,
       fields,

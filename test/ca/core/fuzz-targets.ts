@@ -15,6 +15,7 @@ import {
 } from "../../../src/attestation/core/attestation-request.js";
 import { decodeDeviceRevocation, signDeviceRevocation } from "../../../src/ca/core/revocation-request.js";
 import { decodeBundle, encodeBundle } from "../../../src/ca/core/bundle.js";
+import { decodeRootHistory, encodeHistoryBody, encodeRootHistory } from "../../../src/ca/core/roots/root-history.js";
 import { decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import {
   certificatePayload,
@@ -46,6 +47,7 @@ import {
   makePresentation,
 } from "../../../src/ca/core/presentation.js";
 import { decodeSignedMessage, encodeSignedMessage } from "../../../src/ca/core/signed-message.js";
+import { decodeSignedTime } from "../../../src/ca/core/signed-time.js";
 import { REQUEST_KIND, decodeRequest, encodeRequestPayload, signRequest } from "../../../src/ca/core/request.js";
 import { decodeX509Certificate } from "../../../src/base/encoding/x509/x509.js";
 import { meshAuthority, signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
@@ -57,7 +59,7 @@ import {
   memberCertificateToSign,
 } from "../../../src/ca/core/x509/x509-leaf.js";
 import { scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";
-import { decodeServerCertificate, serverCertificateToSign } from "../../../src/ca/core/acme/server-certificate.js";
+import { decodeServerCertificate, serverCertificateToSign } from "../../../src/ca/core/x509/server-certificate.js";
 import { COSE_ALG, COSE_TYP, JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 import { twinTargets } from "./issuer/twin-targets.js";
@@ -208,8 +210,22 @@ export async function certificateTargets(): Promise<FuzzTarget[]> {
     since: NOW,
     signature: new Uint8Array(96),
   };
+  const history = encodeHistoryBody({
+    generation: 3,
+    sequence: 4,
+    steps: [{ certificate: root, isSpare: true, signature: new Uint8Array(64) }],
+    earlier: [succession],
+    overlapUntil: NOW,
+    formerCross: null,
+  });
   return [
     ...(await twinTargets()),
+    fuzzTarget(
+      "decodeRootHistory",
+      [encodeRootHistory(history, new Uint8Array(64))],
+      (bytes) => decodeRootHistory(bytes, root),
+      (found) => encodeRootHistory(encodeHistoryBody(found), found.signature),
+    ),
     fuzzTarget("decodeCbor", [item, certificate.subarray(1)], (bytes) => decodeCbor(bytes, "item"), encodeCbor),
     fuzzTarget("decodeCoseSign1", certificates, (bytes) => decodeCoseSign1(bytes, "message")),
     fuzzTarget(
@@ -255,6 +271,9 @@ export async function certificateTargets(): Promise<FuzzTarget[]> {
       encodeAttestationRequest,
     ),
     fuzzTarget("decodeCandidacy", [candidacy], decodeCandidacy),
+    fuzzTarget("decodeSignedTime", [encodeCbor([NOW, new Uint8Array(96)])], decodeSignedTime, ({ time, signature }) =>
+      encodeCbor([time, signature]),
+    ),
     fuzzTarget("decodeDeviceRevocation", [revocation], decodeDeviceRevocation),
     fuzzTarget(
       "decodeBundle",

@@ -8,11 +8,11 @@ import { type EnrolRequest, type Enrolment, REQUEST_KIND, signRequest } from "..
 import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
 import { Projection } from "../../../src/base/ledger/projection.js";
-import type { EnrolmentCode } from "../../../src/ca/core/est/enrolment-codes.js";
-import { judgeEst } from "../../../src/ca/core/est/est-issuance.js";
-import type { EstRules } from "../../../src/ca/core/est/est-proofs.js";
-import type { EstProof } from "../../../src/ca/core/est/est-request.js";
-import { REFUSED } from "../../../src/ca/core/est/host-names.js";
+import type { EnrolmentCode } from "../../../src/ca/core/enrolment-codes.js";
+import { judgeEst } from "../../../src/est/core/est-issuance.js";
+import type { EstRules } from "../../../src/est/core/est-proofs.js";
+import type { EstProof } from "../../../src/est/core/est-request.js";
+import { REFUSED } from "../../../src/ca/core/names/host-names.js";
 import { type RequestChannel, judgeIssuance } from "../../../src/ca/core/issuance.js";
 import type { FleetPolicy, IssuanceLedger } from "../../../src/ca/core/issuance-rules.js";
 import { COSE_ALG, JOIN_METHOD } from "../../../src/base/statements/cose.js";

@@ -9,7 +9,7 @@ import {
 import type { RequestMemory } from "../../../src/ca/core/request-check.js";
 import { Refusal } from "../../../src/base/encoding/refusal.js";
 import { type EnrolRequest, REQUEST_KIND, type RenewRequest, signRequest } from "../../../src/ca/core/request.js";
-import { type IssuanceOrder, type RequestChannel, judgeIssuance } from "../../../src/ca/core/issuance.js";
+import { type ApprovedRequest, type RequestChannel, judgeIssuance } from "../../../src/ca/core/issuance.js";
 import { JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { type Holder, NOW, checks, ed25519Holder, externalAad, issue, meshId, seed, trust } from "./fixtures.js";
 import { codeOf } from "../../errors.js";
@@ -26,7 +26,7 @@ interface Changes {
   readonly memory?: RequestMemory;
 }
 
-async function judge(request: EnrolRequest | RenewRequest, changes: Changes = {}): Promise<IssuanceOrder> {
+async function judge(request: EnrolRequest | RenewRequest, changes: Changes = {}): Promise<ApprovedRequest> {
   const encoded = await signRequest(request, changes.signer ?? own, externalAad);
   const over = { ...channel, ...changes.channel };
   return judgeIssuance(encoded, { ...trust, meshId }, ledgerWith(), over, NOW, checks, changes.memory);

@@ -1,4 +1,4 @@
-import { decodeCodeUse, encodeCodeUse } from "../../../src/ca/core/est/code-use.js";
+import { decodeCodeUse, encodeCodeUse } from "../../../src/est/core/code-use.js";
 import * as messages from "../../../src/ca/core/replication.js";
 import { decodeRevokedCertificate, encodeRevokedCertificate } from "../../../src/ca/core/revoked-certificates.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";

@@ -1,4 +1,4 @@
-/** Signed messages: their format, and the rule for time and revocation (docs/protocol.md, section 6.5). */
+/** Signed messages: their format, and the rule for time and revocation (docs/protocol/certificates.md, section 6.5). */
 import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 
@@ -18,6 +18,7 @@ import {
   type SignedMessage,
   decodeSignedMessage,
   encodeSignedMessage,
+  messageToSign,
 } from "../../../src/ca/core/signed-message.js";
 import { type MessageVerification, verifyMessage } from "../../../src/ca/core/verify-message.js";
 import { codeOf } from "../../errors.js";
@@ -96,6 +97,15 @@ describe("a signed message", () => {
     ] as const) {
       expect(await codeOf(signedMessage({ drlProof, ...changes }))).to.equal(code);
     }
+  });
+
+  it("is refused if it names another algorithm than its key has, even with a valid signature", () => {
+    const signedAs = (algorithm: SignedMessage["algorithm"]): Uint8Array => {
+      const signed = messageToSign({ ...decodeSignedMessage(message), algorithm }, externalAad);
+      return changed(message, { algorithm, signature: ed25519Holder().sign(signed) as Uint8Array });
+    };
+    expect(verdict(signedAs(COSE_ALG.eddsa))).to.equal("accepted");
+    expect(verdict(signedAs(COSE_ALG.es256))).to.equal("bad-signature");
   });
 
   it("is refused if any one byte is changed", async () => {

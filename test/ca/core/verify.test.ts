@@ -137,7 +137,7 @@ describe("presentation", () => {
     });
     expectRefused(await present({ drlProof: listProof({ listed: [70_000] }) }), "revoked", late);
     for (const graceSeconds of [-1, 86_401, Infinity, NaN])
-      expect(() => verify(presentation, { graceSeconds })).to.throw(/a grace must be/);
+      expect(() => verify(presentation, { graceSeconds })).to.throw(/a grace period must be/);
   });
 
   it("is refused with a list that its head does not contain", async () => {

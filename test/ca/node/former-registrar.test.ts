@@ -11,11 +11,11 @@ import { statementDigest } from "../../../src/base/statements/eip712.js";
 import { encodeFleetIssuer, fleetIssuerDigest } from "../../../src/ca/core/issuer/fleet-issuer.js";
 import { encodeKeyList, encodePreSharedKeys } from "../../../src/ca/core/messages.js";
 import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
-import { grantOf } from "../../../src/ca/node/acme/grants.js";
-import { AccountBook } from "../../../src/ca/node/acme/records/account-book.js";
-import type { History } from "../../../src/ca/node/acme/records/account-history.js";
-import { CodeBook } from "../../../src/ca/node/est/code-book.js";
-import { RuleBook } from "../../../src/ca/node/est/rule-book.js";
+import { grantOf } from "../../../src/acme/node/grants.js";
+import { AccountStore } from "../../../src/acme/node/records/account-store.js";
+import type { History } from "../../../src/acme/node/records/account-history.js";
+import { CodeStore } from "../../../src/est/node/code-store.js";
+import { RuleStore } from "../../../src/ca/node/names/rule-store.js";
 import { FleetIssuers } from "../../../src/ca/node/issuer/fleet-issuers.js";
 import { PskStore } from "../../../src/ca/node/issuing/psk-store.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
@@ -23,8 +23,8 @@ import { applierTo, registerFleet, transferFleet } from "../../base/ledger/suppo
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { codeOf } from "../../errors.js";
 import { NOW, checks, p256Holder } from "../core/fixtures.js";
-import { binding } from "./acme/acme-mesh.js";
-import { BASE, FLEET, codesMessage, context, hostNamesMessage, registrar } from "./est/est-world.js";
+import { binding } from "../../acme/node/acme-mesh.js";
+import { BASE, FLEET, codesMessage, context, hostNamesMessage, registrar } from "../../est/node/est-world.js";
 
 const [thief, heir] = ["11", "22"].map((byte) => new Wallet(`0x${byte.repeat(32)}`)) as [Wallet, Wallet];
 const sign = (by: Wallet, digest: Uint8Array): Uint8Array => getBytes(by.signingKey.sign(digest).serialized);
@@ -45,12 +45,12 @@ describe("a former registrar's", () => {
 
   it("codes enrol nobody, and displace no code of the next one, also after a restart", async () => {
     const { key } = p256Holder("device");
-    const book = await CodeBook.open({ folder, context, projection, nowSeconds: () => NOW });
+    const book = await CodeStore.open({ folder, context, projection, nowSeconds: () => NOW });
     for (const name of ["a", "b", "c", "d"]) {
       const codes = [BASE, BASE + 1].map((index) => [index, name, key] as const);
       await book.take(codesMessage(codes, { by: thief, expiry: NOW + 9_000 }));
     }
-    const valid = (one: CodeBook): string[] => ["a", "own"].filter((name) => one.find(BASE, name, NOW));
+    const valid = (one: CodeStore): string[] => ["a", "own"].filter((name) => one.find(BASE, name, NOW));
     expect(valid(book)).to.deep.equal(["a"]);
     cancel();
     expect(valid(book)).to.deep.equal([]);
@@ -58,7 +58,7 @@ describe("a former registrar's", () => {
     await book.take(codesMessage([[BASE, "own", key]], { by: heir }));
     expect([
       valid(book),
-      valid(await CodeBook.open({ folder, context, projection, nowSeconds: () => NOW })),
+      valid(await CodeStore.open({ folder, context, projection, nowSeconds: () => NOW })),
     ]).to.deep.equal([["own"], ["own"]]);
   });
 
@@ -83,7 +83,7 @@ describe("a former registrar's", () => {
   });
 
   it("rule on host names ends, and gives way to one with an earlier time", async () => {
-    const book = await RuleBook.ofHostNames({ folder, context, projection, nowSeconds: () => NOW });
+    const book = await RuleStore.ofHostNames({ folder, context, projection, nowSeconds: () => NOW });
     const take = (by: Wallet, issued: number) =>
       book.take(hostNamesMessage({ allowed: [], dropsOthers: true }, { by, issued }));
     await take(thief, NOW + 60);
@@ -112,7 +112,7 @@ describe("a former registrar's", () => {
       } as unknown as History;
     };
     const room = { fleet: { records: 200, bytes: 200 }, device: { records: 50, bytes: 50 } };
-    const book = new AccountBook(folder, () => ({ context, projection, now: NOW, signatures: checks.device }), room);
+    const book = new AccountStore(folder, () => ({ context, projection, now: NOW, signatures: checks.device }), room);
     transferFleet(projection, FLEET, registrar.address);
     for (let n = 0; n < 100; n++) book.add(account(n, n < 50 ? BASE + 1 : BASE));
     const attempt = (): [boolean, number] => [book.hasRoomFor(account(100)), checked];

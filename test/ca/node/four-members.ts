@@ -23,11 +23,11 @@ import {
   signByCommittee,
 } from "../../../src/committee/node/published.js";
 import { OneRound } from "../../../src/committee/node/signing/one-round.js";
-import { Rota } from "../../../src/committee/node/signing/rota.js";
+import { SignerScheduler } from "../../../src/committee/node/signing/signer-scheduler.js";
 import { answerBatch, commitTo } from "../../../src/committee/node/signing/frost-signing.js";
 import { Signer } from "../../../src/committee/node/signing/signer.js";
 import { sharedKeys } from "../../custody/core/shared-key-fixture.js";
-import { type EstWorld, context } from "./est/est-world.js";
+import { type EstWorld, context } from "../../est/node/est-world.js";
 
 export interface TestMember extends FrostSigning {
   topics: FrostTopics;
@@ -96,7 +96,7 @@ export function fourMembers(world: EstWorld): TestMember[] {
       identity: world.identity,
       bls: blstBls,
       nowMilliseconds: () => Date.now(),
-      expectSpeaking: () => undefined,
+      assertCanSign: () => undefined,
     });
     const { committee } = world.signingStatus.inOffice();
     const fixed = { committee, signer, peers, clock: systemClock, log: silentLogger };
@@ -107,8 +107,8 @@ export function fourMembers(world: EstWorld): TestMember[] {
 
 /** Lets a member sign in one round while it is busy, as in a daemon. @param now milliseconds */
 export function signInOneRound(member: TestMember, now: () => number): void {
-  const rota = new Rota(member.peers.seats, member.signer.seat, now);
-  Object.assign(member, { rota, oneRound: new OneRound({ ...member, rota, now }) });
+  const scheduler = new SignerScheduler(member.peers.seats, member.signer.seat, now);
+  Object.assign(member, { scheduler, oneRound: new OneRound({ ...member, scheduler, now }) });
 }
 
 /** Returns a certificate under the world's group key, without any check. */

@@ -3,11 +3,11 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { decodeProvisioning, encodeProvisioning } from "../../../src/ca/client/device/provisioning.js";
-import { parseMember, parseRegistrar } from "../../../src/committee/client/mesh/genesis.js";
-import { GRANT } from "../../../src/committee/client/proposals/kinds/grant.js";
-import { PUBLIC_PARAMETERS, formatParameters, parseParameters } from "../../../src/committee/client/mesh/parameters.js";
-import { parseProposal } from "../../../src/committee/client/proposals/kinds.js";
+import { decodeProvisioning, encodeProvisioning } from "../../../src/ca/client/provisioning/provisioning.js";
+import { parseMember, parseRegistrar } from "../../../src/operator/mesh/genesis.js";
+import { GRANT } from "../../../src/operator/proposals/kinds/grant.js";
+import { PUBLIC_PARAMETERS, formatParameters, parseParameters } from "../../../src/committee/client/parameters.js";
+import { parseProposal } from "../../../src/operator/proposals/kinds.js";
 import { formatMeshFile, readMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { decodeText } from "../../../src/base/statements/text.js";
 import { formatTokenFile, parseTokenFile } from "../../../src/committee/client/token-file.js";

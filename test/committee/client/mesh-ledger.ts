@@ -4,6 +4,7 @@ import { HDNodeWallet, Mnemonic, getBytes } from "ethers";
 import { type MeshLedger, openMeshLedger } from "../../../src/committee/client/ledger.js";
 import type { MeshFile } from "../../../src/base/runtime/mesh-file.js";
 import type { Mesh } from "../../contracts/mesh.js";
+import { makeRoot } from "../../ca/core/fixtures.js";
 
 /** Mnemonic of the accounts in Hardhat's networks. */
 const MNEMONIC = Mnemonic.fromPhrase("test test test test test test test test test test test junk");
@@ -20,6 +21,14 @@ export const REGISTRAR = walletOf(8);
 export async function openLedger(mesh: Mesh, rpc: readonly string[], ownNode = false): Promise<MeshLedger> {
   const { chainId, meshId } = mesh;
   const anchor = await mesh.anchor.getAddress();
-  const file = { rpc, ownNode, chainId, meshId: getBytes(meshId), anchor, deployedBlock: 0 };
+  const file = {
+    rpc,
+    ownNode,
+    chainId,
+    meshId: getBytes(meshId),
+    anchor,
+    deployedBlock: 0,
+    rootCertificate: await makeRoot(),
+  };
   return openMeshLedger(file as unknown as MeshFile);
 }

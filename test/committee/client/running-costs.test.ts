@@ -2,14 +2,14 @@ import { readFileSync } from "node:fs";
 
 import { expect } from "chai";
 
-import { CHAIN_PARAMETERS } from "../../../src/committee/client/mesh/chains.js";
+import { CHAIN_PARAMETERS } from "../../../src/committee/client/chains.js";
 import {
   costOfDay,
   dailyGas,
   fundsOf,
   memberGas,
   postingInterval,
-} from "../../../src/committee/client/mesh/running-costs.js";
+} from "../../../src/committee/client/running-costs.js";
 import { placeInTurn } from "../../../src/committee/core/turns.js";
 
 const GWEI = 10n ** 9n;

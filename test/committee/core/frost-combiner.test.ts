@@ -7,7 +7,7 @@ import { CryptoError } from "../../../src/base/crypto/errors.js";
 import { FrostNonces, type NonceCommitment, type SigningSession } from "../../../src/base/crypto/frost.js";
 import { combineFrost } from "../../../src/committee/core/frost-combiner.js";
 import { GatherError } from "../../../src/committee/core/gather.js";
-import { SessionBook } from "../../../src/committee/core/sessions.js";
+import { SessionStore } from "../../../src/committee/core/sessions.js";
 import { sharedKeys } from "../../custody/core/shared-key-fixture.js";
 
 const { ed25519: key, edShares } = sharedKeys(4, "frost combiner");
@@ -20,7 +20,7 @@ type Cheat = "wrong-share" | "no-point" | "silent" | undefined;
 class Member {
   readonly seat: number;
   cheat: Cheat;
-  readonly #sessions = new SessionBook<FrostNonces>({
+  readonly #sessions = new SessionStore<FrostNonces>({
     randomId: () => random(16),
     nowMilliseconds: () => now,
     wipe: (nonces) => {

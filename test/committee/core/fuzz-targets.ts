@@ -1,11 +1,18 @@
 import * as ahead from "../../../src/ca/core/ahead.js";
-import * as acmeCredential from "../../../src/ca/core/acme/credential.js";
-import * as acmeRecords from "../../../src/ca/core/acme/records.js";
-import * as acme from "../../../src/ca/core/acme/acme.js";
+import { encodeFactoryPage, decodeFactoryPage } from "../../../src/ca/core/names/factory-keys.js";
+import * as acmeCredential from "../../../src/acme/core/credential.js";
+import * as acmeRecords from "../../../src/acme/core/records.js";
+import * as acme from "../../../src/acme/core/acme.js";
 import * as attestation from "../../../src/attestation/core/attestation-batches.js";
 import * as caMessages from "../../../src/ca/core/messages.js";
+import {
+  SIGNS,
+  type StatusReport,
+  decodeStatusReport,
+  encodeStatusReport,
+} from "../../../src/committee/core/condition.js";
 import * as api from "../../../src/committee/core/api.js";
-import { decodeCoapMessage, encodeCoapMessage } from "../../../src/ca/coap/messages.js";
+import { decodeCoapMessage, encodeCoapMessage } from "../../../src/coap/messages.js";
 import {
   type DeadlineWord,
   decodeDeadlineWords,
@@ -21,11 +28,11 @@ import {
   type EnrolmentCodes,
   decodeEnrolmentCodes,
   encodeEnrolmentCodes,
-} from "../../../src/ca/core/est/enrolment-codes.js";
+} from "../../../src/ca/core/enrolment-codes.js";
 import * as revoked from "../../../src/ca/core/revoked-certificates.js";
-import { type EstRequest, decodeEstRequest, encodeEstRequest } from "../../../src/ca/core/est/est-request.js";
-import { decodeHostNameRule, encodeHostNameRule } from "../../../src/ca/core/est/host-name-rule.js";
-import * as serials from "../../../src/ca/core/names/serial-page.js";
+import { type EstRequest, decodeEstRequest, encodeEstRequest } from "../../../src/est/core/est-request.js";
+import { decodeHostNameRule, encodeHostNameRule } from "../../../src/ca/core/names/host-name-rule.js";
+import * as serials from "../../../src/ca/core/names/device-page.js";
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import * as counters from "../../../src/ca/core/issued-serials.js";
 import * as batch from "../../../src/committee/core/frost-batch.js";
@@ -42,13 +49,14 @@ import {
 } from "../../../src/committee/core/instance-lease.js";
 import { type Report, decodeReport, encodeReport } from "../../../src/committee/core/measurement-round.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
+import { type RenewalAnswer, decodeRenewalAnswer, encodeRenewalAnswer } from "../../../src/ca/core/relayed-renewal.js";
 
 const word = new Uint8Array(32).fill(7);
 const [partial, evidence] = [new Uint8Array(96).fill(1), new Uint8Array(64).fill(2)];
 const key32 = new Uint8Array(32);
 const commitment = { seat: 1, session: new Uint8Array(16), hiding: key32, binding: key32 };
 
-const order: repair.RepairOrder = { ceremony: 3, late: 2, helpers: [1, 3, 4], nonce: new Uint8Array(16) };
+const order: repair.RepairRequest = { ceremony: 3, late: 2, helpers: [1, 3, 4], nonce: new Uint8Array(16) };
 const parts = { g1: [new Uint8Array(48), new Uint8Array(48).fill(1)], ed25519: [key32, word] };
 const lease = encodeLease(
   { account: new Uint8Array(20), number: 5, nonce: new Uint8Array(16), isClaim: true },
@@ -83,6 +91,12 @@ export const protocolTargets: readonly FuzzTarget[] = [
     ],
     api.encodeStatus,
     api.decodeStatus,
+  ),
+  target<StatusReport>(
+    "decodeStatusReport",
+    [{ ...api.decodeStatus(Uint8Array.of(0x88, 1, 2, 3, 4, 5, 6, 7, 8)), condition: { ...SIGNS, isAble: true } }],
+    ({ condition, ...status }) => (condition ? encodeStatusReport(status, condition) : api.encodeStatus(status)),
+    decodeStatusReport,
   ),
   target<attestation.PendingPage>(
     "decodePendingPage",
@@ -175,12 +189,30 @@ export const protocolTargets: readonly FuzzTarget[] = [
     decodeHostNameRule,
   ),
   target(
-    "decodeSerialPage",
-    [{ fleetId: 3, issued: 1_800_000_000, page: 4, serials: ["", "SN-17"], signature: new Uint8Array(65) }],
-    serials.encodeSerialPage,
-    serials.decodeSerialPage,
+    "decodeDevicePage",
+    [{ fleetId: 3, issued: 1_800_000_000, page: 4, values: ["", "SN-17"], signature: new Uint8Array(65) }],
+    serials.encodeDevicePage,
+    serials.decodeDevicePage,
   ),
-  target("decodeSerialPages", [[word]], (pages: readonly Uint8Array[]) => encodeCbor(pages), serials.decodeSerialPages),
+  target("decodeDevicePages", [[word]], (pages: readonly Uint8Array[]) => encodeCbor(pages), serials.decodeDevicePages),
+  target(
+    "decodeFactoryPage",
+    [
+      {
+        fleetId: 3,
+        issued: 1_800_000_000,
+        page: 4,
+        deviceClass: 0,
+        scope: "grp:city",
+        certifies: 1,
+        needsLabel: false,
+        keyHashes: [null, word],
+        signature: new Uint8Array(65),
+      },
+    ],
+    encodeFactoryPage,
+    decodeFactoryPage,
+  ),
   target("decodeProbe", [{ epoch: 3, challenge: word }], probe.encodeProbe, probe.decodeProbe),
   target("decodeEcho", [word], probe.encodeEcho, probe.decodeEcho),
   target<probe.ProbeAnswer>(
@@ -282,11 +314,11 @@ export const protocolTargets: readonly FuzzTarget[] = [
     revoked.encodeRevokedCertificates,
     revoked.decodeRevokedCertificates,
   ),
-  target<revoked.RevocationOrder>(
-    "decodeRevocationOrder",
+  target<revoked.CertificateRevocationRequest>(
+    "decodeCertificateRevocationRequest",
     [{ revoked: 9, request: word }],
-    revoked.encodeRevocationOrder,
-    revoked.decodeRevocationOrder,
+    revoked.encodeCertificateRevocationRequest,
+    revoked.decodeCertificateRevocationRequest,
   ),
   target<EstRequest>(
     "decodeEstRequest",
@@ -410,6 +442,12 @@ export const protocolTargets: readonly FuzzTarget[] = [
     batch.encodeBatchAnswer,
     batch.decodeBatchAnswer,
   ),
+  target<RenewalAnswer>(
+    "decodeRenewalAnswer",
+    [{ epoch: 3, partials: [{ seat: 1, signature: partial }], signatures: [evidence] }],
+    encodeRenewalAnswer,
+    decodeRenewalAnswer,
+  ),
   target<member.FrostResult>(
     "decodeFrostResult",
     [{ kind: 1, number: 9, signature: new Uint8Array(64) }],
@@ -480,7 +518,7 @@ export const protocolTargets: readonly FuzzTarget[] = [
     encodeLeaseAnswer,
     decodeLeaseAnswer,
   ),
-  target<repair.RepairOrder>("decodeRepairOrder", [order], repair.encodeRepairOrder, repair.decodeRepairOrder),
+  target<repair.RepairRequest>("decodeRepairRequest", [order], repair.encodeRepairRequest, repair.decodeRepairRequest),
   target("decodePartCommitments", [parts], repair.encodePartCommitments, repair.decodePartCommitments),
   target<repair.SumRequest>(
     "decodeSumRequest",

@@ -1,14 +1,14 @@
 import { expect } from "chai";
 
 import { indexOfIdentity, preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
-import { SessionBook } from "../../../src/committee/core/sessions.js";
+import { SessionStore } from "../../../src/committee/core/sessions.js";
 
 describe("signing sessions", () => {
   let now = 0;
   let next = 0;
   let wiped: number[] = [];
-  const book = (capacity: number): SessionBook<number> =>
-    new SessionBook({
+  const book = (capacity: number): SessionStore<number> =>
+    new SessionStore({
       randomId: () => Uint8Array.of(next++),
       nowMilliseconds: () => now,
       wipe: (nonces) => wiped.push(nonces),

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 
-import { VoteBook, type VoteBookOptions } from "../../../src/committee/core/votes.js";
+import { VoteStore, type VoteStoreOptions } from "../../../src/committee/core/votes.js";
 
 const message = Uint8Array.of(1, 2, 3);
 const good = (seat: number): Uint8Array => Uint8Array.of(seat, ...message);
@@ -9,8 +9,8 @@ const good = (seat: number): Uint8Array => Uint8Array.of(seat, ...message);
 const isGood = (seat: number, bytes: Uint8Array, partial: Uint8Array): boolean =>
   Buffer.from(partial).equals(Buffer.from([seat, ...bytes]));
 
-function book(changes: Partial<VoteBookOptions> = {}): VoteBook {
-  return new VoteBook({
+function book(changes: Partial<VoteStoreOptions> = {}): VoteStore {
+  return new VoteStore({
     threshold: 5,
     seats: [1, 2, 3, 4, 5, 6, 7],
     verify: isGood,

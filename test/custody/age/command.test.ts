@@ -53,7 +53,7 @@ describe("X25519 keys in custody", () => {
     identity = String(created["identity"]);
     await writeFile(at("text"), TEXT);
     await writeFile(at("identity"), `# ${recipient}\n${identity}\n`);
-    // Under the name with which npm installs it; test/custody/cli/import.test.ts runs the file that is shipped.
+    // Under the name with which npm installs it; test/commands/custody/import.test.ts runs the file that is shipped.
     const plugin = await bundle(join(dirname(MAIN), "age-plugin.js"));
     await writeFile(at("age-plugin-swarmkeep"), `#!/bin/sh\nexec "${process.execPath}" "${plugin}" "$@"\n`);
     await chmod(at("age-plugin-swarmkeep"), 0o755);

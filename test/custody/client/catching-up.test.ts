@@ -16,12 +16,12 @@ import {
   createKey,
   keepUp,
   rotateKey,
-  settle,
+  completePending,
   storedRecord,
   usableRecord,
 } from "../../../src/custody/client/custody-keys.js";
 import type { DirectoryClient } from "../../../src/custody/client/directory-client.js";
-import { storeSuccessors, toldOf } from "../../../src/custody/client/following.js";
+import { storeSuccessors, custodiansToNotify } from "../../../src/custody/client/following.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { messageSigner } from "../../../src/custody/node/custodian.js";
@@ -57,7 +57,7 @@ describe("an owner whose key has parted from the ledger", () => {
       mandate,
     });
     await world.mine();
-    await settle(by, name);
+    await completePending(by, name);
     return record;
   }
 
@@ -65,7 +65,7 @@ describe("an owner whose key has parted from the ledger", () => {
     await create(client);
     const listed = await rotateKey(access, name, { without: [] });
     await world.mine();
-    await settle(access, name);
+    await completePending(access, name);
     expect(await access.directory.reader.listingOf(listed)).to.equal("current");
     return listed;
   }
@@ -93,7 +93,9 @@ describe("an owner whose key has parted from the ledger", () => {
 
   async function announced({ record, receipts }: CompleteRecord, before?: KeyRecord): Promise<KeyRecord> {
     const coordinator = new CustodianClient(server(0).identity);
-    await Promise.allSettled(toldOf(record, before).map((target) => coordinator.finish(target, record, receipts)));
+    await Promise.allSettled(
+      custodiansToNotify(record, before).map((target) => coordinator.finish(target, record, receipts)),
+    );
     coordinator.close();
     return record;
   }
@@ -114,7 +116,7 @@ describe("an owner whose key has parted from the ledger", () => {
     expect(await access.directory.reader.listingOf(record)).to.equal(listing);
     await expectSigning();
     await world.mine();
-    expect((await settle(access, name)).pending).to.equal(undefined);
+    expect((await completePending(access, name)).pending).to.equal(undefined);
     for (const target of record.plan.custodians) {
       const { records } = await client.custodians.status(target, record.plan.keyId);
       expect(records).to.deep.equal([recordDigest(record)]);

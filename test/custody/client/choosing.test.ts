@@ -71,7 +71,7 @@ describe("the choice among running custodians", () => {
     expect(concentration).to.equal(2);
     expect(chosen).to.include(pinOf(servers[3]));
     const problems = new Map(judged.map(({ pin, problem }) => [pin, problem]));
-    expect(problems.get(pinOf(strangers[0]))).to.equal("it keeps no keys for this client");
+    expect(problems.get(pinOf(strangers[0]))).to.equal("it does not accept this client as a customer");
     expect(problems.get(pinOf(outdated[0]))).to.match(/is \d+ s old/);
     expect(problems.get(pinOf(servers[4]))).to.be.a("string");
     for (const { verdict, bandwidth, version } of judged.slice(0, 3)) {
@@ -129,7 +129,7 @@ describe("the choice among running custodians", () => {
     const choosing = newKeyFor(client, "few", { custodians: 3, candidates });
     expect(await codeOf(choosing)).to.equal("custodians-few");
     await choosing.catch(({ message }: Error) => {
-      expect(message).to.include(`${strangers[0]?.endpoint}: it keeps no keys for this client`);
+      expect(message).to.include(`${strangers[0]?.endpoint}: it does not accept this client as a customer`);
     });
     expect(await codeOf(newKeyFor(client, "few", { custodians: 3 }))).to.equal("no-candidates");
     expect(await client.folder.readChoice("few")).to.equal(undefined);

@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { CustodianClient } from "../../../src/custody/client/custodian-client.js";
 import { type KeyFolder, initialiseKeys, openKeys } from "../../../src/custody/client/key-folder.js";
-import { TrustBook } from "../../../src/custody/client/trust-book.js";
+import { ReputationStore } from "../../../src/custody/client/reputation-store.js";
 import type { KeyAccess, NewKey } from "../../../src/custody/client/custody-keys.js";
 import { type RunningServer, startServer } from "../../../src/base/net/server.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
@@ -85,6 +85,10 @@ export class CustodianServer {
     return `127.0.0.1:${this.#port}`;
   }
 
+  get vault(): ShareVault | undefined {
+    return this.#running?.vault;
+  }
+
   get folder(): string {
     return this.#path;
   }
@@ -100,7 +104,7 @@ export class CustodianServer {
       isExcluded: (pin, device) => revokedPins.has(Buffer.from(pin).toString("hex")) || device === REVOKED_DEVICE,
     });
     this.mandates = mandates;
-    const trust = new TrustBook(folder.file("trust.cbor"), this.identity.pin);
+    const trust = new ReputationStore(folder.file("trust.cbor"), this.identity.pin);
     this.custodian = await Custodian.open({
       about: { observations: () => trust.observations() },
       trust,
@@ -197,7 +201,7 @@ export async function openKeysClient(
   const folder: KeyFolder = await openKeys(path, passphrase);
   const custodians = new CustodianClient(
     folder.identity,
-    new TrustBook(folder.trust, folder.identity.pin),
+    new ReputationStore(folder.trust, folder.identity.pin),
     undefined,
     folder.settings,
   );

@@ -13,7 +13,13 @@ import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.j
 import { encodeCommitRequest, encodeRunRequest, encodeSignRequest } from "../../../src/custody/core/requests.js";
 import { encodePlan } from "../../../src/custody/core/plan.js";
 import { deleteKey } from "../../../src/custody/client/changes.js";
-import { createKey, inspectKey, rotateKey, settle, usableRecord } from "../../../src/custody/client/custody-keys.js";
+import {
+  createKey,
+  inspectKey,
+  rotateKey,
+  completePending,
+  usableRecord,
+} from "../../../src/custody/client/custody-keys.js";
 import type { Target } from "../../../src/custody/core/mandate.js";
 import { startServer } from "../../../src/base/net/server.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
@@ -23,6 +29,7 @@ import type { Custodian } from "../../../src/custody/node/custodian.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { deleteApproved, permit } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
+import { expectNoSecretInFolder, expectOverwritten } from "../../secrets.js";
 
 const MESSAGE = new TextEncoder().encode("a message");
 
@@ -165,7 +172,7 @@ describe("custody keys of a client", () => {
     expect(await signs(await usableRecord(client.folder, "deploy")), "the version before").to.equal(true);
     client.custodians.coordination = coordination;
 
-    const { record: next } = await settle(client, "deploy");
+    const { record: next } = await completePending(client, "deploy");
     expect(next?.plan.version).to.equal(2);
     expect(await signs(next as KeyRecord)).to.equal(true);
     const states = (await inspectKey(client, record)).map(({ state }) => state);
@@ -266,6 +273,12 @@ describe("custody keys of a client", () => {
     const [name = ""] = await sealedFiles(server, "keys");
     const content = await readFile(join(server.folder, "custody", "keys", name), "utf8");
     expect(Object.keys(JSON.parse(content) as object)).to.have.members(["version", "purpose", "salt", "sealed"]);
+    const kept = await server.vault?.key(name.replace(".sealed", ""));
+    const shares = (kept?.versions ?? []).flatMap((version) => [...version.shares.values()]);
+    await expectNoSecretInFolder(
+      server.folder,
+      shares.flatMap(({ g1, ed25519 }) => [g1, ed25519]),
+    );
   });
 
   it("are deleted after the delay, unless the deletion is cancelled", async () => {
@@ -289,7 +302,9 @@ describe("custody keys of a client", () => {
     await clock.advance(1_000);
     for (const server of holding) {
       const id = Buffer.from(record.plan.keyId).toString("hex");
-      expect(await server.custodian?.deleteDue()).to.deep.equal([id]);
+      await expectOverwritten(join(server.folder, "custody", "keys", `${id}.sealed`), async () => {
+        expect(await server.custodian?.deleteDue()).to.deep.equal([id]);
+      });
       expect(await sealedFiles(server, "keys")).not.to.include(`${id}.sealed`);
     }
     expect(await codeOf(signs(current))).to.equal("custody-version");

@@ -23,7 +23,7 @@ import {
   createKey,
   keepUp,
   rotateKey,
-  settle,
+  completePending,
   usableRecord,
 } from "../../../src/custody/client/custody-keys.js";
 import { type Successor, storeSuccessor } from "../../../src/custody/client/following.js";
@@ -134,7 +134,7 @@ describe("the ledger's directory of custody keys", () => {
       (await client.custodians.status({ ...first.plan.custodians[0]! }, first.plan.keyId)).records.length;
     expect(await held(), "before the update is final").to.equal(2);
     await mine();
-    await settle(access, "deploy");
+    await completePending(access, "deploy");
     expect(await held(), "after it").to.equal(1);
   });
 
@@ -170,7 +170,7 @@ describe("the ledger's directory of custody keys", () => {
       known.close();
       unknown.close();
     }
-    const next = (await settle(access, "deploy")).record;
+    const next = (await completePending(access, "deploy")).record;
     expect(next?.plan.previous).to.deep.equal(recordDigest(record));
     expect(await access.directory.reader.newest(client.folder.identity.pin)).to.have.property("version", 3);
   });
@@ -228,7 +228,7 @@ describe("the ledger's directory of custody keys", () => {
     await mine();
     expect(await access.directory.reader.listingOf(first)).to.equal("current");
     const held = async (): Promise<number> => {
-      await settle(access, "forked");
+      await completePending(access, "forked");
       return (await client.custodians.status(second.plan.custodians[0]!, first.plan.keyId)).records.length;
     };
     expect(await held(), "before the update is final").to.equal(2);
@@ -256,7 +256,7 @@ describe("the ledger's directory of custody keys", () => {
     const key = newKey(servers.slice(0, 3), 2, client.folder.identity.pin);
     const first = await createKey(access, "repaired", { ...key, mandate: { standby, silence: 3_600, refresh: 0 } });
     await mine();
-    await settle(access, "repaired");
+    await completePending(access, "repaired");
     servers[1]?.lie();
     const isReported = async (): Promise<boolean> =>
       (await readdir(join((servers[0] as CustodianServer).folder, "custody", "lies"))).length > 0;

@@ -155,7 +155,7 @@ describe("custodians of an ECDSA key", () => {
     custodian.run = () => Promise.resolve(Uint8Array.of(oneOf(2, 3, 4)(6, "plan.kind")));
     const error = await createKey(client, "new", keyOf("p256")).catch((reason: Error) => reason);
     Reflect.deleteProperty(custodian, "run");
-    expect(String(error)).to.contain(`${server(2).endpoint} runs a release without keys of the kind p256`);
+    expect(String(error)).to.contain(`${server(2).endpoint} runs an older version without keys of the kind p256`);
     expect(error).to.have.property("advice").that.contains("update Swarmkeep");
   });
 

@@ -14,7 +14,7 @@ import {
   createKey,
   inspectKey,
   rotateKey,
-  settle,
+  completePending,
   usableRecord,
 } from "../../../src/custody/client/custody-keys.js";
 import { pendingRequests } from "../../../src/custody/client/pending-requests.js";
@@ -91,7 +91,7 @@ describe("a custodian of a key", () => {
     // The lost custodian returns, and has to erase what it has.
     await server(2).start();
     expect(await keyFiles(server(2))).to.have.length(1);
-    await settle(client, "deploy");
+    await completePending(client, "deploy");
     expect(await keyFiles(server(2))).to.deep.equal([]);
   });
 
@@ -212,7 +212,7 @@ describe("a custodian of a key", () => {
     expect(await codeOf(rotateKey(client, "deploy", replace(0, 1)))).to.equal("custody-silent");
     client.custodians.coordination = coordination;
     await expectSigns(before);
-    const { record } = await settle(client, "deploy");
+    const { record } = await completePending(client, "deploy");
     expect(record?.plan.custodians.at(-1)?.pin).to.deep.equal(server(1).identity.pin);
     await expectSigns(record as KeyRecord);
     const states = (await inspectKey(client, before)).map(({ state }) => state);

@@ -31,7 +31,7 @@ import { NOW, certificateFields, meshId, signX509, trust } from "../../ca/core/f
 import { codeOfCall } from "../../errors.js";
 import { ledgerEvent } from "../../base/ledger/support/events.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { context } from "../../ca/node/est/est-world.js";
+import { context } from "../../est/node/est-world.js";
 import { deleteApproved } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 

@@ -10,13 +10,13 @@ import {
 import {
   decodeCoordinateRequest,
   decodeEnvelope,
-  decodeOrder,
-  decodeOrderResult,
+  decodeDelegatedRequest,
+  decodeDelegatedResult,
   encodeCoordinateRequest,
   encodeEnvelope,
-  encodeOrder,
-  encodeOrderResult,
-} from "../../../src/custody/core/order.js";
+  encodeDelegatedRequest,
+  encodeDelegatedResult,
+} from "../../../src/custody/core/delegated-request.js";
 import { decodeGrant, encodeGrant } from "../../../src/custody/core/users.js";
 import {
   changeOfAnchors,
@@ -239,7 +239,7 @@ const beacon: TrustBeacon = {
 const reader = { signatures: { verifyP256: () => true, verifyEd25519: () => true }, nowSeconds: beacon.time };
 
 const grant = encodeGrant({ until: 1_800_000_000, signature: new Uint8Array(65).fill(3) });
-const order = encodeOrder({
+const order = encodeDelegatedRequest({
   keyId: plan.keyId,
   record: digest,
   input: digest,
@@ -456,7 +456,12 @@ export const custodyTargets: readonly FuzzTarget[] = [
     encodeApproveRequest,
   ),
   fuzzTarget("decodeGrant", [grant], decodeGrant, encodeGrant),
-  fuzzTarget("decodeOrder", [order, encodeOrder({ ...decodeOrder(order), grant: null })], decodeOrder, encodeOrder),
+  fuzzTarget(
+    "decodeDelegatedRequest",
+    [order, encodeDelegatedRequest({ ...decodeDelegatedRequest(order), grant: null })],
+    decodeDelegatedRequest,
+    encodeDelegatedRequest,
+  ),
   fuzzTarget(
     "decodeCoordinateRequest",
     [encodeCoordinateRequest({ order, input: digest })],
@@ -470,10 +475,10 @@ export const custodyTargets: readonly FuzzTarget[] = [
     encodeEnvelope,
   ),
   fuzzTarget(
-    "decodeOrderResult",
-    [encodeOrderResult([{ seat: 2, part: digest }])],
-    decodeOrderResult,
-    encodeOrderResult,
+    "decodeDelegatedResult",
+    [encodeDelegatedResult([{ seat: 2, part: digest }])],
+    decodeDelegatedResult,
+    encodeDelegatedResult,
   ),
   fuzzTarget(
     "decodeDirectoryCopy",

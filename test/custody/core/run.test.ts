@@ -4,7 +4,7 @@ import { expect } from "chai";
 import { dealingLength } from "../../../src/base/crypto/dealing.js";
 import { checkReceipts, dealKey, storeKey } from "../../../src/custody/core/ceremony.js";
 import { dealingsHash, encodeVerdict } from "../../../src/custody/core/dealings.js";
-import { STEP, type Step, provesEquivocation } from "../../../src/custody/core/message.js";
+import { STEP, type Step, provesEquivocation, decodeMessage, signMessage } from "../../../src/custody/core/message.js";
 import { type KeyPlan, checkSuccessor } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, decodeRecord, encodeRecord, recordDigest } from "../../../src/custody/core/record.js";
 import { decodeRun, encodeHeld } from "../../../src/custody/core/run.js";
@@ -87,6 +87,14 @@ describe("keys dealt by custodians", () => {
       expect((await failure(mixed)).code).to.equal("custody-too-few");
     });
 
+    it("accept no receipt with a custodian's key and the signature of another key", () => {
+      const [own, other] = all as [TestCustodian, TestCustodian];
+      const forged = signMessage(decodeMessage(receipts[0] as Uint8Array), { ...other.signer, key: own.signer.key });
+      expect(() => checkReceipts(second, receipts.with(0, forged), nativeSignatures))
+        .to.throw()
+        .with.property("code", "custody-message");
+    });
+
     it("have a receipt of every custodian, valid only for this version", () => {
       checkReceipts(second, receipts, nativeSignatures);
       expect(() => checkReceipts(first, receipts, nativeSignatures))
@@ -122,6 +130,15 @@ describe("keys dealt by custodians", () => {
           return { body: dealingsHash(liar.pin, dealings), state: { ...state, dealings } };
         });
       }, "custody-bad-share"));
+
+    it("deals without a valid proof that it knows its secret", () =>
+      fails((liar) => {
+        liar.lies.set(STEP.commit, (_, state) => {
+          // Byte 159 is the last byte of the proof's first response.
+          const dealings = state.dealings.map((byte, i) => (i === 159 ? byte ^ 1 : byte));
+          return { body: dealingsHash(liar.pin, dealings), state: { ...state, dealings } };
+        });
+      }, "custody-dealing"));
 
     it("complains about a valid share", () => fails((liar) => liar.complainFalsely(), "custody-bad-share"));
 

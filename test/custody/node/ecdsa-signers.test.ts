@@ -10,7 +10,7 @@ import { dealingDigest } from "../../../src/base/crypto/ecdsa/dealing.js";
 import {
   type Answer,
   type Dealing,
-  type NonceOrder,
+  type NonceRequest,
   type Request,
   type Step,
   decodeEcdsaAnswer,
@@ -76,15 +76,15 @@ describe("custodians of an ECDSA key with a hostile client", () => {
   const ask = async <S extends Step>(...values: Parameters<typeof send<S>>): Promise<Answer<S>> =>
     decodeEcdsaAnswer((await send(...values)).answer, values[1]);
 
-  async function orderOf(digest = DIGEST, subject = encodeEcdsaInput({ digest })): Promise<NonceOrder> {
+  async function orderOf(digest = DIGEST, subject = encodeEcdsaInput({ digest })): Promise<NonceRequest> {
     const signers = await Promise.all(SEATS.map((seat) => ask(seat, "termKey", {})));
     return { key: keyIdOf(key()), digest, subject, signers };
   }
-  const deal = (order: NonceOrder): Promise<Dealing[]> =>
+  const deal = (order: NonceRequest): Promise<Dealing[]> =>
     Promise.all(SEATS.map(async (seat) => (await ask(seat, "dealNonce", order)).value as Dealing));
 
   /** The request of round two that an honest client would make of these dealings. */
-  function second(order: NonceOrder, dealings: readonly Dealing[], seat: number): Request<"sign"> {
+  function second(order: NonceRequest, dealings: readonly Dealing[], seat: number): Request<"sign"> {
     const { term } = key();
     const digest = nonceOrderDigest(engine, term, order);
     const all = dealings.map(({ commitments }) => CURVE.points(commitments, 2, "commitments"));

@@ -10,6 +10,7 @@ import { createClient } from "../../../src/base/net/client.js";
 import { parseEndpoint } from "../../../src/base/net/endpoint.js";
 import { freePorts } from "../../../src/base/net/free-ports.js";
 import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
+import { deleteKey } from "../../../src/custody/client/changes.js";
 import { custodianText, newKeyOf } from "../../../src/custody/client/new-key.js";
 import { isSignature } from "../../../src/custody/client/signatures.js";
 import { PATH } from "../../../src/committee/core/api.js";
@@ -60,7 +61,7 @@ describe("custodians that start while the chain cannot be reached", () => {
     const path = await scratchFolder();
     const client = await keysClient(join(path, "client"));
     stops.push(() => client.close());
-    const ports = await freePorts(3);
+    const [sidePort = 0, ...ports] = await freePorts(4);
     await proxy.stop();
 
     const clock = new FakeClock(Date.now());
@@ -76,7 +77,7 @@ describe("custodians that start while the chain cannot be reached", () => {
       deleted.push(logged("custody keys deleted"));
       const shared = { listen: endpoint, endpoint, customers: [client.pin] };
       if (i === 0) {
-        const settings = { ...shared, scope: "geo:eu" };
+        const settings = { ...shared, scope: "geo:eu", sidePort };
         await initialiseValidator(folder, PASSPHRASE, { settings, cost: LIGHT_KDF });
         const keys = await openKeys(folder, PASSPHRASE);
         starting.push(startValidator({ folder, keys, settings, mesh: file, log, clock }));
@@ -108,14 +109,31 @@ describe("custodians that start while the chain cannot be reached", () => {
       return code === "overloaded" ? undefined : code;
     });
     expect(refusal).to.equal("ledger-away");
+    // The validator's folder has never read the ledger.
+    const health = async (): Promise<unknown> => (await fetch(`http://127.0.0.1:${sidePort}/health`)).json();
+    expect(await health()).to.nested.include({ ok: false, cause: "ledger", "endpoints[0].state": "unreachable" });
 
     const gone = await createKey(client, "gone", { ...key, policy: { ...key.policy, deletionDelay: 3_600 } });
-    await deleteApproved(client, "gone");
+    // Neither a clock that is behind at the request nor one that is ahead later ends the time in which it can be cancelled.
+    const now = clock.now();
+    clock.set(now - 7_200_000);
+    const due = await deleteApproved(client, "gone");
+    expect(due).to.be.closeTo(Math.floor(now / 1000) + 3_600, 2);
+    clock.set(now + 365 * 86_400_000);
+    await clock.advance(10_000);
+    // Unlike a status, a repeated request waits for an erasure that has begun.
+    expect(await deleteKey(client, gone, false)).to.equal(due);
+    clock.set(now);
+    for (const one of gone.plan.custodians)
+      expect((await client.custodians.status(one, gone.plan.keyId)).records).to.have.lengthOf(1);
+    clock.set(now + 365 * 86_400_000);
     await clock.advance(3_700_000);
     await Promise.all(deleted);
+    clock.set(now + 3_700_000);
     expect((await client.custodians.status(targets[0] as Target, gone.plan.keyId)).records).to.deep.equal([]);
 
     await returned();
     expect((await rotateKey(client, "kept", { without: [] })).plan.version).to.equal(3);
+    expect(await health()).to.have.property("lostRevocations");
   });
 });

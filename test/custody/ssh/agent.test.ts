@@ -11,7 +11,7 @@ import { expect } from "chai";
 import { concatBytes, toBytes } from "../../../src/base/crypto/bytes.js";
 import { freePorts } from "../../../src/base/net/free-ports.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
-import { publicLine } from "../../../src/custody/cli/describe.js";
+import { publicLine } from "../../../src/commands/custody/describe.js";
 import { type NewKey, createKey, storedRecord } from "../../../src/custody/client/custody-keys.js";
 import { addVersion } from "../../../src/custody/client/whole-key/adding.js";
 import { OPERATION } from "../../../src/custody/core/policy.js";

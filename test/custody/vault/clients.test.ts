@@ -11,6 +11,7 @@ import { type HttpListener, plainServer } from "../../../src/base/net/http-liste
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { type Ran, withTool } from "../../tools.js";
 import { type Agent, ask, runAt, startAgent, startVault } from "./agent-fixture.js";
+import { expectNoSecret } from "../../secrets.js";
 
 describe("clients of the transit API", () => {
   let agent: Agent;
@@ -118,9 +119,9 @@ describe("clients of the transit API", () => {
         `${agent.address}/v1/team/sops/keys/files`,
         secrets,
       );
-      expect(await readFile(secrets, "utf8"))
-        .to.contain("engine_path: team/sops")
-        .and.not.to.contain("swordfish");
+      const stored = await readFile(secrets, "utf8");
+      expect(stored).to.contain("engine_path: team/sops");
+      expectNoSecret(stored, ["swordfish"]);
       expect((await ask(agent, "POST", "team/sops/keys/files/rotate")).data).to.include({ latest_version: 2 });
       expect(await succeed("sops", "decrypt", secrets)).to.equal("password: swordfish\n");
     });

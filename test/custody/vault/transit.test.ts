@@ -18,6 +18,7 @@ import { grantOf } from "../../../src/custody/vault/tokens.js";
 import { createLogger } from "../../../src/base/runtime/log.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "../client/custodian-servers.js";
+import { expectNoSecret } from "../../secrets.js";
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 const PLAINTEXT = base64("card 4111 1111 1111 1111");
@@ -302,8 +303,6 @@ describe("the transit API", () => {
   it("logs neither tokens nor data", () => {
     expect(log).to.contain("transit/decrypt/orders");
     // Four digits alone may be part of a port or of the process id.
-    for (const secret of [token, "a-token-for-one", PLAINTEXT, "4111 1111", "vault:v1:", "secret"]) {
-      expect(log).not.to.contain(secret);
-    }
+    expectNoSecret(log, [token, "a-token-for-one", PLAINTEXT, "4111 1111", "vault:v1:", "secret"]);
   });
 });

@@ -5,11 +5,11 @@ import { expect } from "chai";
 
 import { parsePolicyFile } from "../../../src/attestation/evidence/policy-file.js";
 import { formatMeshFile, type MeshFile } from "../../../src/base/runtime/mesh-file.js";
-import { type Provisioning, encodeProvisioning } from "../../../src/ca/client/device/provisioning.js";
+import { type Provisioning, encodeProvisioning } from "../../../src/ca/client/provisioning/provisioning.js";
 import { commandsFrom, wordsOf } from "../../../src/cli/help/help.js";
 import { wholeProgram } from "../../../src/cli/program.js";
-import { TASKS } from "./library-pages.js";
-import { FILES, MESH, POLICY, PROVISIONING, VALIDATOR } from "./settings-files.js";
+import { TASKS } from "../../../scripts/tooling/docs/library-pages.js";
+import { FILES, MESH, POLICY, PROVISIONING, VALIDATOR } from "../../../scripts/tooling/docs/settings-files.js";
 
 describe("docs/reference", () => {
   it("has each entry point, and each of its functions with the example first", async () => {
@@ -35,6 +35,7 @@ describe("docs/reference", () => {
       deployedBlock: 0,
       rpc: [],
       ownNode: true,
+      rpcQuorum: 2,
       rootCertificate: bytes,
       rootFingerprint: bytes,
       keyDirectory: text,
@@ -58,7 +59,7 @@ describe("docs/reference", () => {
     };
     const times = { periodSeconds: 1, lifetimeSeconds: 1 };
     const device = { validators: [], scope: text, joinMethod: "csr", index: 0, enrolment } as const;
-    const provisioning: Provisioning = { ...mesh, anchor: bytes, ...times, ...device };
+    const provisioning: Provisioning = { ...mesh, anchor: bytes, laterRoot: bytes, ...times, ...device };
     expect(JSON.parse(encodeProvisioning(provisioning))).to.have.all.keys(Object.keys(PROVISIONING));
   });
 

@@ -4,10 +4,10 @@
  *
  * Arguments: interface, mesh id, endpoints of the real validators.
  */
-import { startNeighbourServer } from "../../../src/ca/nearby/neighbour-server.js";
-import { type Link, linksOf } from "../../../src/ca/nearby/mdns/links.js";
+import { startNeighbourServer } from "../../../src/device/nearby/neighbour-server.js";
+import { type Link, linksOf } from "../../../src/base/net/mdns/links.js";
 import { TestMesh } from "../../device/mesh-fixture.js";
-import { Peer, claim, response } from "../../ca/nearby/mdns-peer.js";
+import { Peer, claim, response } from "../../device/nearby/mdns-peer.js";
 
 const [name = "", id = "", ...endpoints] = process.argv.slice(2);
 const link = linksOf([name])[0] as Link;

@@ -32,6 +32,7 @@ export class SlowNetwork {
   readonly #links: Links;
   readonly #hosts: Host[] = [];
   readonly #children: ChildProcess[] = [];
+  readonly #filters = new Map<Host, ChildProcess>();
   readonly #servers: Server[] = [];
   /** Connections of other hosts to published ports. */
   readonly #forwarded = new Set<Socket>();
@@ -74,8 +75,9 @@ export class SlowNetwork {
     const unshared = number === 1 ? [] : ["unshare", "--net"];
     const [program = "", ...words] = [...unshared, "wirefilter", ...plugs, ...delay, ...loss];
     // The namespace exists as long as the filter.
-    const { pid } = this.#spawn(program, words);
-    const host = new Host({ number, folder: this.#folder, pid: number === 1 ? undefined : pid });
+    const filter = this.#spawn(program, words);
+    const host = new Host({ number, folder: this.#folder, pid: number === 1 ? undefined : filter.pid });
+    this.#filters.set(host, filter);
     this.#hosts.push(host);
     const hasInterface = async (): Promise<true> => (await host.run("ip", ["link", "show", "e0"]), true);
     await eventually(`host ${number} has its interface`, hasInterface);
@@ -100,6 +102,12 @@ export class SlowNetwork {
     this.#servers.push(server);
     await new Promise<void>((resolve, reject) => server.once("error", reject).listen(port, address, resolve));
     return `${address}:${port}`;
+  }
+
+  /** Sets the further delay of a host's packets, in each direction. */
+  delay(host: Host, milliseconds: number): void {
+    const usual = this.#links.roundTripMilliseconds / PASSAGES.bothWays;
+    this.#filters.get(host)?.stdin?.write(`delay ${usual + milliseconds}\n`);
   }
 
   /** Drops all packets between two groups of hosts, until `heal`. */

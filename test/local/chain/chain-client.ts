@@ -2,7 +2,7 @@
 import { Endpoint } from "../../../src/base/ledger/endpoint.js";
 import { LOCAL_CHAIN_ID } from "../../../src/base/ledger/local-node.js";
 import { LedgerSource } from "../../../src/base/ledger/source.js";
-import { LOCAL_PARAMETERS } from "../../../src/committee/client/mesh/parameters.js";
+import { LOCAL_PARAMETERS } from "../../../src/committee/client/parameters.js";
 
 const word = (value: bigint): string => value.toString(16).padStart(64, "0");
 

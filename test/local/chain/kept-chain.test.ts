@@ -149,7 +149,10 @@ describe("a kept chain", () => {
     await stopAll();
 
     const { source } = (await start()).client;
-    for (const header of headers) expect(await source.block(header.number)).to.deep.equal(header);
+    for (const header of headers) {
+      const transactions = header.transactions.filter((hash) => hash !== hashes[0]);
+      expect(await source.block(header.number)).to.deep.equal({ ...header, transactions });
+    }
     const logs = await source.logs([address], 0, SEGMENT);
     expect(logs.map(({ transactionHash }) => transactionHash)).to.deep.equal(hashes.slice(1));
     expect((await source.transaction(hashes[2] as string)).to).to.equal(address);

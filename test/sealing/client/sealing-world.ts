@@ -13,13 +13,13 @@ import {
 } from "../../../src/shards/core/shard-map.js";
 import { tlsTransport } from "../../../src/device/open.js";
 import type { SealOptions, SealedVersion } from "../../../src/sealing/client/sealing.js";
-import type { SealingShards } from "../../../src/sealing/client/device.js";
+import type { SealingShards } from "../../../src/device/sealing.js";
 import { type Run, readRun, runFolder, saveRun } from "../../../src/shards/client/registrar/shard-folder.js";
 import { type SealingMaster, openSealingMaster } from "../../../src/sealing/client/shard-opening.js";
 import { versionInForce } from "../../../src/shards/client/registrar/shard-recovery.js";
-import type { RetentionEnding } from "../../../src/shards/client/registrar/shard-retention.js";
+import type { RetentionEnding } from "../../../src/shards/client/registrar/erasure-notices.js";
 import { type Generator, generateShards } from "../../../src/shards/client/registrar/shard-runs.js";
-import { nextOrder } from "../../../src/shards/client/registrar/shard-settings.js";
+import { nextSettings } from "../../../src/shards/client/registrar/shard-settings.js";
 import { SHARD_PATH } from "../../../src/shards/core/paths.js";
 import { type Exclusion, excluded } from "../../../src/shards/core/exclusion.js";
 import { decodeShardRequest, encodeShardAnswer } from "../../../src/shards/core/messages.js";
@@ -117,7 +117,7 @@ export async function openSealingWorld(): Promise<SealingWorld> {
   const generate: SealingWorld["generate"] = async (changes = {}) => {
     const run = await withGenerator(async (generator) => {
       const inForce = await versionInForce(generator, 1);
-      const order = nextOrder(inForce?.order, { fleetId: 1, oneTimeKeys: 2, replicas: 2, ...changes });
+      const order = nextSettings(inForce?.order, { fleetId: 1, oneTimeKeys: 2, replicas: 2, ...changes });
       return generateShards(generator, order, (ending) => world.warnings.push(ending));
     });
     // The chain's time is not that of the device's certificates.
@@ -159,7 +159,7 @@ export async function openSealingWorld(): Promise<SealingWorld> {
       const write = async (pieces: AsyncIterable<Uint8Array>): Promise<void> => void (data = await collect(pieces));
       return { ...(await world.shards.seal(inMemory(Buffer.from(text)), write, options)), data };
     },
-    passOnChain: async (seconds) => void (await holders.mesh.on.networkHelpers.time.increase(seconds)),
+    passOnChain: async (seconds) => holders.mesh.on.networkHelpers.mine(seconds / 12 + 1, { interval: 12 }),
     async at(time, work) {
       const { clock } = tls.mesh;
       const { now } = clock;

@@ -1,6 +1,6 @@
 /** Sealed data through rotations, losses and revocation: on its device, with the master, and with a delegated key. */
 import { existsSync } from "node:fs";
-import { cp, link, readFile, readdir, rm, writeFile } from "node:fs/promises";
+import { cp, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 
@@ -10,7 +10,7 @@ import { getBytes, hexlify } from "ethers";
 import { type Holder, decodeHolders } from "../../../src/shards/core/shard-map.js";
 import { replaceHolders } from "../../../src/shards/client/registrar/shard-keeping.js";
 import { generateShards } from "../../../src/shards/client/registrar/shard-runs.js";
-import { FIRST_ORDER } from "../../../src/shards/client/registrar/shard-settings.js";
+import { FIRST_SETTINGS } from "../../../src/shards/client/registrar/shard-settings.js";
 import { writeMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { deviceShardKeys, shardId } from "../../../src/shards/keys/derivation.js";
 import { seal } from "../../../src/shards/keys/deterministic-aead.js";
@@ -25,6 +25,7 @@ import { PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { PASSPHRASE as DEVICE_PASSPHRASE, expectFailure } from "../../device/device-fixture.js";
 import { DAY, type SealingWorld, openSealingWorld, textOf } from "./sealing-world.js";
+import { expectNoSecret, expectNoSecretInFolder, expectOverwritten } from "../../secrets.js";
 
 describe("sealed data", () => {
   let world: SealingWorld;
@@ -81,10 +82,48 @@ describe("sealed data", () => {
     await world.passOnChain(DAY);
     await world.generate();
     await expectFailure(byMaster(data), "not-retained");
-    expect(world.warnings).to.deep.equal([
+    expect(
+      world.warnings.map(({ fleetId, erasedNow, erasedNext }) => ({ fleetId, erasedNow, erasedNext })),
+    ).to.deep.equal([
       { fleetId: 1, erasedNow: [], erasedNext: [1] },
-      { fleetId: 1, erasedNow: [1], erasedNext: [] },
+      { fleetId: 1, erasedNow: [], erasedNext: [1, 2] },
+      { fleetId: 1, erasedNow: [1], erasedNext: [2, 3] },
     ]);
+  });
+
+  it("outlasts a pause by a week after the first warning, which a jump of the chain's time does not shorten", async () => {
+    await world.generate();
+    const { data } = await world.seal("old");
+    const jump = () => world.holders.mesh.on.networkHelpers.time.increase(100 * DAY);
+    for (const pass of [jump, jump, () => world.passOnChain(5 * DAY)]) {
+      await pass();
+      await world.generate();
+      expect(world.warnings.at(-1)?.erasedNext).to.include(1);
+      expect(await byMaster(data)).to.equal("old");
+    }
+    await world.passOnChain(2 * DAY);
+    await world.generate();
+    await expectFailure(byMaster(data), "not-retained");
+  });
+
+  it("keeps its key through a jump during the notice, also on a chain with a block each second", async () => {
+    await world.generate();
+    const { data } = await world.seal("old");
+    const { networkHelpers: chain } = world.holders.mesh.on;
+    await chain.time.increase(85 * DAY);
+    await world.generate();
+    await chain.mine(DAY, { interval: 1 });
+    await chain.time.increase(365 * DAY);
+    await world.generate();
+    expect(await byMaster(data)).to.equal("old");
+  });
+
+  it("loses its key after a retention of less than a week, which was announced with its version", async () => {
+    await world.generate({ retainSeconds: 3_600 });
+    const { data } = await world.seal("brief");
+    await world.passOnChain(2 * DAY);
+    await world.generate();
+    await expectFailure(byMaster(data), "not-retained");
   });
 
   it("opens with an earlier delegated key or backup, until the key is replaced, and never in another fleet", async () => {
@@ -109,7 +148,9 @@ describe("sealed data", () => {
     await expectFailure(byKey(key, newest.data), "not-sealed");
     expect([await byKey(replaced, newest.data), await byKey(replaced, data)]).to.deep.equal(["newest", "later"]);
 
-    await world.withGenerator((generator) => generateShards(generator, { ...FIRST_ORDER, fleetId: 2, oneTimeKeys: 0 }));
+    await world.withGenerator((generator) =>
+      generateShards(generator, { ...FIRST_SETTINGS, fleetId: 2, oneTimeKeys: 0 }),
+    );
     const other = decodeFleetKey((await world.withMaster((master) => master.delegate(2))).content);
     await expectFailure(byKey(other, data), "other-origin");
     await expectFailure(byKey({ ...replaced, key: other.key }, data), "not-sealed");
@@ -142,18 +183,17 @@ describe("sealed data", () => {
     await world.generate();
     const seed = await world.shards.withSeed((rebuilt) => Buffer.from(rebuilt));
     const salt = await world.shards.withSeed((_, { entry }) => Buffer.from(entry.salt));
-    // A second name shows what becomes of the file's blocks.
-    const blocks = join(await scratchFolder(), "blocks");
-    await link(join(world.device.path, "shards.cbor"), blocks);
-    await world.generate();
-    await world.seal("data");
-    expect([...new Set(await readFile(blocks))]).to.deep.equal([0]);
+    await expectOverwritten(join(world.device.path, "shards.cbor"), async () => {
+      await world.generate();
+      await world.seal("data");
+    });
     const [first] = await retained();
     expect(first).to.have.keys("version", "until", "message", "opening");
     const { content } = await world.withMaster((master) => master.delegate(1));
     const kept = Buffer.concat([first?.message, first?.opening, content] as Uint8Array[]);
     const stored = await readFile(join(world.device.path, "shards.cbor"));
-    expect([seed, salt].some((secret) => kept.includes(secret) || stored.includes(secret))).to.equal(false);
+    expectNoSecret(Buffer.concat([kept, stored]), [seed, salt]);
+    await expectNoSecretInFolder(world.device.path, [seed]);
   });
 
   it("opens again on a device that lost its folder or its keys, with keys that only it can read", async () => {

@@ -9,7 +9,7 @@ import { execFile } from "node:child_process";
 import { expect } from "chai";
 
 import { openDevice } from "../../../src/device/open.js";
-import { openSharedRegistrar } from "../../../src/ca/client/registrar/registrar-folder.js";
+import { openSharedRegistrar } from "../../../src/fleet/registrar-folder.js";
 import { decodeFleetKey, openSealingMaster, openWithFleetKey } from "../../../src/api/sealing.js";
 import { chainFor, removeRun } from "../../../src/shards/client/registrar/shard-folder.js";
 import { openMaster } from "../../../src/shards/client/registrar/shard-master.js";

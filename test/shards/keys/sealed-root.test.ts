@@ -3,7 +3,7 @@ import { type KeyObject, createPrivateKey, createPublicKey } from "node:crypto";
 
 import { expect } from "chai";
 
-import { deviceKeyOf, generateDeviceKey } from "../../../src/ca/client/device/identity.js";
+import { deviceKeyOf, generateDeviceKey } from "../../../src/ca/client/provisioning/identity.js";
 import { hmac } from "../../../src/base/runtime/kdf.js";
 import { type KeySource, deviceRoot } from "../../../src/shards/keys/derivation.js";
 import { hpkeOpen, hpkeSeal } from "../../../src/base/runtime/hpke.js";

@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { type HDNodeWallet, Wallet, getBytes } from "ethers";
 
 import type { Projection } from "../../../src/base/ledger/projection.js";
-import { ShardBook, type ShardEvent } from "../../../src/shards/ledger/shard-book.js";
+import { ShardMapState, type ShardEvent } from "../../../src/shards/ledger/shard-map-state.js";
 import {
   contentHash,
   deliveryContent,
@@ -30,11 +30,11 @@ const SAFE_ID = new Uint8Array(32).fill(7);
 describe("shards accepted by a holder", () => {
   let store: ShardStore;
   let holding: Holding;
-  let book: ShardBook;
+  let book: ShardMapState;
   after(removeScratchFolders);
   beforeEach(async () => {
     store = await openPackStore({ folder: await scratchFolder(), quota: QUOTA });
-    book = new ShardBook();
+    book = new ShardMapState();
     const fleets = new Map(Object.entries(registrars).map(([id, { address }]) => [BigInt(id), { registrar: address }]));
     const projection = {
       stateOf: () => book,
@@ -104,6 +104,19 @@ describe("shards accepted by a holder", () => {
     expect(await holding.deleteExpired()).to.deep.equal(["1-0-1"]);
     expect(await take({ fleetId: 1, subject: 0, version: 1, shards: [row(3)] })).not.to.equal("taken");
     expect(await take({ fleetId: 1, subject: 0, version: 7, shards: [row(3)] })).to.equal("taken");
+  });
+
+  it("outlast a clock that is a year ahead, until that time is witnessed or two versions follow", async () => {
+    let seen = NOW;
+    const ledger = { projection: { stateOf: () => book } as unknown as Projection };
+    const ahead = new Holding({ context, ledger, store, nowSeconds: () => NOW + 365 * 86_400, witnessed: () => seen });
+    for (const version of [1, 2, 3]) {
+      await take({ fleetId: 1, subject: 0, version, shards: [row(3)] });
+      rotate(1, version);
+      expect(await ahead.deleteExpired()).to.deep.equal(version === 3 ? ["1-0-1"] : []);
+    }
+    seen += 86_400;
+    expect(await ahead.deleteExpired()).to.deep.equal(["1-0-2", "1-0-3"]);
   });
 
   it("are limited to the registrar's share", async () => {

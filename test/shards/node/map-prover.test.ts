@@ -4,7 +4,7 @@
  */
 import { expect } from "chai";
 
-import type { MapVersion } from "../../../src/shards/ledger/shard-book.js";
+import type { MapVersion } from "../../../src/shards/ledger/shard-map-state.js";
 import type { VerifiedHeader } from "../../../src/base/ledger/state-proof.js";
 import { MapProver } from "../../../src/shards/node/map-prover.js";
 

@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { hexlify } from "ethers";
 
 import { encodeHolders } from "../../../src/shards/core/shard-map.js";
-import { type MapVersion, ShardBook, type ShardEvent } from "../../../src/shards/ledger/shard-book.js";
+import { type MapVersion, ShardMapState, type ShardEvent } from "../../../src/shards/ledger/shard-map-state.js";
 import type { Projection } from "../../../src/base/ledger/projection.js";
 import { type MapProofOptions, currentMap, signMap } from "../../../src/shards/node/map-signing.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
@@ -11,7 +11,7 @@ import { NOW, externalAad, seed } from "../../ca/core/fixtures.js";
 
 describe("a member's part of a shard map's signature", () => {
   function world() {
-    const book = new ShardBook();
+    const book = new ShardMapState();
     const holders = hexlify(encodeHolders([{ tlsPin: seed("pin"), endpoint: "127.0.0.1:1" }]));
     const rotate = (version: number): void => {
       const root = hexlify(seed(`root ${version}`));

@@ -11,8 +11,8 @@ import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js
 import { holderRoutes } from "../../../src/shards/node/holder-routes.js";
 import type { Holding } from "../../../src/shards/node/holding.js";
 import { NOW, certificateFields, meshId, p256Holder, seed, signX509, trust } from "../../ca/core/fixtures.js";
-import { context } from "../../ca/node/est/est-world.js";
-import { ShardBook } from "../../../src/shards/ledger/shard-book.js";
+import { context } from "../../est/node/est-world.js";
+import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
 
 const INDEX = 700;
 const device = p256Holder();
@@ -37,7 +37,7 @@ async function askAs(
     },
   } as unknown as Holding;
   const ledger = {
-    projection: new Projection().register(ShardBook),
+    projection: new Projection().register(ShardMapState),
     finalised: undefined,
     committee: { generation: 1, keys: trust.keys },
   };

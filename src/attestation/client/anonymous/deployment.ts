@@ -3,9 +3,13 @@ import { AnonymousCredentials__factory } from "../../../../typechain-types/facto
 import { writeMeshFile } from "../../../base/runtime/mesh-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { expectNoFalseSuccessor, withLedger, withSender } from "../../../committee/client/ledger.js";
-import type { OperatorFolder } from "../../../committee/client/mesh/operator-folder.js";
+import type { OperatorFolder } from "../../../operator/mesh/operator-folder.js";
 
-/** A third of the shortest life of an attestation record, so that a record from any head lasts until the next period ends. */
+/**
+ * Default validity period of anonymous credentials. A machine gets a credential only if its attestation record lasts
+ * until the period ends. This is a third of a record's minimum lifetime, so a new record also covers the next period,
+ * even if it dates from the oldest acceptable revocation head.
+ */
 export const DEFAULT_PERIOD_SECONDS = 1_200;
 
 /**

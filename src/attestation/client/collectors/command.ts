@@ -9,14 +9,17 @@ import { join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import type { EvidenceSource } from "../attestation.js";
 import { readVendorFiles } from "../vendor-folder.js";
 import { type MakeEvidence, withCollateral } from "./collateral.js";
-import { failureOf, runShell } from "../../../ca/client/device/programs.js";
+import { failureOf, runShell } from "../../../base/runtime/programs.js";
+import type { EvidenceSource } from "../evidence-source.js";
 
 const TIMEOUT_MILLISECONDS = 120_000;
 
-/** @throws SwarmkeepError `collection-failed`, and those of `make` */
+/**
+ * Returns an evidence source that runs an external command.
+ * @throws SwarmkeepError `collection-failed`, and those of `make`
+ */
 export function commandSource(command: string, make: MakeEvidence = withCollateral({ addresses: [] })): EvidenceSource {
   return async (nonce, signal) => {
     const folder = await mkdtemp(join(tmpdir(), "swarmkeep-evidence-"));

@@ -19,17 +19,23 @@ import { failedFor } from "./tpm-failures.js";
 import { ENDORSEMENT_PASSWORD, OWNER_PASSWORD, type TpmSession } from "./tpm-session.js";
 
 const LOW_CERTIFICATES: ReadonlySet<number> = new Set([0x01c0_0002, 0x01c0_000a]);
-/** Certificates have even indices, and each may be followed by its template. */
+/**
+ * Whether an NV index is in the profile's "high range". There, certificates have even indices, and the next index may
+ * contain the key's template.
+ */
 const isInHighRange = (index: number): boolean => index >= 0x01c0_0012 && index < 0x01c0_0100;
 const isOfChain = (index: number): boolean => index >= 0x01c0_0100 && index <= 0x01c0_01ff;
-/** "Registry of Reserved TPM 2.0 Handles and Localities", section 2.3.1. */
+/** The persistent handle range of endorsement keys ("Registry of Reserved TPM 2.0 Handles and Localities", 2.3.1). */
 const isEndorsementHandle = (handle: number): boolean => handle >= 0x8101_0000 && handle <= 0x8101_00ff;
 /** The head of files with credentials in tpm2-tools: a magic number and version 1. */
 const CREDENTIAL_HEAD = Uint8Array.of(0xba, 0xdc, 0xc0, 0xde, 0, 0, 0, 1);
 
 const hex = (number: number): string => `0x${number.toString(16)}`;
 
-/** Reads with the index's own empty password, as the profile provides, and otherwise as the owner. */
+/**
+ * Reads an NV index. Authorises with the index's own empty password, as the profile provides, or else as the TPM's
+ * owner.
+ */
 async function readIndex(session: TpmSession, index: number): Promise<Uint8Array> {
   const args = [hex(index), "-o", session.path("index")];
   try {
@@ -49,11 +55,11 @@ async function readIndex(session: TpmSession, index: number): Promise<Uint8Array
 const certificatesOf = (content: Uint8Array): readonly Uint8Array[] =>
   unlessRefused(() => certificatesIn(content)) ?? [];
 
-/** DER. */
+/** The certificates stored in a TPM, in DER. */
 export interface StoredCertificates {
-  /** Of endorsement keys, the low range first. */
+  /** Endorsement key certificates, starting with the low range of NV indices. */
   readonly certificates: readonly Uint8Array[];
-  /** Of the authorities above them. */
+  /** The manufacturer's CA certificates. */
   readonly issuers: readonly Uint8Array[];
 }
 
@@ -90,7 +96,7 @@ async function templates(session: TpmSession): Promise<readonly EndorsementTempl
 export interface EndorsementKey {
   /** TPM2B_PUBLIC. */
   readonly area: Uint8Array;
-  /** Its persistent handle, or its saved context, which lasts until the TPM is reset. */
+  /** The key's persistent handle, or its saved context, which is valid until the TPM is reset. */
   readonly place: string | Uint8Array;
 }
 
@@ -124,11 +130,14 @@ export async function findEndorsementKey(session: TpmSession, key: KeyObject): P
     kind: "environment",
     code: "no-endorsement-key",
     advice:
-      "Give this TPM's certificate to --endorsement-certificate. After a change of its endorsement seed, as by some updates of firmware, get a new one from the manufacturer.",
+      "Give this TPM's certificate to --endorsement-certificate. After a change of its endorsement seed, which some firmware updates cause, get a new certificate from the manufacturer.",
   });
 }
 
-/** Decrypts a challenge to the endorsement key for the attestation key under a handle. */
+/**
+ * Runs TPM2_ActivateCredential: decrypts a challenge that is encrypted to the endorsement key and bound to the
+ * attestation key at `handle`.
+ */
 export async function activateCredential(
   session: TpmSession,
   { area, place }: EndorsementKey,
@@ -139,7 +148,8 @@ export async function activateCredential(
   const credential = await session.write("credential", concatBytes(CREDENTIAL_HEAD, object, seed));
   const args = [...keys, "-i", credential, "-o", session.path("secret")];
   const { hash, acceptsPassword } = parsed(area);
-  // Keys of the high range have an empty password. The others require the authorisation of their hierarchy.
+  // Keys from the profile's high-range templates accept an empty password. The others require the authorisation of the
+  // endorsement hierarchy.
   if (acceptsPassword) await session.load("tpm2_activatecredential", ...args);
   else {
     const policy = session.path("session");

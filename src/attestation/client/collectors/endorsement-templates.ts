@@ -9,7 +9,7 @@ import { BANKS, type Bank } from "../../evidence/tpm/banks.js";
 import { known } from "../../evidence/tpm/structures.js";
 
 export interface EndorsementTemplate {
-  /** As tpm2-tools name it, such as `rsa2048` or `ecc384`. */
+  /** The key type in the notation of tpm2-tools, such as `rsa2048` or `ecc384`. */
   readonly type: string;
   readonly symmetricBits: number;
   readonly hash: Bank;
@@ -47,7 +47,7 @@ export const LOW_RANGE = [
   { template: low("ecc256", 32, 32), nonceIndex: 0x01c0_000b, templateIndex: 0x01c0_000c },
 ] as const;
 
-/** H-1 to H-7, except that of SM2. */
+/** The profile's templates H-1 to H-7, except the SM2 template. */
 export const HIGH_RANGE: readonly EndorsementTemplate[] = [
   high("rsa2048", "sha256"),
   high("ecc256", "sha256"),
@@ -57,7 +57,10 @@ export const HIGH_RANGE: readonly EndorsementTemplate[] = [
   high("rsa4096", "sha384"),
 ];
 
-/** The nonce replaces the beginning of the modulus or of x, which have the lengths of the default template. */
+/**
+ * Puts a manufacturer's nonce into a template. It replaces the beginning of the modulus or of the x coordinate, and is
+ * padded with zeros to the default template's length.
+ */
 export function withNonce(template: EndorsementTemplate, nonce: Uint8Array): EndorsementTemplate {
   const lengths = template.type.startsWith("rsa") ? [256] : [32, 32];
   const unique = lengths.map((length, at) => Uint8Array.from({ length }, (_, byte) => (at === 0 && nonce[byte]) || 0));

@@ -4,19 +4,19 @@ import { fileURLToPath } from "node:url";
 import { type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { SwarmkeepError, systemCode } from "../../../base/runtime/errors.js";
 import { PACKAGE_FOLDER } from "../../../base/runtime/package-folder.js";
-import { failureOf, runProgram } from "../../../ca/client/device/programs.js";
+import { failureOf, runProgram } from "../../../base/runtime/programs.js";
 import { nitro } from "../../evidence/kinds/nitro.js";
 import { unlessRefused } from "../../evidence/vendor-certificate.js";
-import type { EvidenceSource } from "../attestation.js";
+import type { EvidenceSource } from "../evidence-source.js";
 
 const TIMEOUT_MILLISECONDS = 30_000;
 const LIMITS = { maximumLength: 0x3000, maximumDepth: 2, hasAnyOrder: true } as const;
 
 function failed(problem: string, cause?: unknown): SwarmkeepError {
-  return new SwarmkeepError(`the Nitro Secure Module gives no document: ${problem}`, {
+  return new SwarmkeepError(`the Nitro Secure Module returned no attestation document: ${problem}`, {
     kind: "environment",
     code: "nitro-failed",
-    advice: "Run the program inside the enclave, as root: only there is /dev/nsm.",
+    advice: "Run the program inside the enclave, as root: /dev/nsm exists only there.",
     cause,
   });
 }
@@ -24,7 +24,10 @@ function failed(problem: string, cause?: unknown): SwarmkeepError {
 const fieldOf = (value: CborValue | undefined, name: string): CborValue | undefined =>
   value instanceof Map ? value.get(name) : undefined;
 
-/** @throws SwarmkeepError `nitro-program-missing` or `nitro-failed` */
+/**
+ * Returns an evidence source for an AWS Nitro enclave.
+ * @throws SwarmkeepError `nitro-program-missing` or `nitro-failed`
+ */
 export function nitroSource({ program = "swarmkeep-nsm", device = "/dev/nsm" } = {}): EvidenceSource {
   return async (nonce, signal) => {
     const fields = new Map<string, CborValue>([

@@ -1,12 +1,13 @@
-/** How this machine collects evidence, in `evidence.json` of the device's folder: each renewal may need it. */
+/**
+ * Stores how this machine collects evidence, in `evidence.json` in the device's folder. The settings are kept because
+ * any certificate renewal may require new evidence.
+ */
 import { dirname, join } from "node:path";
 
+import * as v from "../../../base/encoding/schema.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { parseJsonObject } from "../../../base/statements/json.js";
-import { decodeText } from "../../../base/statements/text.js";
-import type { EvidenceSource } from "../attestation.js";
-import type { DeviceIdentity } from "../../../ca/client/device/identity.js";
+import type { DeviceIdentity } from "../../../ca/client/provisioning/identity.js";
 import { isServiceAddress, withCollateral } from "./collateral.js";
 import { commandSource } from "./command.js";
 import { nitroSource } from "./nitro.js";
@@ -14,10 +15,11 @@ import { softwareSource } from "./software.js";
 import { Tpm } from "./tpm.js";
 import { type Activate, type Tpm2Options, tpm2Source } from "./tpm2.js";
 import { tsmSource } from "./tsm.js";
+import type { EvidenceSource } from "../evidence-source.js";
 
 export interface EvidenceSettings {
   readonly kind: "tpm2" | "software" | "command" | "tsm" | "nitro";
-  /** Registers of the TPM to quote besides those that the policy names; by default those of the boot. */
+  /** The PCRs to quote in addition to those in the policy. Defaults to the PCRs that measure the boot. */
   readonly registers?: readonly number[];
   /** Address of the TPM as in `TPM2TOOLS_TCTI`; by default that of tpm2-tools. */
   readonly tcti?: string;
@@ -40,24 +42,51 @@ export interface EvidenceSettings {
   readonly collateral?: readonly string[];
 }
 
-/** Bytes; a collection of all manufacturers' authorities has 400,000. */
+/** Size limit in bytes. A collection of all manufacturers' CA certificates takes 400,000. */
 const MAXIMUM_SETTINGS = 1 << 22;
-
-const isTexts = (value: unknown): boolean =>
-  value === undefined || (Array.isArray(value) && value.every((one) => typeof one === "string"));
-const isText = (value: unknown): boolean => value === undefined || typeof value === "string";
 
 export function storeEvidenceSettings(path: string, settings: EvidenceSettings): Promise<void> {
   return writeAtomically(path, `${JSON.stringify(settings, undefined, 2)}\n`);
 }
 
-/** Returns the stored settings; those of the machine's TPM if there are none. @throws SwarmkeepError `bad-evidence-settings` */
+/**
+ * Returns the stored settings. Without a file, returns the default, which is to use the machine's TPM.
+ * @throws SwarmkeepError `bad-evidence-settings`
+ */
 async function readEvidenceSettings(path: string): Promise<EvidenceSettings> {
   const content = await readIfPresent(path, MAXIMUM_SETTINGS);
   return content === undefined ? { kind: "tpm2" } : decodeEvidenceSettings(content, path);
 }
 
-/** @throws SwarmkeepError `bad-evidence-settings` */
+const SETTINGS = v.pipe(
+  v.looseObject({
+    kind: v.oneOf(["tpm2", "software", "command", "tsm", "nitro"]),
+    registers: v.exactOptional(
+      v.array(
+        v.pipe(
+          v.count,
+          v.check((register) => register < 24, "at most 23"),
+        ),
+      ),
+    ),
+    ...v.each(["authorities", "files"], v.exactOptional(v.strings)),
+    ...v.each(["folder", "tcti", "command", "certificate", "eventLog"], v.exactOptional(v.string())),
+    collateral: v.exactOptional(v.array(v.text("the URL of a service", isServiceAddress))),
+  }),
+  v.forward(
+    v.check(({ kind, files }) => kind !== "software" || files !== undefined, "a list"),
+    ["files"],
+  ),
+  v.forward(
+    v.check(({ kind, command }) => kind !== "command" || Boolean(command), "a shell command"),
+    ["command"],
+  ),
+);
+
+/**
+ * Parses and validates the content of `evidence.json`.
+ * @throws SwarmkeepError `bad-evidence-settings`
+ */
 export function decodeEvidenceSettings(content: Uint8Array, path: string): EvidenceSettings {
   const refuse = (problem: string): SwarmkeepError =>
     new SwarmkeepError(`${path}: ${problem}`, {
@@ -66,38 +95,15 @@ export function decodeEvidenceSettings(content: Uint8Array, path: string): Evide
       advice: "Give the options for evidence to `swarmkeep device enroll` again, which writes the file.",
       details: { path },
     });
-  const { fields } = parseJsonObject(decodeText(content), refuse);
-  const {
-    kind,
-    registers = [],
-    authorities,
-    files,
-    folder,
-    tcti,
-    command,
-    certificate,
-    eventLog,
-    collateral = [],
-  } = fields;
-  const isKnown =
-    kind === "tpm2" ||
-    kind === "tsm" ||
-    kind === "nitro" ||
-    (kind === "software" && files !== undefined) ||
-    (kind === "command" && command);
-  const areRegisters =
-    Array.isArray(registers) && registers.every((one) => Number.isInteger(one) && one >= 0 && one < 24);
-  const areTexts = [authorities, files].every(isTexts) && [folder, tcti, command, certificate, eventLog].every(isText);
-  const areAddresses = isTexts(collateral) && (collateral as string[]).every(isServiceAddress);
-  if (!isKnown || !areRegisters || !areTexts || !areAddresses)
-    throw refuse("does not describe how to collect evidence");
-  return fields as unknown as EvidenceSettings;
+  return v.readEdited(SETTINGS, content, (problem, wrong) =>
+    refuse(wrong ? `does not describe how to collect evidence: ${problem}` : problem),
+  );
 }
 
-/** How a machine shows what it runs. */
+/** The machine's evidence collector and, optionally, its hardware key. */
 export interface MachineEvidence {
   readonly source: EvidenceSource;
-  /** The key in the hardware that makes the evidence, if certificates have to be for it. */
+  /** The device's key inside the attested hardware. If it is set, the device's certificates have to be for this key. */
   readonly identity?: DeviceIdentity | undefined;
 }
 
@@ -114,19 +120,20 @@ export function sourceOf(settings: EvidenceSettings, signer: DeviceIdentity, cac
 }
 
 function tpmOptions({ tcti, registers, eventLog }: EvidenceSettings): Tpm2Options {
-  // The log of this machine's firmware is not that of another TPM.
+  // With an explicit TCTI the TPM may not be this machine's, so the local firmware log does not apply.
   return { tpm: Tpm.at(tcti), registers, hasEventLog: tcti === undefined, eventLog };
 }
 
 export type { Activate };
 
-/** Returns the device's key in its TPM, if certificates are for that one. */
+/** Returns the device's TPM key, or undefined if the device is not configured to have a TPM key certified. */
 export async function hardwareKey(path: string): Promise<DeviceIdentity | undefined> {
   const { authorities, tcti } = await readEvidenceSettings(path);
   return authorities === undefined ? undefined : Tpm.at(tcti).identity();
 }
 
 /**
+ * Returns the evidence collector and hardware key that the stored settings describe.
  * @param path of the settings, which are read each time: a command may have changed them
  * @param signer signs software evidence
  */

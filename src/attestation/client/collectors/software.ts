@@ -1,4 +1,7 @@
-/** Measures files with this program. Shows the procedure on machines without suitable hardware; proves nothing about them. */
+/**
+ * Collects software evidence: this program hashes files and signs the result. It demonstrates attestation on machines
+ * without suitable hardware, but proves nothing, since a compromised machine can sign any hashes.
+ */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
@@ -6,10 +9,10 @@ import { pipeline } from "node:stream/promises";
 
 import { SOFTWARE, signSoftware } from "../../evidence/kinds/software.js";
 import { fileError } from "../../../base/runtime/errors.js";
-import type { EvidenceSource } from "../attestation.js";
-import type { DeviceIdentity } from "../../../ca/client/device/identity.js";
+import type { DeviceIdentity } from "../../../ca/client/provisioning/identity.js";
+import type { EvidenceSource } from "../evidence-source.js";
 
-/** @throws SwarmkeepError of files */
+/** Returns a file's SHA-256 digest. @throws SwarmkeepError of files */
 async function digestOf(path: string, signal: AbortSignal | undefined): Promise<Uint8Array> {
   const hash = createHash("sha256");
   try {
@@ -21,7 +24,10 @@ async function digestOf(path: string, signal: AbortSignal | undefined): Promise<
   return hash.digest();
 }
 
-/** @param folder in which relative paths begin. A measurement is named by its path as it is given */
+/**
+ * Returns an evidence source that hashes `files` and signs the digests with the device's key.
+ * @param folder in which relative paths begin. A measurement is named by its path as it is given
+ */
 export function softwareSource(files: readonly string[], { key, sign }: DeviceIdentity, folder = "."): EvidenceSource {
   return async (nonce, signal) => {
     const names = [...new Set(files)];

@@ -3,7 +3,7 @@
  * section 6.6) only on their standard error.
  */
 import { SwarmkeepError, systemCode } from "../../../base/runtime/errors.js";
-import { failureOf } from "../../../ca/client/device/programs.js";
+import { failureOf } from "../../../base/runtime/programs.js";
 
 export type Hierarchy = "owner" | "endorsement";
 
@@ -15,13 +15,13 @@ interface Failure {
   readonly advice?: string;
 }
 
-/** The first one that fits applies. */
+/** Known TPM failures. The first matching entry applies. */
 const FAILURES = {
   lockout: {
     codes: [0x921],
     problem: "the TPM is locked against guessing of passwords, as it is after several power cuts",
     advice:
-      "Wait for its recovery time, or run `tpm2_dictionarylockout --clear-lockout`. To prevent it, replace an attestation key of an earlier release (docs/attestation.md, TPMs).",
+      "Wait for its recovery time, or run `tpm2_dictionarylockout --clear-lockout`. To prevent it, replace an attestation key that an older version created (docs/attestation.md, TPMs).",
   },
   password: {
     codes: [0x08e, 0x0a2],
@@ -96,7 +96,8 @@ export type TpmReason = keyof typeof FAILURES | `${Hierarchy}-password` | "timeo
 /** Returns the response codes in lines such as "ERROR: Esys_Quote(0x921) - tpm:warn(2.0): ...". */
 function responseCodes(said: string): readonly number[] {
   return [...said.matchAll(/\(0x([0-9a-f]{1,8})\) - /gi)].map(([, digits = ""]) => {
-    // The resource manager adds its layer. Codes of format 1 have bit 7 set, and a position in bits 6 and 8 to 11.
+    // Mask out the layer number that the resource manager adds above bit 15. Format-1 codes (bit 7 set) also name the
+    // offending argument in bits 6 and 8 to 11, so mask those too.
     const code = Number.parseInt(digits, 16) & 0xffff;
     return (code & 0x80) === 0 ? code : code & 0xbf;
   });
@@ -125,6 +126,7 @@ function diagnose(cause: unknown, hierarchy: Hierarchy | undefined): Failure & {
 }
 
 /**
+ * Converts a failure of the tool `name` to an error that explains the problem and its remedy.
  * @param cause the error of `runProgram`
  * @param hierarchy whose password the tool used
  */

@@ -1,11 +1,11 @@
-/** One piece of work with a TPM through tpm2-tools, and its files. */
+/** Runs a sequence of tpm2-tools commands that share a temporary folder. */
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { readTpmPassword } from "../../../base/runtime/passphrase.js";
 import { retry } from "../../../base/runtime/retry.js";
-import { runProgram } from "../../../ca/client/device/programs.js";
+import { runProgram } from "../../../base/runtime/programs.js";
 import { type Hierarchy, failedFor, tpmError } from "./tpm-failures.js";
 
 const TIMEOUT_MILLISECONDS = 60_000;
@@ -13,7 +13,10 @@ const TIMEOUT_MILLISECONDS = 60_000;
 const CREATION_MILLISECONDS = 300_000;
 const BUSY = { attempts: 4, milliseconds: 250 } as const;
 
-/** An argument of a tool. A hierarchy stands for its password, which the tool reads from its standard input. */
+/**
+ * A command-line argument for tpm2-tools. `passwordOf` is a placeholder for a hierarchy's password, which the tool
+ * reads from standard input.
+ */
 export type Argument = string | { readonly passwordOf: Hierarchy };
 export const OWNER_PASSWORD: Argument = { passwordOf: "owner" };
 export const ENDORSEMENT_PASSWORD: Argument = { passwordOf: "endorsement" };
@@ -25,7 +28,7 @@ export class TpmSession {
   readonly #signal: AbortSignal | undefined;
 
   private constructor(tcti: string | undefined, folder: string, signal: AbortSignal | undefined) {
-    // Messages are compared in English.
+    // Force English output, because errors are recognised by their text.
     this.#env = { LC_ALL: "C", ...(tcti !== undefined && { TPM2TOOLS_TCTI: tcti }) };
     this.#folder = folder;
     this.#signal = signal;
@@ -76,7 +79,9 @@ export class TpmSession {
     }
   }
 
-  /** Removes objects or a session, also after an interruption. A failure must not hide that of the work before it. */
+  /**
+   * Flushes objects or a session, even after an abort. Ignores errors, which would mask the preceding command's error.
+   */
   async flush(what: string): Promise<void> {
     await this.#tool("tpm2_flushcontext", [what], undefined).catch(() => undefined);
   }

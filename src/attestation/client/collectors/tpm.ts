@@ -9,7 +9,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
-import { type DeviceIdentity, deviceKeyOf } from "../../../ca/client/device/identity.js";
+import { type DeviceIdentity, deviceKeyOf } from "../../../ca/client/provisioning/identity.js";
 import { BANK_BYTES, type Bank } from "../../evidence/tpm/banks.js";
 import type { TpmCredential } from "../../evidence/tpm/make-credential.js";
 import type { SignedQuote } from "../../evidence/tpm/quote.js";
@@ -26,9 +26,15 @@ import { OWNER_PASSWORD, TpmSession } from "./tpm-session.js";
 
 /** Handles in the range for owners ("Registry of Reserved TPM 2.0 Handles and Localities"). */
 const HANDLE = { successor: "0x81010a7d", attestationKey: "0x81010a7e", deviceKey: "0x81010a7f" } as const;
-/** No protection against guessing (noda): there is no password, and power cuts count as wrong ones. */
+/**
+ * `noda` disables dictionary attack protection: the keys have no password, and TPMs count power cuts as failed
+ * attempts.
+ */
 const ATTRIBUTES = "fixedtpm|fixedparent|sensitivedataorigin|userwithauth|noda";
-/** tpm2_quote reads the registers after the TPM has signed their digest, and the system may extend one in between. */
+/**
+ * Retries for a quote. tpm2_quote reads the PCRs after the TPM has signed their digest. If the system extends one in
+ * between, the values do not match the quote.
+ */
 const QUOTE = { attempts: 8, milliseconds: 100 } as const;
 
 export interface AttestationKey {
@@ -39,11 +45,11 @@ export interface AttestationKey {
 
 export interface Selection {
   readonly bank: Bank;
-  /** Ascending. */
+  /** The PCR numbers, in ascending order. */
   readonly registers: readonly number[];
 }
 
-/** Methods throw the errors of `TpmSession`. */
+/** Manages the keys in one TPM and obtains quotes from it. Methods throw the errors of `TpmSession`. */
 export class Tpm {
   static readonly #known = new Map<string | undefined, Tpm>();
   readonly #tcti: string | undefined;
@@ -60,12 +66,15 @@ export class Tpm {
     return known;
   }
 
-  /** Works alone, since a TPM without a resource manager has room for three objects. */
+  /** Runs one session at a time, since a TPM without a resource manager can load only three objects. */
   #work<T>(work: (session: TpmSession) => Promise<T>, signal?: AbortSignal): Promise<T> {
     return this.#sessions.run(() => TpmSession.during(this.#tcti, work, signal));
   }
 
-  /** Returns TPM2B_PUBLIC of the key under a handle, which is created at first: ECDSA on P-256. An administrator may replace it at any time. */
+  /**
+   * Returns TPM2B_PUBLIC of the key at a persistent handle, first creating an ECDSA P-256 key if there is none. The
+   * result is not cached, because an administrator may replace the key at any time.
+   */
   async #ensure(session: TpmSession, handle: string, use: "sign" | "restricted|sign"): Promise<Uint8Array> {
     const area = await session.publicArea(handle);
     if (area !== undefined) return area;
@@ -75,7 +84,7 @@ export class Tpm {
     await session.load("tpm2_createprimary", ...owner, ...storage, "-c", parent);
     const form = ["-G", "ecc256:ecdsa-sha256:null", "-a", `${ATTRIBUTES}|${use}`];
     const files = ["-u", session.path("key.pub"), "-r", session.path("key.priv")];
-    // Not TPM2_CreateLoaded, which older TPMs lack.
+    // Create and load separately, because older TPMs lack TPM2_CreateLoaded.
     await session.load("tpm2_create", "-C", parent, ...form, ...files);
     await session.load("tpm2_load", "-C", parent, ...files, "-c", key);
     await session.load("tpm2_evictcontrol", ...owner, "-c", key, handle);
@@ -83,8 +92,9 @@ export class Tpm {
   }
 
   /**
-   * Returns the attestation key. That of an earlier release is locked by power cuts, and gets a successor where no policy lists it.
-   * @param mayBeListed whether the policy, if it is known, lists attestation keys
+   * Returns the attestation key. Older versions created it without `noda`, so power cuts can lock it. Such a key is
+   * superseded by a new one, unless an appraisal policy may list the old key and would refuse the new one.
+   * @param mayBeListed false if the policy is known to list no attestation keys
    */
   attestationKey(mayBeListed = true, signal?: AbortSignal): Promise<AttestationKey> {
     return this.#work(async (session) => {
@@ -110,7 +120,7 @@ export class Tpm {
       .map(([, name]) => name);
     const bank = banks.find((one) => active.includes(one));
     if (bank !== undefined) return bank;
-    throw new SwarmkeepError(`the TPM has registers of ${active.join(", ") || "no hash"}, not of ${banks.join(", ")}`, {
+    throw new SwarmkeepError(`the TPM has PCR banks of ${active.join(", ") || "no hash"}, not of ${banks.join(", ")}`, {
       kind: "environment",
       code: "no-register-bank",
       advice: "Activate that bank in the firmware's settings, or ask the registrar for a policy with this TPM's bank.",
@@ -177,12 +187,18 @@ export class Tpm {
     return this.#work(storedCertificates, signal);
   }
 
-  /** @throws SwarmkeepError `no-endorsement-key` */
+  /**
+   * Finds the TPM's endorsement key that matches a certified public key.
+   * @throws SwarmkeepError `no-endorsement-key`
+   */
   endorsementKey(certified: KeyObject, signal?: AbortSignal): Promise<EndorsementKey> {
     return this.#work((session) => findEndorsementKey(session, certified), signal);
   }
 
-  /** Decrypts a challenge to the endorsement key for the attestation key. */
+  /**
+   * Runs TPM2_ActivateCredential: decrypts a challenge that is encrypted to the endorsement key and bound to the
+   * attestation key at `handle`.
+   */
   activate(
     endorsementKey: EndorsementKey,
     { handle }: AttestationKey,

@@ -14,8 +14,8 @@ import { ENDORSEMENT_AUTHORITY } from "../../evidence/evidence.js";
 import { TPM2, encodeTpm2 } from "../../evidence/kinds/tpm2.js";
 import type { Bank } from "../../evidence/tpm/banks.js";
 import { unlessRefused } from "../../evidence/vendor-certificate.js";
-import type { EvidenceSource } from "../attestation.js";
 import { type AttestationKey, Tpm } from "./tpm.js";
+import type { EvidenceSource } from "../evidence-source.js";
 
 const EVENT_LOG = "/sys/kernel/security/tpm0/binary_bios_measurements";
 /** Files of systemd, below /run. */
@@ -27,9 +27,9 @@ const SYSTEMD = {
 
 /** Certificates that the device was given, DER. */
 export interface Endorsing {
-  /** Of the manufacturer, in any order. */
+  /** The manufacturer's CA certificates, in any order. */
   readonly authorities: readonly Uint8Array[];
-  /** Of the endorsement key, instead of those in the TPM. */
+  /** The endorsement key certificate. Overrides the certificates stored in the TPM. */
   readonly certificate?: Uint8Array | undefined;
 }
 
@@ -40,26 +40,33 @@ export interface WantedActivation extends Endorsing {
   readonly named: readonly Uint8Array[];
 }
 
-/** Obtains the committee's statement about the attestation key of a TPM (`activation.ts`). */
+/**
+ * Obtains the committee's signed statement that a TPM's attestation key is in the same TPM as a certified endorsement
+ * key (`activation.ts`).
+ */
 export type Activate = (wanted: WantedActivation, signal?: AbortSignal) => Promise<Uint8Array>;
 
 export interface Tpm2Options {
   readonly tpm?: Tpm;
-  /** Registers to quote besides those that the policy needs; without a policy, instead of the usual ones. */
+  /** The PCRs to quote in addition to those that the policy needs. Without a policy, they replace the default PCRs. */
   readonly registers?: readonly number[] | undefined;
-  /** Whether the logs of this machine belong to the TPM; true if not given. */
+  /**
+   * Whether this machine's firmware and systemd logs describe `tpm`, which they do not for a remote TPM. Defaults to
+   * true.
+   */
   readonly hasEventLog?: boolean;
   /** File with the firmware's log, instead of the kernel's. */
   readonly eventLog?: string | undefined;
   /** Folder with the files of systemd, instead of /run. */
   readonly runFolder?: string;
-  /** The evidence then shows that the device's key is in this TPM, and no policy has to list the machine. */
+  /** If set, the evidence proves that the device's key is in this TPM, so no policy has to list the machine. */
   readonly endorsing?: (Endorsing & { readonly activate: Activate }) | undefined;
 }
 
 /**
- * Returns null if there is no log. The verdict then names what is missing, and may put the device on hold: a log that exists but
- * cannot be sent is an error if the policy needs it.
+ * Reads the firmware's event log, or returns null if there is none. Evidence without a needed log gets a negative
+ * verdict, which may put the device on hold. So if the policy needs the log and it exists but cannot be sent, this
+ * throws instead.
  */
 async function readEventLog(path: string, isNeeded: boolean): Promise<Uint8Array | null> {
   const unusable = (problem: string, cause?: unknown): null => {
@@ -74,7 +81,7 @@ async function readEventLog(path: string, isNeeded: boolean): Promise<Uint8Array
   };
   let log: Uint8Array;
   try {
-    // Not `readLimited`: files of securityfs report no size.
+    // `readLimited` cannot be used, because securityfs files report no size.
     log = await readFile(path);
   } catch (cause) {
     const isAbsent = systemCode(cause) === "ENOENT" && path === EVENT_LOG;
@@ -89,7 +96,10 @@ async function readOfSystemd(folder: string | undefined, name: string): Promise<
   return folder === undefined ? undefined : readLimited(join(folder, name)).catch(() => undefined);
 }
 
-/** Returns undefined without a signature of this value: the verdict then names the missing signer. */
+/**
+ * Returns the kernel image's signature over `value`, the quoted value of PCR 11. Returns undefined if systemd's files
+ * have none; the verdict then names the missing signer.
+ */
 async function readImageSignature(
   folder: string | undefined,
   bank: Bank,
@@ -99,7 +109,10 @@ async function readImageSignature(
   return signatures && key && value && unlessRefused(() => imageSignatureFor(signatures, key, bank, value));
 }
 
-/** @throws SwarmkeepError `event-log-unusable`, those of `Tpm`, and those of the activation */
+/**
+ * Returns an evidence source that obtains quotes from a TPM 2.0.
+ * @throws SwarmkeepError `event-log-unusable`, those of `Tpm`, and those of the activation
+ */
 export function tpm2Source(options: Tpm2Options = {}): EvidenceSource {
   const { tpm = Tpm.at(), hasEventLog = true, endorsing } = options;
   const { eventLog: path = hasEventLog ? EVENT_LOG : undefined, runFolder = hasEventLog ? "/run" : undefined } =
@@ -124,7 +137,7 @@ export function tpm2Source(options: Tpm2Options = {}): EvidenceSource {
     const bank = await tpm.bankWith(numbers, banks, signal);
     const quoted = await tpm.quote(attestationKey, { bank, registers: numbers }, nonce, signal);
 
-    // After the quote, so that the logs have all of its measurements.
+    // Read the logs after the quote, so that they contain every quoted measurement.
     const registers = new Map(numbers.map((number, at) => [number, quoted.registers[at] as Uint8Array]));
     const isDecisive = listed("secureBoot").length > 0 || registersRead(rules).length > 0;
     const log = path === undefined ? null : await readEventLog(path, isDecisive);

@@ -5,8 +5,8 @@ import { join } from "node:path";
 
 import { SwarmkeepError, systemCode } from "../../../base/runtime/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
-import type { EvidenceSource } from "../attestation.js";
 import type { MakeEvidence } from "./collateral.js";
+import type { EvidenceSource } from "../evidence-source.js";
 
 const REPORTS = "/sys/kernel/config/tsm/report";
 const INBLOB_BYTES = 64;
@@ -33,7 +33,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 };
 
 function failed(problem: string, advice?: string, cause?: unknown): SwarmkeepError {
-  return new SwarmkeepError(`configfs-tsm gives no report: ${problem}`, {
+  return new SwarmkeepError(`configfs-tsm returned no report: ${problem}`, {
     kind: "environment",
     code: "tsm-failed",
     advice: advice ?? "Read the driver's errors in `dmesg`. TDX needs the quote generation service of its host.",
@@ -58,7 +58,8 @@ async function report(files: ConfigFiles, nonce: Uint8Array): Promise<readonly U
     }
     const inblob = new Uint8Array(INBLOB_BYTES);
     inblob.set(nonce);
-    // Below a service module, the kernel does not run at level 0, which is the default.
+    // Under an SVSM (secure VM service module), the kernel may not use the default privilege level 0, so request the
+    // lowest level that it may use.
     const inputs = { ...(isAmd && { privlevel: await text("privlevel_floor") }), inblob };
     const before = Number(await text("generation"));
     for (const [name, content] of Object.entries(inputs)) await files.writeFile(join(entry, name), content);
@@ -74,7 +75,10 @@ async function report(files: ConfigFiles, nonce: Uint8Array): Promise<readonly U
   }
 }
 
-/** @throws SwarmkeepError `tsm-failed`, and those of `make` */
+/**
+ * Returns an evidence source that uses Linux's configfs-tsm interface.
+ * @throws SwarmkeepError `tsm-failed`, and those of `make`
+ */
 export function tsmSource(make: MakeEvidence, files: ConfigFiles = fileSystem): EvidenceSource {
   return async (nonce, signal) => {
     const blobs = await retry(() => report(files, nonce), {

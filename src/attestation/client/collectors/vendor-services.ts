@@ -11,7 +11,7 @@ import { REPORT_LENGTH, isSnpReport, parseSnpReport } from "../../evidence/snp-r
 import { objectsIn } from "../../evidence/vendor-objects.js";
 import { readVendorCertificate } from "../../evidence/vendor-x509.js";
 
-/** Paths of one object, of which a service has one. */
+/** Alternative URL paths for one object. Each service supports one of them. */
 export type Wanted = readonly string[];
 
 /** The parameter for each component of a TCB version. */
@@ -26,7 +26,7 @@ const PARAMETERS: Readonly<Record<string, string>> = {
 const CPUID = 0x188;
 const TURIN_CHIP_BYTES = 8;
 
-/** Returns the generations that a report may be of. Siena and Bergamo have the keys of Genoa. */
+/** Returns the AMD processor generations that a report may come from. Siena and Bergamo use Genoa's keys. */
 function generationsOf(report: Uint8Array): readonly string[] {
   const [family, model = 0] = report.subarray(CPUID);
   if (family === 0x19) return [model < 0x10 ? "Milan" : "Genoa"];
@@ -35,7 +35,8 @@ function generationsOf(report: Uint8Array): readonly string[] {
 
 function ofAmd(report: Uint8Array, files: readonly Uint8Array[]): readonly (readonly Wanted[])[] {
   const { signer, chip, versions } = parseSnpReport(report);
-  // Only its cloud provider gets a VLEK, and the host has to supply the key of a masked chip.
+  // Do not request the signing key's certificate if the files have one, or if AMD cannot supply it: AMD gives a VLEK
+  // only to the cloud provider, and cannot look up a VCEK if the host masks the chip id.
   const hasKey =
     signer === "VLEK" || chip === undefined || objectsIn(files).certificates.some((one) => !one.isAuthority);
   return generationsOf(report).map((generation) => {
@@ -57,13 +58,14 @@ function ofIntel(quote: Uint8Array, tee: Tee): readonly Wanted[] {
     [`${tee}/certification/v4/tcb?fmspc=${fmspc}`],
     [`${tee}/certification/v4/qe/identity`],
     [`sgx/certification/v4/pckcrl?ca=${authority}&encoding=der`],
-    // Caches have the first path. Intel itself has the second one, at the address of its certificates.
+    // Caching services use the first path. Intel serves the second path, on its certificate host.
     ["sgx/certification/v4/rootcacrl", "IntelSGXRootCA.der"],
   ];
 }
 
 /**
- * Returns the sets of objects to try for the report among the files; none for evidence that needs nothing of a service.
+ * Returns the collateral to request for the report among `files`, as alternative sets to try in turn. The result is
+ * empty if the evidence needs no collateral.
  * @throws Refusal `malformed`; EvidenceError
  */
 export function wantedFor(files: readonly Uint8Array[]): readonly (readonly Wanted[])[] {

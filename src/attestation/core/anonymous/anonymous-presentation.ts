@@ -1,6 +1,6 @@
 /**
  * Anonymous presentations (experimental): the proof that some machine of a mesh satisfies an appraisal policy, for one verifier,
- * session key and challenge (docs/protocol.md, section 26.4).
+ * session key and challenge (docs/protocol/anonymous-credentials.md, section 26.4).
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
@@ -27,7 +27,10 @@ import type { SwarmSignatures } from "../../../base/encoding/signatures.js";
 export interface AnonymousSession {
   /** Name of the verifier, at most 255 bytes; empty by default. */
   readonly audience?: string | undefined;
-  /** A new public key of the holder, or its hash: 16 to 1,024 bytes. The verifier has to check that its peer has this key. */
+  /**
+   * A new public key of the credential's owner, or its hash: 16 to 1,024 bytes. The verifier has to check that its peer
+   * has this key.
+   */
   readonly sessionKey: Uint8Array;
   /** Random bytes of the verifier, 16 to 64. */
   readonly challenge: Uint8Array;
@@ -38,7 +41,7 @@ export interface ContractSession {
   readonly chainId: bigint;
   /** The contract that calls `IAnonymousCredentials.verify`, 20 bytes. */
   readonly contract: Uint8Array;
-  /** The session key: a new account of the holder, 20 bytes. */
+  /** The session key: a new account of the credential's owner, 20 bytes. */
   readonly account: Uint8Array;
   /** 32 bytes; zeros by default, as `AttestedSessions` expects. */
   readonly challenge?: Uint8Array | undefined;
@@ -46,11 +49,11 @@ export interface ContractSession {
 
 /** A credential as its holder stores it. */
 export interface HeldCredential {
-  /** The committee's statement about key and period. */
+  /** The committee's signed statement that its credential key is valid in this credential's period. */
   readonly period: Uint8Array;
   /** SHA-256 of the appraisal policy. */
   readonly policy: Uint8Array;
-  /** Secret. */
+  /** The encoded credential, which must be kept secret. */
   readonly credential: Uint8Array;
 }
 
@@ -84,7 +87,10 @@ function sized(value: Uint8Array, name: string, minimum: number, maximum = minim
   });
 }
 
-/** The input begins with 0x83, and that for a contract with the zeros of a chain id, so that neither is valid as the other. */
+/**
+ * Hashes an off-chain session. Its encoding starts with 0x83, whereas a contract session's starts with the leading
+ * zeros of a chain id, so a proof for one kind is never valid for the other.
+ */
 function contextOf({ audience = "", sessionKey, challenge }: AnonymousSession): Uint8Array {
   const fields = [
     sized(utf8ToBytes(audience), "audience", 0, 255),
@@ -112,7 +118,10 @@ function proofOf(held: HeldCredential, context: Uint8Array, random: Randomness):
   return proveCredential(decodeCredential(held.credential), subject, random);
 }
 
-/** @throws SwarmkeepError `bad-session` */
+/**
+ * Creates an anonymous proof of possession of a credential, valid only for `session`.
+ * @throws SwarmkeepError `bad-session`
+ */
 export function presentToVerifier(held: HeldCredential, session: AnonymousSession, random: Randomness): Uint8Array {
   return encodeCbor([held.period, held.policy, proofOf(held, contextOf(session), random)]);
 }

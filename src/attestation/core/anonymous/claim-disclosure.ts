@@ -1,6 +1,7 @@
 /**
- * Disclosure of single measurements of an attested machine (docs/protocol.md, section 26.5). The swarm signs a salted commitment
- * to each measurement behind a record, and the machine opens those that it chooses.
+ * Disclosure of single measurements of an attested machine (docs/protocol/anonymous-credentials.md, section 26.5). The
+ * committee signs a salted hash (commitment) of each measurement that an attestation record covers. The machine
+ * discloses a measurement by revealing it with its salt.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
@@ -33,7 +34,7 @@ export interface Opening extends Measurement {
   readonly salt: Uint8Array;
 }
 
-/** Fields of the positive record from which the commitments were made. */
+/** Fields of the positive attestation record from which the commitments were made. */
 export type Subject = Pick<
   AttestationRecord,
   "generation" | "index" | "key" | "kind" | "policy" | "issued" | "expires"
@@ -79,18 +80,22 @@ export function commitmentsToSign(externalAad: Uint8Array, payload: Uint8Array):
   return bytesToSign(KIND, externalAad, payload);
 }
 
-/** @param openings by ascending name */
+/**
+ * Encodes the committee's signed commitments together with the measurements to disclose.
+ * @param openings by ascending name
+ */
 export function encodeDisclosure(payload: Uint8Array, signature: Uint8Array, openings: readonly Opening[]): Uint8Array {
   const rows = openings.map(({ salt, name, value }) => [salt, name, value]);
   return encodeCbor([encodeSignedObject({ ...KIND, payload, signature }), rows]);
 }
 
 /**
- * Verifies offline that a machine satisfied a policy with these measurements, and reveals none of its others. As with a record,
- * anybody may have sent it: compare `policy`, and `key` with the certified key of the machine.
+ * Verifies offline that a machine satisfied a policy with the disclosed measurements; its other measurements stay
+ * hidden. Anybody can forward a disclosure, so check that `policy` is one that you accept, and that `key` is the
+ * certified key of the machine that you are talking to.
  * @param now seconds since 1970
- * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or
- * `expired`
+ * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid`
+ *   or `expired`
  * @example
  * ```ts
  * [...verifyClaimDisclosure(disclosure, trust, now, nobleBls).measurements.keys()]; // => ["secureBoot"]
@@ -111,7 +116,7 @@ export function verifyClaimDisclosure(
   if (!bls.verify(keys.bls, commitmentsToSign(trust.externalAad, payload), signature)) {
     throw new Refusal("bad-signature", "the commitments are not signed by the group key of this mesh");
   }
-  // These forms of the comparisons also refuse NaN.
+  // The comparisons are negated so that they also reject NaN.
   if (!(now >= subject.issued - CLOCK_SKEW_SECONDS)) {
     const problem = `the measurements are from ${when(subject.issued)}, and the current time is ${when(now)}`;
     throw new Refusal("not-yet-valid", problem);

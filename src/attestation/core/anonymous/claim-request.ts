@@ -1,4 +1,7 @@
-/** The request for salted commitments to the measurements of an attestation record (docs/protocol.md, section 26.5). */
+/**
+ * The request for salted commitments to the measurements of an attestation record
+ * (docs/protocol/anonymous-credentials.md, section 26.5).
+ */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
@@ -13,7 +16,7 @@ export interface ClaimRequest {
   readonly record: Uint8Array;
   /** 32 random bytes, from which the salts follow. */
   readonly seed: Uint8Array;
-  /** All measurements behind the record, by ascending name. */
+  /** All measurements that the attestation record covers, sorted by name. */
   readonly measurements: readonly Measurement[];
 }
 

@@ -31,7 +31,7 @@ export const CREDENTIAL_PART_LENGTH = 2 * 96;
 
 /** A request, and the secrets that its holder keeps until the parts have arrived. */
 export interface Blinding {
-  /** For the members. */
+  /** The blinded request that is sent to the members. */
   readonly request: Uint8Array;
   readonly claim: bigint;
   readonly h: G2Point;
@@ -47,7 +47,10 @@ export interface CredentialPart {
 
 let secondBase: G2Point | undefined;
 
-/** H, whose logarithm nobody knows. Computed when needed, since most programs never do. */
+/**
+ * Returns H, a second generator whose discrete logarithm nobody knows. It is computed lazily, since most programs never
+ * need it.
+ */
 function commitmentBase(): G2Point {
   return (secondBase ??= hashToG2(new Uint8Array(), DST.credential));
 }
@@ -111,7 +114,9 @@ function decodePart(part: Uint8Array): Signed {
   return [g2.decode(part.subarray(0, 96)), g2.decode(part.subarray(96))];
 }
 
-/** Z2 is checked by itself: with a wrong one, members could mark the proofs of one holder. */
+/**
+ * Verifies a blinded signature. Z2 is checked separately, because a wrong Z2 would let members trace a holder's proofs.
+ */
 function isSignedBy(key: CredentialKey, { claim, h, blinded }: Blinding, [signature, z2]: Signed): boolean {
   const minusOne = g1.base.negate();
   return (
@@ -127,7 +132,10 @@ function isSignedBy(key: CredentialKey, { claim, h, blinded }: Blinding, [signat
   );
 }
 
-/** @param key of the member's shares */
+/**
+ * Verifies one member's part of a credential.
+ * @param key the public key that corresponds to the member's shares
+ */
 export function verifyCredentialPart(key: CredentialKey, blinding: Blinding, part: Uint8Array): boolean {
   return answer(() => isSignedBy(key, blinding, decodePart(part)));
 }

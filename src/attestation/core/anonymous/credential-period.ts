@@ -1,6 +1,7 @@
 /**
- * The swarm's statement that a key for anonymous credentials is valid in one period (docs/protocol.md, section 26.3). BLS
- * signatures are unique, so that all holders have the same bytes.
+ * The swarm's statement that a key for anonymous credentials is valid in one period
+ * (docs/protocol/anonymous-credentials.md, section 26.3). BLS signatures are deterministic, so all machines get the
+ * same bytes, and the statement cannot identify one of them.
  */
 import { CREDENTIAL_KEY_LENGTH } from "./credential.js";
 import { CLOCK_SKEW_SECONDS, COSE_ALG, COSE_TYP } from "../../../base/statements/cose.js";
@@ -20,14 +21,14 @@ const LIMITS: CborLimits = { maximumLength: MAXIMUM_PERIOD_LENGTH, maximumDepth:
 const KIND = { typ: COSE_TYP.credentialPeriod, algorithm: COSE_ALG.bls } as const;
 
 export interface CredentialPeriod {
-  /** Generation of the group keys that sign it. */
+  /** The generation of the group keys that sign this statement. */
   readonly generation: number;
   /** Number of the key on the ledger. */
   readonly keyNumber: number;
   /** Periods since 1970. */
   readonly period: number;
   readonly periodSeconds: number;
-  /** X | Y | Z. */
+  /** The credential public key: the points X, Y and Z, concatenated. */
   readonly key: Uint8Array;
 }
 
@@ -56,7 +57,7 @@ export function periodPayload({ generation, keyNumber, period, periodSeconds, ke
   return encodeCbor([generation, keyNumber, period, periodSeconds, key]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `CredentialPeriod`. @throws Refusal `malformed` */
 export function decodePeriodPayload(payload: Uint8Array): CredentialPeriod {
   return readPeriod(decodeCbor(payload, "period", LIMITS), "period");
 }
@@ -78,9 +79,11 @@ export function decodePeriod(
 }
 
 /**
- * Returns a period that the swarm signed and that includes `now`, within the allowed clock skew at both ends: holders have no
- * credential that spans two periods.
- * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid`, `expired`
+ * Verifies the committee's statement about a period, and that the period includes `now`. Clock skew is allowed at both
+ * ends: no credential spans two periods, so near a boundary a machine and a verifier may disagree about the current
+ * one.
+ * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid`,
+ *   `expired`
  */
 export function verifyPeriod(
   encoded: Uint8Array,
@@ -93,7 +96,7 @@ export function verifyPeriod(
     throw new Refusal("bad-signature", "the key for credentials is not signed by the group key of this mesh");
   }
   const { notBefore, expires } = timesOf(period);
-  // These forms of the comparisons also refuse NaN.
+  // The comparisons are negated so that they also reject NaN.
   if (!(now >= notBefore - CLOCK_SKEW_SECONDS)) {
     const problem = `the credential is valid from ${when(notBefore)}, and the current time is ${when(now)}`;
     throw new Refusal("not-yet-valid", problem);

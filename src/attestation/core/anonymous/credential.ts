@@ -1,6 +1,6 @@
 /**
- * Anonymous credentials (experimental; docs/protocol.md, section 26): signatures of Pointcheval and Sanders (CT-RSA 2016) with
- * keys in G1, on a public claim and the holder's secret w.
+ * Anonymous credentials (experimental; docs/protocol/anonymous-credentials.md, section 26): signatures of Pointcheval
+ * and Sanders (CT-RSA 2016) with keys in G1, on a public claim and the holder's secret w.
  *
  *     key         X = x g1,  Y = y g1,  Z = z g1;  holders also know Z2 = z g2
  *     credential  (h, s) with s = (x + claim y + w z) h
@@ -45,7 +45,7 @@ export const CREDENTIAL_LENGTH = 3 * 96 + 32;
 
 export type Triple<T> = readonly [T, T, T];
 
-/** X, Y and Z: of the committee, or of one member's shares. */
+/** The public points X, Y and Z of the committee's credential key, or of one member's key shares. */
 export type CredentialKey = Triple<G1Point>;
 
 export interface Credential {
@@ -87,7 +87,10 @@ export function hashToScalar(tag: string, ...parts: readonly Uint8Array[]): bigi
   return bytesToNumberBE(keccak_256(concatBytes(utf8ToBytes(tag), ...parts))) % g1.order;
 }
 
-/** The public attribute. @param policy SHA-256 of the appraisal policy */
+/**
+ * Returns the claim, the public attribute of a credential: a hash of the policy and the period's number.
+ * @param policy SHA-256 of the appraisal policy
+ */
 export function claimOf(policy: Uint8Array, period: number): bigint {
   expectLength(policy, 32, "the digest of a policy");
   return hashToScalar(TAG.credentialClaim, policy, toBytes(period, 8));
@@ -95,7 +98,7 @@ export function claimOf(policy: Uint8Array, period: number): bigint {
 
 /** Whether the product of the pairings is one. */
 export function isPairingOne(pairs: readonly (readonly [G1Point, G2Point])[]): boolean {
-  // A pair with infinity contributes one; the library refuses it.
+  // Skip pairs that contain the point at infinity: their pairing is 1, and the library rejects them.
   const finite = pairs.filter(([p, q]) => !p.is0() && !q.is0()).map(([p, q]) => ({ g1: p, g2: q }));
   const { Fp12 } = bls12_381.fields;
   return Fp12.eql(bls12_381.pairingBatch(finite), Fp12.ONE);
@@ -106,7 +109,7 @@ export function claimKey([x, y]: CredentialKey, claim: bigint): G1Point {
   return x.add(g1.multiplyPublic(y, claim));
 }
 
-/** The caller erases the bytes. */
+/** Encodes a credential. The result contains the secret, so the caller must erase it. */
 export function encodeCredential({ h, s, z2, secret }: Credential): Uint8Array {
   return concatBytes(...[h, s, z2].map(g2.encode), encodeScalar(secret));
 }

@@ -1,7 +1,8 @@
 /**
- * Generation of a committee's key for anonymous credentials without a trusted dealer (docs/protocol.md, section 26.2). Each of t
- * members deals x, y and z as in a key ceremony, and the key is the sum. Shares are sealed to the identity keys in the registry,
- * so that a member needs no state: it computes its shares from the public dealings, also if it was absent when they were made.
+ * Generation of a committee's key for anonymous credentials without a trusted dealer
+ * (docs/protocol/anonymous-credentials.md, section 26.2). Each of t members deals x, y and z as in a key ceremony, and
+ * the key is the sum. Shares are sealed to the identity keys in the registry, so that a member needs no state: it
+ * computes its shares from the public dealings, also if it was absent when they were made.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -31,11 +32,11 @@ import { quorumOf } from "../../../base/statements/quorum.js";
 import { TAG } from "../../../base/statements/tags.js";
 import type { Complaint, Contribution } from "./messages.js";
 
-/** The generation of one key by one committee. */
+/** Identifies a round: one committee's generation of one credential key. */
 export interface KeyRound {
   /** EIP-712 domain separator of the contract AnonymousCredentials. */
   readonly separator: Uint8Array;
-  /** Of the key. */
+  /** The number of the key being generated. */
   readonly number: number;
   readonly epoch: number;
   /** Identity keys in seat order; undefined for an empty seat. */
@@ -45,7 +46,7 @@ export interface KeyRound {
 /** A member of the committee. */
 export interface KeyHolder {
   readonly seat: number;
-  /** Of its identity key, 32 bytes. */
+  /** The member's private identity key, 32 bytes. */
   readonly secret: Uint8Array;
 }
 
@@ -54,7 +55,7 @@ export interface CheckedContribution extends Contribution {
   readonly scalars: Triple<{ readonly dealing: Dealing; readonly commitments: readonly G1Point[] }>;
 }
 
-/** The public outcome: X | Y | Z of the committee, and of each seat's shares. */
+/** The public keys that result: the points X | Y | Z for the committee, and for each seat's shares. */
 export interface DealtKey {
   readonly key: Uint8Array;
   readonly memberKeys: readonly Uint8Array[];
@@ -62,7 +63,10 @@ export interface DealtKey {
 
 const SCALARS: Triple<number> = [0, 1, 2];
 
-/** Takes the place of a ceremony's mesh id, so that no dealing is valid in a ceremony or in another round. */
+/**
+ * Returns the round's identifier. Dealings are bound to it where a key ceremony binds them to the mesh id, so they
+ * cannot be replayed in a ceremony or in another round.
+ */
 function roundId({ separator, number, epoch }: KeyRound): Uint8Array {
   return sha256(concatBytes(utf8ToBytes(TAG.credentialRound), separator, toBytes(number, 8), toBytes(epoch, 8)));
 }
@@ -149,7 +153,10 @@ export function keyOf({ identities }: KeyRound, contributions: readonly CheckedC
   return { key: at(0), memberKeys: identities.map((_, i) => at(i + 1)) };
 }
 
-/** Returns the share that is sealed under a shared point; undefined if it does not match the commitments. */
+/**
+ * Decrypts a share with the Diffie-Hellman point of dealer and receiver. Returns undefined if it does not match the
+ * commitments.
+ */
 function shareUnder(
   round: KeyRound,
   { dealer, scalars }: CheckedContribution,
@@ -165,8 +172,9 @@ function shareUnder(
 }
 
 /**
- * Returns a member's three shares from one dealer, or its complaint. The complaint reveals nothing about the identity key: the
- * dealer has proven that it knows its one-time secret, and so the shared point.
+ * Returns a member's three shares from one dealer, or its complaint. A complaint publishes their Diffie-Hellman point.
+ * The dealer learns nothing about the member's identity key from it: having proven that it knows its one-time secret,
+ * it could compute that point itself.
  */
 export function receive(
   round: KeyRound,

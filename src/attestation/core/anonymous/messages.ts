@@ -1,4 +1,7 @@
-/** Bodies of the HTTP interface for anonymous credentials (docs/protocol.md, sections 26.2 and 26.3). */
+/**
+ * Bodies of the HTTP interface for anonymous credentials (docs/protocol/anonymous-credentials.md, sections 26.2 and
+ * 26.3).
+ */
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { MAXIMUM_RECORD_LENGTH } from "../../../ca/core/attestation-record.js";
@@ -12,19 +15,19 @@ import { dealingLength } from "../../../base/crypto/dealing.js";
 import { MAXIMUM_COMMITTEE, quorumOf } from "../../../base/statements/quorum.js";
 import { TAG } from "../../../base/statements/tags.js";
 
-/** Limit of the dealings of a key, and of a proposal with them. */
+/** The maximum size in bytes of a key's dealings, and of a proposal that contains them. */
 export const DEALINGS_BYTES = 300_000;
 const LARGE: CborLimits = { maximumLength: DEALINGS_BYTES, maximumDepth: 4 };
 const SMALL: CborLimits = { maximumLength: 8_192, maximumDepth: 2 };
 const MAXIMUM_DEALT = 3 * dealingLength("generation", MAXIMUM_COMMITTEE, quorumOf(MAXIMUM_COMMITTEE).t);
 const seat = uint(MAXIMUM_COMMITTEE);
 
-/** One member's dealings of x, y and z. */
+/** One member's dealings of x, y and z, the three secret scalars of a credential key. */
 export interface Contribution {
   readonly dealer: number;
-  /** Three dealings of a key generation. */
+  /** The encoded dealings of x, y and z, concatenated. */
   readonly dealt: Uint8Array;
-  /** By the dealer's identity key. */
+  /** Signature by the dealer's identity key. */
   readonly signature: Uint8Array;
 }
 
@@ -32,7 +35,7 @@ export interface Contribution {
 export interface KeyDealings {
   /** Seats that dealt a bad share for an earlier key of this committee, ascending. */
   readonly excluded: readonly number[];
-  /** By ascending dealer. */
+  /** The contributions, sorted by the dealer's seat. */
   readonly contributions: readonly Contribution[];
 }
 
@@ -42,7 +45,10 @@ export interface Complaint {
   readonly receiver: number;
   /** 0 for x, 1 for y, 2 for z. */
   readonly scalar: number;
-  /** The point shared by dealer and receiver, 96 bytes, and the proof of it. */
+  /**
+   * The Diffie-Hellman point of dealer and receiver (96 bytes), which decrypts the share. The next two fields prove
+   * that it is correct.
+   */
   readonly shared: Uint8Array;
   readonly challenge: Uint8Array;
   readonly response: Uint8Array;
@@ -53,7 +59,7 @@ export interface KeyProposal {
   readonly epoch: number;
   /** Encoded `KeyDealings`. */
   readonly dealings: Uint8Array;
-  /** About the newest key, if this committee has one. */
+  /** The complaint that justifies replacing this committee's key; null for its first key. */
   readonly complaint: Complaint | null;
 }
 
@@ -125,11 +131,11 @@ export function decodeProposalAnswer(encoded: Uint8Array): ProposalAnswer {
   return Array.isArray(value) ? readComplaint(value, "answer") : bytes(96)(value, "answer");
 }
 
-/** A member's answer to the question for the key of a period. */
+/** A member's response to a request for a period's credential key. */
 export interface PeriodOffer {
-  /** Of the statement about the period. */
+  /** The encoded statement that the key is valid in the period. */
   readonly payload: Uint8Array;
-  /** X_j | Y_j | Z_j by seat. */
+  /** The public key of each seat's shares: the points X, Y and Z, concatenated. */
   readonly memberKeys: readonly Uint8Array[];
   /** The member's partial signature over the statement. */
   readonly partial: Uint8Array;
@@ -151,13 +157,13 @@ export function decodePeriodOffer(encoded: Uint8Array): PeriodOffer {
 
 /** A machine's request for a part of a credential. */
 export interface CredentialRequest {
-  /** Its attestation record. */
+  /** The requesting device's attestation record. */
   readonly record: Uint8Array;
   readonly keyNumber: number;
   readonly period: number;
   readonly blinded: Uint8Array;
   readonly channelBinding: Uint8Array;
-  /** By the key in the record, over `requestToSign`. */
+  /** Signature over `requestToSign` by the key in the record. */
   readonly signature: Uint8Array;
 }
 

@@ -1,4 +1,8 @@
-/** Claims that the event log and the signature of a kernel image add to a verified quote. */
+/**
+ * Derives claims (facts for a policy to check) from a verified TPM quote's event log and kernel image signature. A log
+ * "explains" a PCR if replaying its events gives the quoted value. Revision 1 means the appraisal rules of Swarmkeep
+ * 0.2.0 and earlier.
+ */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { type EventLog, type LogEvent, banksOfLog, parseEventLog, registersOf } from "../event-log.js";
 import type { Claims } from "../evidence.js";
@@ -7,7 +11,7 @@ import { type Boot, PCR, digestOf, variableIn } from "./events.js";
 import { IMAGE_SIGNER, type ImageSignature, imageSigner } from "./image-signature.js";
 import { GLOBAL_VARIABLE } from "./secure-boot.js";
 
-/** Firmware, boot loader and Secure Boot; GRUB's commands and files; a unified kernel image and its command line. */
+/** The PCRs for firmware, boot loader and Secure Boot (0-7), GRUB (8, 9), and a unified kernel image (11, 12). */
 export const DEFAULT_REGISTERS: readonly number[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 12];
 /** Revision 1 refuses a log whose events do not explain a quoted register below this number. */
 const FIRMWARE_REGISTERS = 8;
@@ -16,7 +20,7 @@ const SECURE_BOOT_BYTES = 53;
 
 export interface QuotedBoot {
   readonly bank: Bank;
-  /** Verified values by number. */
+  /** The verified PCR values, by PCR number. */
   readonly registers: ReadonlyMap<number, Uint8Array>;
   readonly eventLog: Uint8Array | null;
   readonly imageSignature?: ImageSignature | undefined;
@@ -24,7 +28,10 @@ export interface QuotedBoot {
 
 export type BootClaims = Pick<Claims, "measurements" | "boot" | "usesSha1" | "revision">;
 
-/** A register that the system has extended since the log ended is not forged, only unexplained. */
+/**
+ * Replays the log against the quote. A register that does not match is marked unexplained instead of forged, since the
+ * system may have extended it after the log ended.
+ */
 function bootOf(log: EventLog, { bank, registers }: QuotedBoot): Boot {
   const replayed = registersOf(log, bank);
   const [explained, unexplained] = [new Map<number, LogEvent[]>(), new Map<number, LogEvent[]>()];
@@ -36,7 +43,7 @@ function bootOf(log: EventLog, { bank, registers }: QuotedBoot): Boot {
   return { bank, explained, unexplained };
 }
 
-/** Returns the variable SecureBoot if it is the first event of PCR 7, which is certainly by firmware. */
+/** Returns the variable SecureBoot if it is the first event of PCR 7, which only the firmware can have measured. */
 function secureBootIn({ bank, explained }: Boot): Uint8Array | undefined {
   const [first] = explained.get(PCR.secureBoot) ?? [];
   if (first?.data.length !== SECURE_BOOT_BYTES || !equalBytes(digestOf(bank, first.data), first.digest))
@@ -46,7 +53,10 @@ function secureBootIn({ bank, explained }: Boot): Uint8Array | undefined {
   return isState ? first.data.subarray(-1) : undefined;
 }
 
-/** Returns whether revision 1 accepts the log: it knows neither SHA-1, padding, an H-CRTM without a locality nor later extensions. */
+/**
+ * Returns whether revision 1 accepts the log. It refuses SHA-1, padding after the last event, a hardware root of trust
+ * (H-CRTM) without a locality event, and firmware PCRs that were extended after the log ended.
+ */
 function isOfFirstRevision(log: EventLog, encoded: Uint8Array, { bank, registers }: QuotedBoot): boolean {
   if (bank === "sha1" || log.length < encoded.length || !banksOfLog(encoded).includes(bank)) return false;
   const withoutTypes = { ...log, events: log.events.map((event) => ({ ...event, type: 0 })) };
@@ -55,7 +65,10 @@ function isOfFirstRevision(log: EventLog, encoded: Uint8Array, { bank, registers
   );
 }
 
-/** @throws Refusal `malformed`; EvidenceError for the signature of an image */
+/**
+ * Returns the claims that follow from a quote's event log and kernel image signature.
+ * @throws Refusal `malformed`; EvidenceError for the signature of an image
+ */
 export function bootClaims(quoted: QuotedBoot): BootClaims {
   const { bank, registers, eventLog, imageSignature } = quoted;
   const measurements = new Map<string, Uint8Array>();
@@ -74,7 +87,10 @@ export function bootClaims(quoted: QuotedBoot): BootClaims {
   return { measurements, boot, usesSha1: bank === "sha1", revision: isNew ? 2 : undefined };
 }
 
-/** Returns the claims of a machine that has booted as a log says, without any verification: for files of a registrar. */
+/**
+ * Returns the claims that a machine would have after booting as this event log describes. Nothing is verified, so use
+ * it only for files that the registrar supplies.
+ */
 export function claimsOfLog(eventLog: Uint8Array, wanted: readonly Bank[] = PREFERRED_BANKS): Claims {
   const banks = banksOfLog(eventLog);
   const bank = [...wanted, ...PREFERRED_BANKS].find((one) => banks.includes(one)) ?? "sha256";

@@ -18,7 +18,7 @@ export interface CommandLines {
   readonly lines: readonly { readonly event: LogEvent; readonly text: string }[];
   /** Events of PCR 12 without a measured text: credentials, add-ons and device trees, or a command line that is concealed. */
   readonly addOns: readonly LogEvent[];
-  /** Reason why the log may have further command lines. */
+  /** Set if the log may contain command lines that were not recognised, with the reason. */
   readonly objection: Objection | undefined;
 }
 
@@ -26,8 +26,8 @@ const withoutEnd = (text: string): string => text.slice(0, text.split("").findLa
 const isWide = (data: Buffer): boolean => data[0] !== 0 && data[1] === 0;
 
 /**
- * GRUB's label "kernel_cmdline" is not measured, so a command line is recognised by what is: it follows a `linux` command, or starts
- * with the path of the kernel.
+ * Extracts the kernel command lines from the events. GRUB's label "kernel_cmdline" is not measured and could be forged,
+ * so only measured text is used: a command line follows a `linux` command, or starts with the kernel's path.
  */
 export function commandLinesOf(
   commands: readonly LogEvent[],
@@ -63,9 +63,12 @@ export function commandLinesOf(
 }
 
 const wordsOf = (text: string): string[] => text.split(" ").filter((word) => word !== "");
-/** Stands for any further words. */
+/** The wildcard that matches any number of words. */
 const REST = "**";
-/** A wildcard matches no quote, which would join the following words, and nothing that the kernel may take for a space. */
+/**
+ * Whether a wildcard may match this text. It must contain no double quote, which would merge the following words into
+ * one parameter, and no character that the kernel may treat as a space.
+ */
 const isPlain = (text: string): boolean => /^[!#-~]*$/.test(text);
 
 /** Returns the pattern that only this command line matches. */
@@ -82,7 +85,7 @@ export function patternProblem(pattern: string): string | undefined {
     : undefined;
 }
 
-/** Takes the first occurrence of each literal part, and never goes back. */
+/** Matches a word against a wildcard pattern without backtracking, using the first occurrence of each literal part. */
 function matchesWord(pattern: string, word: string): boolean {
   const [head = "", ...parts] = pattern.includes("\\*")
     ? pattern.split(/(?<!\\)\*/).map((part) => part.replaceAll("\\*", "*"))

@@ -14,12 +14,12 @@ import type { Bank } from "../tpm/banks.js";
 /** Uses of registers: the firmware profile, and the UAPI group's "Linux TPM PCR Registry". */
 export const PCR = { applications: 4, secureBoot: 7, commands: 8, files: 9, image: 11, parameters: 12 } as const;
 
-/** The events behind a quote. */
+/** The logged events of the PCRs that a TPM quote covers. */
 export interface Boot {
   readonly bank: Bank;
-  /** Events of each quoted register whose value follows from them. */
+  /** The events of each quoted PCR for which replaying them gives the quoted value. */
   readonly explained: ReadonlyMap<number, readonly LogEvent[]>;
-  /** Events of the other quoted registers, which count for no rule. */
+  /** The events of quoted PCRs for which the replay gives another value. Rules do not trust them. */
   readonly unexplained: ReadonlyMap<number, readonly LogEvent[]>;
 }
 
@@ -52,7 +52,10 @@ const MARKERS = [
   "Calling EFI Application from Boot Option",
   "Returning from EFI Application from Boot Option",
 ];
-/** systemd's records of its registers in NV indexes, which differ between machines. Too short and plain to be a program. */
+/**
+ * Matches the text that systemd measures for its NV-index registers, which differs between machines. It is safe to
+ * ignore, because such a short ASCII text cannot be a program.
+ */
 const NV_REGISTER = /^nvpcr-(?:separator|init(?:ialization)?:[\w:.-]{1,256})$/;
 
 /** Returns whether an event only marks a step of the boot, and measures neither code nor configuration. */
@@ -63,7 +66,7 @@ export function isMarker(event: LogEvent, bank: Bank): boolean {
 
 /** UEFI_VARIABLE_DATA. */
 export interface Variable {
-  /** In hexadecimal digits, in the order of its bytes. */
+  /** The vendor GUID in hex, in stored byte order. */
   readonly guid: string;
   readonly name: string;
   readonly value: Buffer;
@@ -88,7 +91,7 @@ const LABEL_SOURCE = 1_024;
 function labelOf({ data }: LogEvent): string {
   const all = asBuffer(data);
   const start = all.toString("latin1", 0, LABEL_SOURCE);
-  // A device path has the length of its node before the name of the file.
+  // In a UEFI device path, the node's length precedes the file name and can look like a character, so strip it.
   const wide = (start.match(/(?:[ -~]\0){4,}/g) ?? []).map((run) => run.replaceAll("\0", "").replace(/^.(?=\\)/, ""));
   const texts = [...wide, ...(start.match(/[ -~]{5,}/g) ?? [])];
   const longest = texts.reduce((best, text) => (text.length > best.length ? text : best), "");
@@ -103,7 +106,7 @@ export function eventInWords(event: LogEvent): string {
   return `event ${event.number} of PCR ${event.register} (${label === "" ? "" : `${label}, `}${digest})`;
 }
 
-/** A rule's objection to a boot. */
+/** The reason why a machine's boot violates a policy rule. */
 export interface Objection {
   readonly problem: string;
   readonly event?: LogEvent | undefined;

@@ -8,10 +8,11 @@ import { sha256 } from "@noble/hashes/sha2.js";
 
 import { concatBytes, toBytes } from "../../../base/crypto/bytes.js";
 import { type Reader, bytes, tuple } from "../../../base/encoding/reader.js";
+import * as v from "../../../base/encoding/schema.js";
 import { EvidenceError } from "../errors.js";
-import { jsonOfShape } from "../json-shape.js";
 import { isSignedBy, keyOfInfo } from "../keys.js";
 import { BANKS, type Bank } from "../tpm/banks.js";
+import { readVendorJson } from "../vendor-json.js";
 import { PCR } from "./events.js";
 
 /** Name of the measurement: the fingerprint of the key that has signed the quoted value of PCR 11. */
@@ -40,7 +41,10 @@ function policyOf(bank: Bank, value: Uint8Array): Uint8Array {
   return sha256(concatBytes(new Uint8Array(32), toBytes(TPM_CC_POLICY_PCR, 4), selection, sha256(value)));
 }
 
-/** systemd signs with SHA-256; early versions used the hash of the bank. */
+/**
+ * Verifies the signature over the TPM policy for this PCR value. systemd signs with SHA-256; early versions used the
+ * bank's hash.
+ */
 function isSigned(key: KeyObject, signature: Uint8Array, bank: Bank, value: Uint8Array): boolean {
   const hashes = bank === "sha1" || bank === "sha256" ? (["sha256"] as const) : (["sha256", bank] as const);
   return hashes.some((hash) => isSignedBy(key, { hash, form: "pkcs1" }, policyOf(bank, value), signature));
@@ -81,13 +85,9 @@ export function imageSignatureFor(
   } catch (cause) {
     throw new EvidenceError("evidence-unsupported", FIELD, "has no public key in PEM", cause);
   }
-  // The stub copies a section of the image, which is padded with zeros.
+  // Strip trailing zeros: systemd-stub copies this file from a zero-padded section of the kernel image.
   const json = signatures.subarray(0, signatures.findLastIndex((byte) => byte !== 0) + 1);
-  const banks = jsonOfShape<Partial<Record<Bank, { sig: string }[]>>>(
-    json,
-    { [`${bank}?`]: [{ sig: "string" }] },
-    FIELD,
-  );
+  const banks = readVendorJson(v.object({ [bank]: v.optional(v.array(v.object({ sig: v.string() }))) }), json, FIELD);
   const verifier = keyOfInfo(key, FIELD);
   return (banks[bank] ?? [])
     .slice(0, MAXIMUM_SIGNATURES)

@@ -1,12 +1,12 @@
 /**
- * Adds what systemd has measured since the firmware's log ended, so that the log explains the quote again. Verifiers replay these
- * events like all others.
+ * Adds what systemd has measured since the firmware's log ended, so that replaying the log gives the quoted PCR values.
+ * Verifiers replay these events like all others. Revision 1 means the appraisal rules of Swarmkeep 0.2.0 and earlier.
  */
 import { concatBytes, equalBytes, toBytes } from "../../../base/crypto/bytes.js";
 import { readHex } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
+import * as v from "../../../base/encoding/schema.js";
 import { type EventLog, extended, replayEventLog } from "../event-log.js";
-import { jsonOfShape } from "../json-shape.js";
 import { BANKS, BANK_BYTES, type Bank } from "../tpm/banks.js";
 import { type QuotedBoot, bootClaims } from "./claims.js";
 import { OS_SEPARATOR, digestOf } from "./events.js";
@@ -15,22 +15,16 @@ const EV_ACTION = 0x0000_0005;
 const MAXIMUM_RECORDS = 1_024;
 /** Starts each record of a JSON text sequence (RFC 7464). */
 const RECORD_SEPARATOR = "\x1e";
-const RECORD = {
-  pcr: "number",
-  digests: [{ hashAlg: "string", digest: "string" }],
-  "content?": { "string?": "string" },
-} as const;
+const RECORD = v.object({
+  pcr: v.number(),
+  digests: v.array(v.object({ hashAlg: v.string(), digest: v.string() })),
+  content: v.optional(v.object({ string: v.optional(v.string()) })),
+});
 
 interface LaterEvent {
   readonly register: number;
   readonly digest: Uint8Array;
   readonly text: string;
-}
-
-interface SystemdRecord {
-  readonly pcr: number;
-  readonly digests: readonly { readonly hashAlg: string; readonly digest: string }[];
-  readonly content?: { readonly string?: string };
 }
 
 /** Reads /run/log/systemd/tpm2-measure.log. Skips records about NV indexes, and one that is being written. */
@@ -39,18 +33,16 @@ function systemdEvents(log: Uint8Array, bank: Bank): LaterEvent[] {
     .toString()
     .split(RECORD_SEPARATOR, MAXIMUM_RECORDS)
     .flatMap((record) => {
-      try {
-        const { pcr, digests, content } = jsonOfShape<SystemdRecord>(Buffer.from(record), RECORD, "record");
-        const digest = readHex(digests.find(({ hashAlg }) => hashAlg === bank)?.digest, BANK_BYTES[bank]);
-        return digest ? [{ register: pcr, digest, text: content?.string ?? "" }] : [];
-      } catch (error) {
-        if (error instanceof Refusal) return [];
-        throw error;
-      }
+      const event = v.tryJson(RECORD, record);
+      const digest = readHex(event?.digests.find(({ hashAlg }) => hashAlg === bank)?.digest, BANK_BYTES[bank]);
+      return event && digest ? [{ register: event.pcr, digest, text: event.content?.string ?? "" }] : [];
     });
 }
 
-/** Returns the first events, if they lead from one value to the other: systemd may have measured more since the quote. */
+/**
+ * Returns the prefix of `events` that extends a PCR from `start` to `quoted`, if there is one. Only a prefix may match,
+ * because systemd may have measured more since the quote.
+ */
 function leadingTo(
   quoted: Uint8Array,
   start: Uint8Array,
@@ -81,7 +73,7 @@ function encodeEvent({ register, digest, text }: LaterEvent, { algorithms }: Eve
 export interface LogToSend extends Pick<QuotedBoot, "bank" | "registers"> {
   /** The firmware's log. */
   readonly log: Uint8Array;
-  /** That of systemd, which only root may read. Without it, its separator is still recognised. */
+  /** systemd's measurement log, which only root can read. systemd's separator event is recognised even without it. */
   readonly systemdLog?: Uint8Array | undefined;
   readonly needsLog: boolean;
 }
@@ -99,7 +91,10 @@ function completed({ log, bank, registers, systemdLog = new Uint8Array() }: LogT
   return concatBytes(log.subarray(0, replayed.length), ...added);
 }
 
-/** Returns null for a log that members cannot read, or that the policy does not need and members of revision 1 would refuse. */
+/**
+ * Returns the firmware's log with systemd's later events appended. Returns null if members could not parse it. Also
+ * returns null if the policy does not need the log and members on revision 1 would refuse it.
+ */
 export function eventLogToSend(options: LogToSend): Uint8Array | null {
   try {
     const eventLog = completed(options);

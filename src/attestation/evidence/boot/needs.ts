@@ -7,15 +7,18 @@ import { registersRead } from "./rule-checks.js";
 
 export { DEFAULT_REGISTERS };
 
-/** Number of the kind `tpm2`, whose file imports this folder. */
+/** The number of the `tpm2` evidence kind, repeated here to avoid an import cycle. */
 const TPM2 = 1;
 
 export interface QuoteNeeds {
-  /** Ascending. The default ones are always included, so that another policy can be tried on the same evidence. */
+  /**
+   * The PCRs to quote, ascending. The defaults are always included, so that other policies can be tested on the
+   * evidence.
+   */
   readonly registers: readonly number[];
   /** Banks that can satisfy the policy, the best one first. */
   readonly banks: readonly Bank[];
-  /** Whether the verdict depends on the event log, if only in the event that it names. */
+  /** Whether the event log affects the verdict, even if only the description of a failure. */
   readonly needsLog: boolean;
   readonly needsImageSignature: boolean;
 }
@@ -25,7 +28,10 @@ export function registerNamed(name: string): number | undefined {
   return /^pcr\d{1,2}$/.test(name) ? Number(name.slice(3)) : undefined;
 }
 
-/** @param policy undefined for evidence from which a policy is to be made */
+/**
+ * Returns the PCRs, banks and files that TPM evidence has to include for a policy.
+ * @param policy undefined for evidence from which a policy is to be made
+ */
 export function quoteNeeds(policy: AttestationPolicy | undefined, kind: number = TPM2): QuoteNeeds {
   if (policy === undefined) {
     return { registers: DEFAULT_REGISTERS, banks: PREFERRED_BANKS, needsLog: true, needsImageSignature: true };

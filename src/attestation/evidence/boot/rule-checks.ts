@@ -1,4 +1,4 @@
-/** Applies the rules of a policy to the events behind a quote (docs/protocol.md, section 22.10). */
+/** Applies the rules of a policy to the events behind a quote (docs/protocol/attestation.md, section 22.10). */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { LogEvent } from "../event-log.js";
@@ -26,7 +26,7 @@ export interface RuleFailure extends Objection {
 
 const rulesIn = (rules: BootRules): Rule[] => (Object.keys(READS) as Rule[]).filter((rule) => rules[rule]);
 
-/** Returns the registers that the log has to explain. */
+/** Returns the PCRs whose events the rules read. Replaying the log has to give their quoted values. */
 export function registersRead(rules: BootRules): number[] {
   return rulesIn(rules).flatMap((rule) => READS[rule]);
 }
@@ -53,7 +53,10 @@ function unapproved(events: readonly LogEvent[], approved: readonly Uint8Array[]
     .filter(({ value }) => !known.has(value));
 }
 
-/** The order counts. Prevents: a kernel that shim starts directly, and that then invents the measurements of GRUB. */
+/**
+ * Compares the started programs with a boot chain, in order. Otherwise shim could start a kernel directly, which could
+ * then forge GRUB's measurements.
+ */
 function departures(programs: readonly LogEvent[], chain: BootChain): Objection[] {
   const wrong = programs.slice(0, chain.length).flatMap((event, at) => unapproved([event], chain[at]));
   const excess = unapproved(programs.slice(chain.length), []);
@@ -118,7 +121,10 @@ export function ruleFailures(boot: Boot | undefined, rules: BootRules): RuleFail
   });
 }
 
-/** Explains why a register has none of the approved values; empty without a log, or if the policy does not remember its events. */
+/**
+ * Explains why a PCR has none of the approved values, by comparing its events with the policy's `knownEvents`. Empty if
+ * there is no log, or no known events for this PCR.
+ */
 export function unknownEvents(boot: Boot | undefined, register: number, { knownEvents }: BootRules): Objection[] {
   const reference = knownEvents?.find((one) => one.register === register);
   if (reference === undefined || boot === undefined) return [];

@@ -9,7 +9,7 @@ import { IMAGE_SIGNER } from "./image-signature.js";
 import { registerNamed } from "./needs.js";
 import { type BootRules, KNOWN_EVENT_BYTES } from "./rules.js";
 
-/** Fields of a kind with a TPM. */
+/** The additional policy fields for kinds of evidence that include a TPM quote. */
 export const BOOT_FIELDS = ["eventLog", "knownEvents", "acceptSha1"];
 const RULES = ["secureBoot", "authorities", "revocations", "bootChains", "files", "commandLines", "addOns"];
 const DIGEST_LENGTHS = Object.values(BANK_BYTES);
@@ -49,7 +49,10 @@ function rulesAt(value: unknown, place: string, refuse: Refuse): BootRules {
   };
 }
 
-/** Ignores registers that the policy does not list, so that removing a measurement takes one edit. */
+/**
+ * Parses `knownEvents`. Ignores PCRs that are not among the policy's measurements, so a registrar who removes a PCR
+ * there need not remove its events too.
+ */
 function knownEventsAt(
   value: unknown,
   names: readonly string[],
@@ -65,7 +68,10 @@ function knownEventsAt(
   });
 }
 
-/** Refuses rules that cannot have the effect that they seem to have. */
+/**
+ * Parses the boot rules of one kind of evidence. Refuses rules that would give false assurance, such as a rule on files
+ * when nothing restricts the boot loader that measures them.
+ */
 export function bootRulesAt(
   fields: Fields,
   measurements: KindPolicy["measurements"],
@@ -78,7 +84,8 @@ export function bootRulesAt(
   if (rules.addOns !== undefined && rules.commandLines === undefined) {
     throw refuse(`${place}.eventLog.addOns`, "applies only together with commandLines");
   }
-  // Any system can extend registers that its boot loader has left untouched.
+  // An unapproved boot loader could leave a PCR untouched, and its system could then extend it with approved digests.
+  // So the following rules require that the policy also restricts the boot loader.
   const isLoaderKnown =
     rules.bootChains ?? rules.authorities ?? names.find((name) => name === "pcr4" || name === "pcr7");
   const dependent = [

@@ -1,4 +1,4 @@
-/** Rules of a policy over the event log, and their encoding (docs/protocol.md, section 22.10). */
+/** Rules of a policy over the event log, and their encoding (docs/protocol/attestation.md, section 22.10). */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { compareBytes } from "../../../base/crypto/bytes.js";
@@ -8,7 +8,10 @@ import { MAXIMUM_EVENTS } from "../event-log.js";
 import { REGISTERS } from "../tpm/banks.js";
 import { MAXIMUM_PATTERNS, patternProblem } from "./command-line.js";
 
-/** Bytes of a digest by which a policy remembers an event. They only choose the event that a failed verdict names. */
+/**
+ * Length of the digest prefix that a policy stores for a known event. A short prefix is safe, since it affects only
+ * which event a negative verdict names, not the verdict itself.
+ */
 export const KNOWN_EVENT_BYTES = 4;
 const MAXIMUM_VALUES = 4_096;
 const MAXIMUM_CHAINS = 16;
@@ -35,7 +38,7 @@ export interface BootRules {
   readonly commandLines?: readonly string[] | undefined;
   /** Approved digests in PCR 12 that are not command lines; applies with `commandLines`. */
   readonly addOns?: Digests | undefined;
-  /** Events of the good machines, for registers whose values the policy lists. */
+  /** Digest prefixes of the events seen on approved machines, for each PCR whose values the policy lists. */
   readonly knownEvents?: readonly { readonly register: number; readonly digests: Digests }[] | undefined;
 }
 
@@ -47,7 +50,7 @@ const knownEvents = tuple({
   digests: list(bytes(KNOWN_EVENT_BYTES), 0, MAXIMUM_EVENTS),
 });
 
-/** The caller checks the order, by encoding the result. */
+/** Decodes the rules. The caller checks for canonical order by encoding them again. */
 export const readBootRules: Reader<BootRules> = map<Required<BootRules>>({
   acceptsSha1: optional(1, boolean),
   secureBoot: optional(2, boolean),
@@ -74,7 +77,7 @@ function asSet(items: readonly CborValue[]): CborValue[] {
 const unlessEmpty = (items: readonly CborValue[] = []): CborValue | undefined =>
   items.length > 0 ? asSet(items) : undefined;
 
-/** Returns the one form of these rules in CBOR; undefined if there are none. */
+/** Returns the canonical CBOR form of the rules; undefined if there are none. */
 export function bootRulesValue(rules: BootRules = {}): CborValue | undefined {
   const known = new Map(rules.knownEvents?.map(({ register, digests }) => [register, asSet(digests)]));
   const parts = [

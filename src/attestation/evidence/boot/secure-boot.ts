@@ -8,7 +8,10 @@ import { type Objection, SEPARATORS, measuredData, variableIn } from "./events.j
 /** GUIDs in the order of their bytes. */
 export const GLOBAL_VARIABLE = "61dfe48bca93d211aa0d00e098032b8c";
 const SECURITY_DATABASE = "cbb219d73a3d9645a3bcdad00e67656f";
-/** Firmware measures each of these once before the separator. A further event with such a name is the use of an authority. */
+/**
+ * The Secure Boot configuration variables. Firmware measures each once before EV_SEPARATOR. A later event with the same
+ * name records the entry that authorised a program.
+ */
 const CONFIGURATION = new Set([
   ...["SecureBoot", "PK", "KEK", "AuditMode", "DeployedMode", "SetupMode"].map((name) => GLOBAL_VARIABLE + name),
   ...["db", "dbx", "dbt", "dbr"].map((name) => SECURITY_DATABASE + name),
@@ -24,7 +27,10 @@ export interface SecureBoot {
   readonly objection: Objection | undefined;
   /** The entries of db, of the owner's keys or of shim that have authorised a program. */
   readonly authorities: readonly { readonly event: LogEvent; readonly fingerprint: Uint8Array }[];
-  /** The event of dbx, and the fingerprints of its entries, which may take thousands of hashes. */
+  /**
+   * The event that measured dbx, and the fingerprints of its entries. These are computed lazily, as there may be
+   * thousands.
+   */
   readonly revoked: { readonly event: LogEvent; readonly fingerprints: () => readonly Uint8Array[] } | undefined;
 }
 
@@ -52,7 +58,10 @@ function entriesOf(lists: Buffer): Uint8Array[] {
   return entries;
 }
 
-/** @param events all of PCR 7 */
+/**
+ * Determines whether Secure Boot was enforced, and which authorities and revocations applied.
+ * @param events all of PCR 7
+ */
 export function secureBootOf(events: readonly LogEvent[], bank: Bank): SecureBoot {
   const objections: Objection[] = [];
   const authorities: SecureBoot["authorities"][number][] = [];
@@ -62,7 +71,7 @@ export function secureBootOf(events: readonly LogEvent[], bank: Bank): SecureBoo
     const data = measuredData(event, bank);
     const variable = data && variableIn(data);
     if (data === undefined) {
-      // It could be the event that switches verification off.
+      // An event with unverifiable data could conceal that signature verification was disabled.
       objections.push({ event, problem: "has data that was not measured" });
     } else if (variable === undefined) {
       const text = data.toString("latin1");

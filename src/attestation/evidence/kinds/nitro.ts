@@ -59,7 +59,10 @@ const readDocument = map({
 const FIELD_COUNTS = [9, 8, 7, 6];
 const isIndefinite = (payload: Uint8Array): boolean => payload[0] === 0xbf && payload.at(-1) === 0xff;
 
-/** Decodes the document's map, to which newer hosts give an indefinite length. Only the right count fills its bytes. */
+/**
+ * Decodes the document's CBOR map. Newer hosts encode it with an indefinite length, which the decoder does not support.
+ * So each possible field count is tried as a definite length; only the right one consumes exactly all bytes.
+ */
 function fieldsIn(payload: Uint8Array, field: string): CborValue {
   for (const count of isIndefinite(payload) ? FIELD_COUNTS : []) {
     const definite = concatBytes(Uint8Array.of(0xa0 | count), payload.subarray(1, -1));
@@ -69,7 +72,10 @@ function fieldsIn(payload: Uint8Array, field: string): CborValue {
   return decodeCbor(payload, field, LIMITS);
 }
 
-/** @param roots other than AWS's only in tests */
+/**
+ * Returns the verifier of Nitro attestation documents.
+ * @param roots overrides AWS's root certificate, for tests
+ */
 export function nitro(roots: VendorRoots = AWS_ROOTS): EvidenceKind {
   return {
     name: "nitro",

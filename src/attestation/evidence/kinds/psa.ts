@@ -1,6 +1,7 @@
 /**
- * Attestation tokens of microcontrollers with Arm's Platform Security Architecture, as Trusted Firmware-M signs them (RFC 9783, and
- * the two profiles before it). No vendor certifies the key in a token, so that a policy lists it.
+ * Attestation tokens of microcontrollers with Arm's Platform Security Architecture, as Trusted Firmware-M signs them
+ * (RFC 9783, and the two profiles before it). No vendor certifies the key in a token, so that a policy lists it.
+ * Revision 1 means the appraisal rules of Swarmkeep 0.2.0 and earlier.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -16,7 +17,9 @@ import { type Hash, isSignedBy, keyOfInfo } from "../keys.js";
 const MAXIMUM_LENGTH = 8_192;
 const LIMITS: CborLimits = { maximumLength: MAXIMUM_LENGTH, maximumDepth: 4, hasAnyOrder: true };
 const PROFILE = "tag:psacertified.org,2023:psa#tfm";
-/** Keys of claims, and the names of the profiles that have them: of RFC 9783 and its later drafts. */
+/**
+ * The CBOR map keys of the token's claims in RFC 9783 and its late drafts, and the profile names that use these keys.
+ */
 const CURRENT = {
   keys: { nonce: 10, profile: 265, lifecycle: 2_395, implementation: 2_396, components: 2_399 },
   names: [PROFILE, "http://arm.com/psa/2.0.0"],
@@ -87,7 +90,8 @@ export const PSA: EvidenceKind = {
     if (hash === undefined) throw new EvidenceError("evidence-unsupported", field, "is not signed with ES256 or ES384");
     const signed = sigStructure(protectedHeader, new Uint8Array(), payload);
     const signer = keyOfInfo(key, "evidence.key");
-    // Members of revision 1 refuse this curve, and would lose reputation for it.
+    // Refuse P-521, as members on revision 1 do. If newer members accepted it, the older ones would lose reputation for
+    // a differing verdict.
     if (signer.asymmetricKeyDetails?.namedCurve === "secp521r1") {
       throw new EvidenceError("evidence-unsupported", "evidence.key", "is on P-521, not on that of ES256 or ES384");
     }
@@ -109,7 +113,7 @@ export const PSA: EvidenceKind = {
       measurements: new Map([
         ["attestationKey", sha256(key)],
         ["implementation", claim("implementation", bytes(32))],
-        // Without their number, a policy would accept a further component.
+        // Include the component count; otherwise a policy would accept additional components.
         ["components", Uint8Array.of(components.length)],
         ...components.map((digest, position) => [`component${position}`, digest] as const),
       ]),

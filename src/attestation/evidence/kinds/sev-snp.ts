@@ -34,7 +34,7 @@ const AMD_ROOTS: VendorRoots = new Map([
 
 const amd = (suffix: string): string => bytesToHex(derOid(`1.3.6.1.4.1.3704.1.${suffix}`));
 const CHIP_ID = amd("4");
-/** Lengths of a chip's identifier since Turin, and before. */
+/** Valid lengths of a chip identifier: 8 bytes since Turin, 64 before. */
 const CHIP_LENGTHS = [8, 64];
 /** The extension of the certificate with each component of the TCB version. */
 const COMPONENTS = new Map([
@@ -65,7 +65,7 @@ export function encodeSevSnp({ report, certificates, lists = [], paravisor }: Se
   return encodeCbor([report, certificates, ...(isShort ? [] : [lists]), ...paravisorItems(paravisor)]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `SevSnpEvidence`. @throws Refusal `malformed` */
 export function decodeSevSnp(evidence: Uint8Array): SevSnpEvidence {
   const value = decodeCbor(evidence, "evidence", { maximumLength: MAXIMUM_EVIDENCE_LENGTH, maximumDepth: 2 });
   return (Array.isArray(value) && value.length > 3 ? readOfAzure : readDirect)(value, "evidence");
@@ -93,19 +93,24 @@ function expectCertifiedFor(leaf: VendorCertificate, report: SnpReport, generati
   }
   if (report.signer === "VLEK") return;
   const chip = chipIn(leaf);
-  // The signature shows the chip, also if the host masks its identifier.
+  // The signature identifies the chip even if the host masks the identifier in the report.
   if (chip !== undefined && equalBytes(chip, report.chip?.subarray(0, chip.length) ?? chip)) return;
   throw new EvidenceError("evidence-forged", FIELD, "is from a different chip than the certificate");
 }
 
-/** Returns whether a certificate or list has RSASSA-PSS without the trailer, which Swarmkeep 0.2.0 refuses. */
+/**
+ * Returns whether a certificate or CRL has RSASSA-PSS parameters without `trailerField`. Swarmkeep 0.2.0 refuses those.
+ */
 function lacksTrailer(signed: Uint8Array): boolean {
   const reader = readSequence(signed, "evidence", "signed");
   reader.any();
   return /^06092a864886f70d01010a(?!.*a303020101$)/.test(bytesToHex(reader.content(DER.sequence)));
 }
 
-/** @param roots other than AMD's only in tests */
+/**
+ * Returns the verifier of SEV-SNP reports.
+ * @param roots overrides AMD's root certificates, for tests
+ */
 export function sevSnp(roots: VendorRoots = AMD_ROOTS): EvidenceKind {
   const ofGenerations = Object.entries(TCB_LAYOUTS).flatMap(([generation, layout]) =>
     Object.keys(layout).map((name) => `${generation.toLowerCase()}.${name}`),
@@ -136,7 +141,7 @@ export function sevSnp(roots: VendorRoots = AMD_ROOTS): EvidenceKind {
         throw new EvidenceError("evidence-forged", FIELD, `is not signed by the ${report.signer} in its certificate`);
       }
       expectCertifiedFor(leaf, report, root);
-      // The guest can ask for reports about any claims too, but only at its own level.
+      // The guest could request a report over forged claims, but not at VMPL 0, where the paravisor runs.
       if (paravisor !== undefined && report.vmpl !== 0) {
         throw new EvidenceError("evidence-forged", FIELD, `is from VMPL ${report.vmpl}, not from the paravisor`);
       }

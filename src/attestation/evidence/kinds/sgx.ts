@@ -6,7 +6,10 @@ import { type Claims, type EvidenceKind, type VendorRoots, lengths, nonceOf } fr
 
 const DEBUG = 0x02;
 
-/** @param roots other than Intel's only in tests */
+/**
+ * Returns the verifier of SGX quotes.
+ * @param roots overrides Intel's root certificate, for tests
+ */
 export function sgx(roots: VendorRoots = INTEL_ROOTS): EvidenceKind {
   return {
     name: "sgx",

@@ -20,7 +20,7 @@ import type { Claims, EvidenceKind } from "../evidence.js";
 const MAXIMUM_LENGTH = 8_192;
 const MAXIMUM_FILES = 64;
 const LIMITS: CborLimits = { maximumLength: MAXIMUM_LENGTH, maximumDepth: 4 };
-/** Mesh and subject are in the nonce. */
+/** No external AAD is needed, because the nonce already binds the mesh and the device. */
 const NO_DATA = new Uint8Array();
 
 export interface SoftwareStatement {
@@ -41,7 +41,10 @@ const readStatement = tuple<SoftwareStatement>({
   files: list(readFile, 1, MAXIMUM_FILES),
 });
 
-/** @param statement its files in any order */
+/**
+ * Signs software evidence with the device's key.
+ * @param statement its files in any order
+ */
 export function signSoftware({ nonce, key, files }: SoftwareStatement, sign: Signer): Promise<Uint8Array> {
   const rows = files.toSorted((a, b) => (a.name < b.name ? -1 : 1)).map(({ name, digest }) => [name, digest] as const);
   const kind = { typ: COSE_TYP.softwareEvidence, algorithm: algorithmOf(key) };

@@ -23,7 +23,10 @@ const MEASUREMENTS = {
 /** Position of TEE_TCB_SVN_2, and the length of a report without it. */
 const CURRENT_VERSIONS = 584;
 
-/** @param roots other than Intel's only in tests */
+/**
+ * Returns the verifier of TDX quotes.
+ * @param roots overrides Intel's root certificate, for tests
+ */
 export function tdx(roots: VendorRoots = INTEL_ROOTS): EvidenceKind {
   return {
     name: "tdx",
@@ -61,7 +64,8 @@ export function tdx(roots: VendorRoots = INTEL_ROOTS): EvidenceKind {
         measurements: new Map([...measurements, ["attributes", attributes]]),
         versions: new Map([["tcbEvaluation", evaluation]]),
         status,
-        // The first byte has only flags of machines under test.
+        // Any flag in the first byte marks a machine under debug. A migratable machine counts too, as its memory can be
+        // exported.
         isDebug: attributes[0] !== 0 || ((attributes[3] as number) & MIGRATABLE) !== 0,
         ...(revision && { revision }),
       };

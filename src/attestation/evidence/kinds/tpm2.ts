@@ -1,7 +1,8 @@
 /**
- * Quotes of a TPM 2.0: "Trusted Platform Module Library", part 2 (structures). A quote is signed by an attestation key, which
- * signs only what the TPM itself made. No vendor certifies that key: a policy lists it, or names the authority of an endorsement
- * key beside which the swarm has found it (`tpm/activation.ts`).
+ * Quotes of a TPM 2.0: "Trusted Platform Module Library", part 2 (structures). A quote is signed by an attestation key,
+ * which signs only what the TPM itself made. No vendor certifies that key: either a policy lists it, or the policy
+ * names a manufacturer's CA and the committee has confirmed that the key is in a TPM whose endorsement key that CA
+ * certified (`tpm/activation.ts`).
  */
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { DerReader } from "../../../base/encoding/der.js";
@@ -54,7 +55,7 @@ const readEndorsement = tuple<Tpm2Endorsement>({
   signature: bytes(1, 1_024),
 });
 const readEvidence = extendedTuple(QUOTED, { endorsement: readEndorsement });
-/** Only before the signature of an image may the endorsement be null, so that evidence has one encoding. */
+/** The endorsement is encoded as null only when an image signature follows, so that the encoding is unique. */
 const WITH_IMAGE = { ...QUOTED, endorsement: nullable(readEndorsement), imageSignature: readImageSignature };
 const readWithImage = tuple<Omit<Tpm2Evidence, "endorsement"> & { endorsement: Tpm2Endorsement | null }>(WITH_IMAGE);
 
@@ -65,7 +66,7 @@ export function encodeTpm2(evidence: Tpm2Evidence): Uint8Array {
   return encodeCbor([quote, signature, key, registers, eventLog, ...optional]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `Tpm2Evidence`. @throws Refusal `malformed` */
 export function decodeTpm2(evidence: Uint8Array): Tpm2Evidence {
   const decoded = decodeCbor(evidence, "evidence", { maximumLength: MAXIMUM_LENGTH, maximumDepth: 2 });
   const hasImage = Array.isArray(decoded) && decoded.length >= Object.keys(WITH_IMAGE).length;

@@ -1,6 +1,7 @@
 /**
- * The swarm's statement that an attestation key is in the same TPM as a certified endorsement key (docs/protocol.md, section
- * 22.5). Each of t members has challenged the TPM by itself, since the answer to a challenge proves nothing to others.
+ * The swarm's statement that an attestation key is in the same TPM as a certified endorsement key
+ * (docs/protocol/attestation.md, section 22.5). Each of t members has challenged the TPM by itself, since the answer to
+ * a challenge proves nothing to others.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -23,7 +24,7 @@ const KIND = { typ: COSE_TYP.tpmActivation, algorithm: COSE_ALG.bls } as const;
 const FIELD = "activation";
 
 export interface TpmActivation {
-  /** Generation of the group keys that sign it. */
+  /** The generation of the group keys that sign this statement. */
   readonly generation: number;
   /** SHA-256 of the certificates of the endorsement key, and of the authority at the end of its chain. */
   readonly certificate: Uint8Array;
@@ -44,7 +45,10 @@ export function activationPayload(activation: TpmActivation): Uint8Array {
   return encodeCbor([generation, certificate, authority, attestationKey]);
 }
 
-/** @param externalAad the EIP-712 domain separator of the mesh's TrustAnchor */
+/**
+ * Returns the bytes that the committee signs for an activation statement.
+ * @param externalAad the EIP-712 domain separator of the mesh's TrustAnchor
+ */
 export function activationToSign(externalAad: Uint8Array, payload: Uint8Array): Uint8Array {
   return bytesToSign(KIND, externalAad, payload);
 }
@@ -53,17 +57,18 @@ export function encodeActivation(payload: Uint8Array, signature: Uint8Array): Ui
   return encodeSignedObject({ ...KIND, payload, signature });
 }
 
-/** What verifies statements of the swarm in office. */
+/** The data needed to verify the current committee's statements. */
 export interface ActivationTrust {
   readonly externalAad: Uint8Array;
   readonly generation: number;
-  /** Its BLS group key. */
+  /** The mesh's BLS group key. */
   readonly groupKey: Uint8Array;
   readonly bls: SwarmSignatures;
 }
 
 /**
- * Statements of an earlier generation are not accepted, so that the result does not depend on the verifier's clock.
+ * Verifies and decodes an activation statement. Only the current generation of group keys is accepted: accepting the
+ * previous one for a limited time would make the result depend on the verifier's clock.
  * @throws Refusal `malformed` or `wrong-kind`; EvidenceError `evidence-untrusted`
  */
 export function verifyActivation(encoded: Uint8Array, trust: ActivationTrust): TpmActivation {
@@ -103,7 +108,7 @@ export function encodeActivationRequest({ chain, ...rest }: ActivationRequest): 
   return encodeCbor([[...chain], rest.endorsementKey, rest.attestationKey, rest.secret]);
 }
 
-/** @throws Refusal `malformed`, like every decoder here */
+/** Decodes a CBOR-encoded `ActivationRequest`. @throws Refusal `malformed`, like every decoder here */
 export function decodeActivationRequest(encoded: Uint8Array): ActivationRequest {
   return readRequest(decodeCbor(encoded, "request", REQUEST_LIMITS), "request");
 }

@@ -17,5 +17,5 @@ export const BANKS: ReadonlyMap<number, Bank> = new Map([
 /** Length of a register in bytes. */
 export const BANK_BYTES: Readonly<Record<Bank, number>> = { sha1: 20, sha256: 32, sha384: 48, sha512: 64 };
 
-/** In the order of preference. Firmware that extends only one of several banks extends that of SHA-256. */
+/** Banks in order of preference. SHA-256 comes first, because firmware that extends only one bank chooses that one. */
 export const PREFERRED_BANKS: readonly Bank[] = ["sha256", "sha384", "sha512", "sha1"];

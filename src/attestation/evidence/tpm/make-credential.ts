@@ -59,6 +59,7 @@ function sealedSeed({ key, hash }: TpmKey): { readonly seed: Uint8Array; readonl
 }
 
 /**
+ * Encrypts a challenge secret to a TPM's endorsement key.
  * @param name of the key that has to be in the same TPM
  * @param secret at most as long as the hash of the endorsement key
  */

@@ -54,7 +54,7 @@ export function parseQuote(encoded: Uint8Array): Quote {
 export interface VerifiedQuote {
   readonly nonce: Uint8Array;
   readonly attestationKey: TpmKey;
-  /** Of several quoted banks, only the preferred one counts. */
+  /** The PCR bank that is appraised. If the quote covers several banks, only the preferred bank is used. */
   readonly bank: Bank;
   /** Values in that bank, by ascending number. */
   readonly registers: ReadonlyMap<number, Uint8Array>;
@@ -64,7 +64,10 @@ export interface VerifiedQuote {
   readonly isNew: boolean;
 }
 
-/** @throws Refusal `malformed`; EvidenceError `evidence-forged` or `evidence-unsupported` */
+/**
+ * Verifies a quote's signature, and that the supplied PCR values match the quoted digest.
+ * @throws Refusal `malformed`; EvidenceError `evidence-forged` or `evidence-unsupported`
+ */
 export function verifyQuote({ quote, signature, key, registers }: SignedQuote): VerifiedQuote {
   const { nonce, selected, banks, digest } = parseQuote(quote);
   const attestationKey = parsePublicArea(key, "attestation key", "evidence.key");
@@ -72,7 +75,7 @@ export function verifyQuote({ quote, signature, key, registers }: SignedQuote): 
   if (!isSignedBy(attestationKey.key, signed, quote, signed.signature)) {
     throw new EvidenceError("evidence-forged", "evidence.quote", "is not signed by the attestation key");
   }
-  // Values of another length than their bank's could be cut elsewhere than the TPM did.
+  // Check each length: otherwise the same hashed bytes could be split into different register values.
   const areWhole =
     registers.length === selected.length &&
     selected.every(({ bank }, at) => registers[at]?.length === BANK_BYTES[bank]);

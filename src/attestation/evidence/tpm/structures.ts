@@ -33,7 +33,9 @@ const ATTRIBUTE = {
   decrypt: 1 << 17,
   sign: 1 << 18,
 } as const;
-/** Attributes that a key needs for its use. Each was created in its TPM and cannot leave it. */
+/**
+ * The TPM attributes required for each key role. Every key must have been generated in the TPM and be non-exportable.
+ */
 const ATTRIBUTES = {
   /** Signs only the TPM's own data. */
   "attestation key": ["fixedTpm", "sensitiveDataOrigin", "restricted", "sign"],
@@ -43,14 +45,17 @@ const ATTRIBUTES = {
 } as const;
 export type TpmKeyUse = keyof typeof ATTRIBUTES;
 
-/** @throws EvidenceError `evidence-unsupported` */
+/**
+ * Looks up a TPM constant in a table of supported values.
+ * @throws EvidenceError `evidence-unsupported`
+ */
 export function known<T>(table: ReadonlyMap<number, T>, value: number, field: string, what: string): T {
   const found = table.get(value);
   if (found !== undefined) return found;
   throw new EvidenceError("evidence-unsupported", field, `has the unsupported ${what} 0x${value.toString(16)}`);
 }
 
-/** TPMs omit leading zeros of numbers. */
+/** Pads a big-endian number to `length` bytes, since TPMs omit leading zeros. */
 function padded(number: Uint8Array, length: number): Uint8Array {
   const whole = new Uint8Array(length);
   whole.set(number, length - number.length);
@@ -64,7 +69,7 @@ export interface TpmKey {
   readonly key: KeyObject;
   /** Bits of the AES key that protects data for this key; 0 for signing keys. */
   readonly symmetricBits: number;
-  /** Whether its password authorises its use, besides its policy. */
+  /** Whether the key can be authorised by password as well as by policy. */
   readonly acceptsPassword: boolean;
   /** Whether the TPM's protection against guessing of passwords applies to it. */
   readonly isLockable: boolean;
@@ -88,7 +93,7 @@ export function parsePublicArea(encoded: Uint8Array, use: TpmKeyUse, field: stri
   const key = readKey(reader, type, field);
   reader.end();
   const hash = known(BANKS, nameHash, field, "hash");
-  // Two keys with one name could stand for each other.
+  // With a SHA-1 collision, two keys would have the same TPM name and could be substituted for each other.
   if (hash === "sha1") throw new EvidenceError("evidence-unsupported", field, "has a name of SHA-1");
   return {
     name: concatBytes(toBytes(nameHash, 2), createHash(hash).update(area).digest()),
@@ -130,7 +135,7 @@ function readKey(reader: ByteReader, type: number, field: string): KeyObject {
   return keyOfPoint(curve.name, concatBytes(coordinate("x"), coordinate("y")), field);
 }
 
-/** What TPMS_ATTEST is about: TPM_ST_ATTEST_QUOTE and TPM_ST_ATTEST_CERTIFY. */
+/** The types of TPMS_ATTEST: TPM_ST_ATTEST_QUOTE and TPM_ST_ATTEST_CERTIFY. */
 const ATTEST = { "a quote": 0x8018, "the certification of a key": 0x8017 } as const;
 
 /**

@@ -15,7 +15,10 @@ import { parsePublicArea, parseTpmSignature } from "./structures.js";
 
 /** TPM_GENERATED_VALUE and TPM_ST_ATTEST_QUOTE. */
 const QUOTE_HEAD = Buffer.of(0xff, 0x54, 0x43, 0x47, 0x80, 0x18);
-/** Sizes of the structures of C in the format `serialized`: TPML_PCR_SELECTION, the digests of a TPML_DIGEST, and the room of one. */
+/**
+ * Sizes of the C structures in the `serialized` format: the bytes of a TPML_PCR_SELECTION, the number of digests in a
+ * TPML_DIGEST, and the bytes reserved per digest.
+ */
 const SERIALIZED = { selection: 132, digests: 8, digest: 64 } as const;
 /** The first event of a log is for PCR 0: the specification, or the version of the firmware in the format of SHA-1. */
 const FIRST_EVENT = { length: 32, types: new Set<number | undefined>([0x01, 0x03, 0x07, 0x08]) } as const;
@@ -79,8 +82,8 @@ function publicKeyIn(file: Uint8Array): KeyObject | undefined {
 const CURVE_IDS: Readonly<Record<string, number>> = { "P-256": 3, "P-384": 4, "P-521": 5 };
 
 /**
- * Returns TPM2B_PUBLIC as `tpm2_createak` makes it, for a key in PEM or DER, which has no attributes. The name that results is the
- * TPM's only for a key of that tool.
+ * Builds TPM2B_PUBLIC for a key in PEM or DER. Such a file has no TPM attributes, so those of `tpm2_createak` are
+ * assumed. The resulting key name matches the TPM's only if that tool created the key.
  * @param signature TPMT_SIGNATURE, which begins with the scheme and its hash
  */
 function areaOf(key: KeyObject, signature: Uint8Array): Uint8Array | undefined {
@@ -102,8 +105,9 @@ function isEventLog(file: Uint8Array): boolean {
 }
 
 /**
- * @param files in any order: message, signature and registers of `tpm2_quote`, the public attestation key, and optionally the
- * firmware's log. Others are ignored
+ * Builds TPM evidence from the output files of tpm2-tools.
+ * @param files in any order: message, signature and registers of `tpm2_quote`, the public attestation key, and
+ *   optionally the firmware's log. Others are ignored
  * @returns undefined if there is no quote among them
  * @throws SwarmkeepError `quote-files`; Refusal `malformed`; EvidenceError
  */
@@ -122,7 +126,7 @@ export function tpmEvidenceFromFiles(files: readonly Uint8Array[]): Uint8Array |
   const values = files.flatMap((file) => registersIn(file, parsed).map((registers) => ({ file, registers })));
   const candidates = keys.flatMap((key) => values.map((one) => ({ ...one, quote, signature, key })));
   if (keys.length === 0) throw lacks("its attestation key", "`tpm2_createak --public` or `tpm2_readpublic --output`");
-  // If none fits, verification reports what is wrong with the first one.
+  // If no candidate verifies, use the first, so that the later verification reports the error.
   const chosen = candidates.find((one) => unlessRefused(() => verifyQuote(one))) ?? candidates[0];
   if (chosen === undefined) throw lacks("the values of its registers", "`tpm2_quote --pcr`");
   return encodeTpm2({ ...chosen, eventLog: files.find((file) => file !== chosen.file && isEventLog(file)) ?? null });

@@ -1,13 +1,13 @@
 /**
- * Signs salted commitments to the measurements of a positive attestation record (docs/protocol.md, section 26.5). The request
- * needs no signature: it yields only statements that are true, about measurements that its sender knows.
+ * Signs salted commitments to the measurements of a positive attestation record
+ * (docs/protocol/anonymous-credentials.md, section 26.5). The request needs no signature: it yields only statements
+ * that are true, about measurements that its sender knows.
  */
 import { measurementsDigest } from "../../evidence/appraisal.js";
+import { countForAddress } from "../../../base/net/request-rate.js";
 import { commitmentsPayload, commitmentsToSign } from "../../core/anonymous/claim-disclosure.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { addressKey } from "../../../base/net/addresses.js";
-import { expectToken } from "../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { encodePartialAnswer } from "../../../committee/core/api.js";
 import { ATTESTATION_PATH } from "../../core/paths.js";
@@ -16,14 +16,19 @@ import { refused } from "../../../base/statements/errors.js";
 import type { CalledRoute } from "../../../committee/node/published.js";
 import { type RecordOptions, positiveRecord } from "./positive-record.js";
 
+/** A request is charged to its device's quota or, when that is exhausted, to the quota of its source address. */
+const DEVICE_QUOTA = { perSecond: 1 / 30, burst: 4 } as const;
 const QUOTA = { perSecond: 2, burst: 64 } as const;
 
-/** @throws SwarmkeepError `other-measurements`, `generation-old`, and those of `positiveRecord` */
-function signCommitments(options: RecordOptions, body: Uint8Array): Uint8Array {
+/**
+ * Checks the request's measurements against its attestation record, and partially signs the commitments to them.
+ * @throws SwarmkeepError `other-measurements`, `generation-old`, and those of `positiveRecord`
+ */
+function signCommitments(options: RecordOptions, body: Uint8Array): { index: number; body: Uint8Array } {
   const { committee, signer } = options.signingStatus.inOffice();
   const request = decodeClaimRequest(body);
   const record = positiveRecord(options, request.record);
-  // Otherwise a record by replaced keys would outlast their handover.
+  // Otherwise a record signed by replaced group keys would stay usable after those keys are no longer accepted.
   if (record.generation !== committee.generation) {
     const advice = "Run `swarmkeep attest` again.";
     throw new Refusal("generation-old", "the record is signed by group keys that were replaced", { advice });
@@ -38,17 +43,20 @@ function signCommitments(options: RecordOptions, body: Uint8Array): Uint8Array {
     );
   }
   const payload = commitmentsPayload(record, openingsOf(request));
-  return encodePartialAnswer(signer.partial(commitmentsToSign(options.context.separators.anchor, payload)));
+  const partial = signer.partial(commitmentsToSign(options.context.separators.anchor, payload));
+  return { index: record.index, body: encodePartialAnswer(partial) };
 }
 
 export function claimRoute(options: RecordOptions): CalledRoute {
-  const addresses = new TokenBuckets(QUOTA);
+  const [addresses, devices] = [new TokenBuckets(QUOTA), new TokenBuckets(DEVICE_QUOTA)];
   return {
     method: "POST",
     path: ATTESTATION_PATH.credentialClaims,
-    handle({ body, peer }) {
-      expectToken(addresses.take(addressKey(peer.address)), "for commitments to measurements from this address");
-      return { body: signCommitments(options, body) };
+    handle(exchange) {
+      const takeBack = countForAddress(addresses, exchange, "for commitments to measurements");
+      const { index, body } = signCommitments(options, exchange.body);
+      if (devices.take(String(index)) === 0) takeBack();
+      return { body };
     },
   };
 }

@@ -1,6 +1,7 @@
 /**
- * Dealings of keys for anonymous credentials, one file for each proposal that this member has signed. They are public. Since t
- * members store them before the ledger takes a key, every member can get them later.
+ * Dealings of keys for anonymous credentials, one file for each proposal that this member has signed. They are public.
+ * Since t members store them before the ledger takes a key, every member can get them later. A proposal here is a set
+ * of dealings that a member asks the others to sign as the next key.
  */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,7 +15,7 @@ import { DEALINGS_BYTES } from "../../core/anonymous/messages.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { expectRoomForProposal } from "../../../committee/core/proposal-limit.js";
 
-/** Epoch, number of the key, proposer, hash. */
+/** The file name format: epoch, key number, proposer's seat and hash. */
 const NAME = /^(\d+)-(\d+)-\d+-([0-9a-f]{64})\.cbor$/;
 
 type Round = Pick<KeyRound, "epoch" | "number">;
@@ -26,7 +27,11 @@ export class DealingFiles {
     this.#folder = folder;
   }
 
-  /** @param proposer its seat; 0 for the key on the ledger. @throws SwarmkeepError `too-many-proposals` */
+  /**
+   * Stores the dealings of a proposed key.
+   * @param proposer its seat; 0 for the key on the ledger.
+   * @throws SwarmkeepError `too-many-proposals`
+   */
   async write({ epoch, number }: Round, proposer: number, dealings: Uint8Array): Promise<void> {
     const prefix = `${epoch}-${number}-${proposer}-`;
     const name = `${prefix}${bytesToHex(sha256(dealings))}.cbor`;
@@ -35,7 +40,10 @@ export class DealingFiles {
     await writeAtomically(join(this.#folder, name), dealings);
   }
 
-  /** Returns undefined if they are missing or damaged. @param hash SHA-256 */
+  /**
+   * Returns the dealings with this hash, or undefined if their file is missing or damaged.
+   * @param hash SHA-256
+   */
   async read(hash: Uint8Array): Promise<Uint8Array | undefined> {
     for (const name of await readdir(this.#folder)) {
       if (NAME.exec(name)?.[3] !== bytesToHex(hash)) continue;

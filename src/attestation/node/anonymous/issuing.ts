@@ -1,6 +1,7 @@
 /**
- * Issues this member's part of anonymous credentials to machines with a positive attestation record (docs/protocol.md, section
- * 26.3). Nothing is stored: a machine may have any number of credentials for a period.
+ * Issues this member's part of anonymous credentials to machines with a positive attestation record
+ * (docs/protocol/anonymous-credentials.md, section 26.3). Nothing is stored: a machine may have any number of
+ * credentials for a period.
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { verifyByDevice } from "../../../base/encoding/cose-key.js";
@@ -30,16 +31,16 @@ export interface CredentialIssuerOptions extends Pick<
   readonly keeper: Pick<KeyKeeper, "current">;
 }
 
-/** Requests of a device: one in the shortest period, and some at once after failures. */
+/** Rate limit per device: enough for the shortest period, with a burst for retries. */
 const DEVICE_QUOTA = { perSecond: 1 / 30, burst: 10 } as const;
-/** Requests of all devices. A part is computed on the main thread, which must remain available for certificates. */
+/** Rate limit for all devices together. Signing runs on the main thread, which must stay available for certificates. */
 const TOTAL_QUOTA = { perSecond: 4, burst: 32 } as const;
 
 export class CredentialIssuer {
   readonly #options: CredentialIssuerOptions;
   readonly #devices = new TokenBuckets(DEVICE_QUOTA);
   readonly #total = new TokenBuckets(TOTAL_QUOTA);
-  /** Encoded offers of the last periods, since anybody may ask for them. */
+  /** Cache of the results of `offer` for recent periods. Anybody may request them, and each costs a signature. */
   readonly #offers = new BoundedMap<string, Uint8Array>(8);
 
   constructor(options: CredentialIssuerOptions) {
@@ -104,7 +105,7 @@ export class CredentialIssuer {
     expectToken(this.#total.wait(""), "for credentials");
     this.#devices.take(String(index));
     await prover.prove(index, finalised);
-    // The proof may be a few blocks old.
+    // Check revocation again: the storage proof may be a few blocks old.
     if (isRevoked(projection, index, signingStatus.expectLedger().number)) throw deviceRevoked(index);
     const { round, shares } = keeper.current();
     if (round.number !== keyNumber) throw keyPending();
@@ -116,7 +117,10 @@ export class CredentialIssuer {
     }
   }
 
-  /** Accepts the current period, and the next one in the last quarter of it. */
+  /**
+   * Checks that credentials can be issued for `period`. The next period opens in the last quarter of the current
+   * period.
+   */
   #expectOpen(period: number, periodSeconds: number): void {
     const now = this.#options.nowSeconds();
     const { notBefore, expires } = timesOf({ period, periodSeconds });

@@ -1,6 +1,8 @@
 /**
- * Provides each committee with one key for anonymous credentials (docs/protocol.md, section 26.2). Members propose keys in turn
- * and sign every correct one; the ledger takes the first. A committee replaces its key only for the proof of a bad share.
+ * Provides each committee with one key for anonymous credentials (docs/protocol/anonymous-credentials.md, section
+ * 26.2). Members propose keys in turn and sign every correct one; the ledger takes the first. A committee replaces its
+ * key only if a member proves that it was dealt a bad share. A proposal here is a set of dealings that a member asks
+ * the others to sign as the next key.
  */
 import { randomBytes } from "node:crypto";
 
@@ -47,7 +49,7 @@ import { proposeKey } from "./proposing.js";
 
 /** The contract AnonymousCredentials. */
 export interface KeyLedger {
-  /** Its EIP-712 domain separator. */
+  /** The contract's EIP-712 domain separator. */
   readonly separator: Uint8Array;
   newest(finalised: FinalisedBlock): Promise<NewestKey>;
   /** Whether a block that may not be final has a key with this number. */
@@ -60,7 +62,7 @@ export interface KeyKeeperOptions {
   readonly signingStatus: SigningStatus;
   /** Returns the identity keys of a committee's seats. */
   readonly identities: (committee: Committee) => KeyRound["identities"];
-  /** Of this validator's identity key. */
+  /** This validator's private identity key. */
   readonly secret: Uint8Array;
   /** Returns the other members while this one is in office and may sign. */
   readonly peers: () => Peers | undefined;
@@ -73,16 +75,25 @@ export interface KeyKeeperOptions {
 
 /** Seconds between readings of the ledger while this member has its shares: the key then rarely changes. */
 const READING_SECONDS = 10;
-/** Longest pause between two attempts, in seconds. It doubles, since on busy machines proposals make each other miss their timeouts. */
+/**
+ * Maximum pause between two attempts to propose a key, in seconds. The pause doubles with each attempt, because on busy
+ * machines concurrent proposals make each other time out.
+ */
 const LONGEST_PAUSE = 300;
 
 /** This member's work on the next key. */
 interface NextKey {
   readonly round: KeyRound;
   readonly known: Map<number, CheckedContribution | null>;
-  /** Encoded. A new one after a restart does no harm, since only the dealings on the ledger count. */
+  /**
+   * This member's encoded contribution. Dealing again after a restart is safe: only dealings named on the ledger are
+   * used.
+   */
   own?: Uint8Array;
-  /** The last proposal that this member signed. It usually becomes the key, and large committees take seconds to open one. */
+  /**
+   * The last proposal that this member signed, with its decrypted shares. It is cached because it usually becomes the
+   * key, and verifying it again takes seconds in a large committee.
+   */
   signed?: { readonly hash: Uint8Array; readonly seat: number; readonly opened: OpenedKey };
   attempts: number;
 }
@@ -96,7 +107,7 @@ export class KeyKeeper {
   #opened: OpenedKey | undefined;
   #next: NextKey | undefined;
   #running: Promise<void> | undefined;
-  /** Proposals are judged one after the other, so that the limit of their files holds. */
+  /** Proposals are checked sequentially, so that concurrent requests cannot exceed the limit on stored proposals. */
   readonly #judging = new WorkQueue();
 
   constructor(options: KeyKeeperOptions) {
@@ -180,7 +191,10 @@ export class KeyKeeper {
     return isKnown ? signed.opened : openKey(round, dealings, holder, this.#options.bls);
   }
 
-  /** Returns the seats that must not deal the next key. Each replacement adds one, so that a term has at most f. */
+  /**
+   * Returns the seats that must not deal the next key. Each key replacement excludes one more dishonest dealer, so
+   * there are at most f replacements in a term.
+   */
   #excludedBy(committee: Committee, complaint: Complaint | null): readonly number[] {
     if (this.#newest?.epoch !== committee.epoch) return [];
     const replaced = this.#keyOf(committee);
@@ -219,7 +233,7 @@ export class KeyKeeper {
     const { ledger, signingStatus, files, log } = this.#options;
     const peers = this.#options.peers();
     if (this.#opened?.round.epoch !== signingStatus.committee?.epoch) this.#opened = undefined;
-    // A signed proposal has shares too, which must not outlast the term.
+    // Drop the signed proposal when the epoch ends, because it contains secret shares too.
     if (this.#next?.round.epoch !== signingStatus.committee?.epoch) delete this.#next?.signed;
     if (peers === undefined || this.#stop.signal.aborted) return;
     const { committee } = signingStatus.inOffice();
@@ -264,7 +278,7 @@ export class KeyKeeper {
     const { seat } = this.#holder();
     const next = this.#expectNext(committee.epoch, (this.#newest?.number ?? 0) + 1);
     const { round, known } = next;
-    // The first turn is 1, so that the others have read the same blocks.
+    // Even the first proposer waits one turn, so that the other members have read the same blocks.
     const pause = Math.min(2 ** next.attempts, LONGEST_PAUSE / turnSeconds);
     const turn = pause + (complaint === null ? placeInTurn(seat, round.number, committee.quorum.n) : 0);
     if (!this.#turns.hasCome(`${round.epoch}/${round.number}/${next.attempts}`, turn, block.timestamp)) return;
@@ -286,7 +300,7 @@ export function keyPending(): SwarmkeepError {
   return new SwarmkeepError("this member does not have the requested key for credentials yet", {
     kind: "network",
     code: "credential-key-pending",
-    advice: "Try again in a minute: each new committee deals a key, and waits until it is final on the ledger.",
+    advice: "Try again in a minute: each new committee generates a key, and waits until it is final on the ledger.",
   });
 }
 

@@ -22,7 +22,7 @@ import { credentialRoutes } from "./routes.js";
 
 export interface OpenCredentialsOptions
   extends Omit<CredentialIssuerOptions, "keeper">, Pick<KeyKeeperOptions, "secret" | "peers" | "bls" | "log"> {
-  /** Of the contract AnonymousCredentials. */
+  /** The address of the AnonymousCredentials contract. */
   readonly address: string;
   readonly source: LedgerSource;
   readonly sender: TransactionSender;
@@ -52,7 +52,7 @@ export async function openCredentials(
 
 function keyLedger(address: string, { context, source, sender, log }: OpenCredentialsOptions): KeyLedger {
   const { chainId, meshId } = context;
-  const contract = AnonymousCredentials__factory.connect(address, source.endpoints[0]?.provider);
+  const contract = AnonymousCredentials__factory.connect(address, source.endpoint.provider);
   return {
     separator: domainSeparator({ chainId, meshId, verifyingContract: fromHex0x(address) }),
     newest: (finalised) => readNewestKey(source, address, finalised),
@@ -65,7 +65,7 @@ function keyLedger(address: string, { context, source, sender, log }: OpenCreden
   };
 }
 
-/** The keys at the start of the term, so that all members use the same ones whenever they read them. */
+/** Returns the members' identity keys as of the start of the epoch, so that all members use the same keys. */
 export function identitiesOf(
   { projection, office }: Pick<SigningStatus, "projection" | "office">,
   { accounts, quorum }: Committee,
@@ -74,7 +74,8 @@ export function identitiesOf(
   if (block === undefined) throw notInOffice();
   return Array.from({ length: quorum.n }, (_, i) => {
     const keyAt = (at: number) => projection.memberAt(accounts.get(i + 1) ?? "", at)?.contact?.blsKey;
-    // A move needs only t members at the new contracts. The others register later, with the keys that they had.
+    // After a move, only t members need to be registered at the new contracts when the epoch starts. The others
+    // register later with unchanged keys, so use their keys from the block before.
     const key = keyAt(block) ?? keyAt(block - 1);
     return key && g1FromEip2537(g1Bytes(key));
   });

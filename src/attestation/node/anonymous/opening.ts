@@ -22,17 +22,21 @@ export interface OpenedKey extends DealtKey {
   readonly round: KeyRound;
   readonly excluded: readonly number[];
   readonly contributions: readonly CheckedContribution[];
-  /** Undefined if a share was bad. */
+  /** This member's shares of the key; undefined if a dealer sent it a bad share. */
   readonly shares: CredentialShares | undefined;
-  /** Undefined if all shares were good. */
+  /** The proof that a dealer sent this member a bad share; undefined if all shares were good. */
   readonly complaint: Complaint | undefined;
 }
 
-/** @param dealings encoded. @throws SwarmkeepError `credential-dealings`; Refusal `malformed` */
+/**
+ * Verifies a key's dealings, and decrypts and adds up this member's shares.
+ * @param dealings encoded.
+ * @throws SwarmkeepError `credential-dealings`; Refusal `malformed`
+ */
 export async function openKey(round: KeyRound, dealings: Uint8Array, holder: KeyHolder, bls: Bls): Promise<OpenedKey> {
   const { excluded, contributions: given } = decodeKeyDealings(dealings);
   const { t } = quorumOf(round.identities.length);
-  // With fewer dealers, fewer than t members would know the key together.
+  // Require t dealers: the dealers together know the key, so fewer dealers would lower the threshold.
   if (given.length !== t) throw wrongDealings(`they are of ${given.length} members instead of ${t}`);
   const barred = given.find(({ dealer }) => excluded.includes(dealer));
   if (barred !== undefined) throw wrongDealings(`seat ${barred.dealer} is excluded`);
@@ -45,7 +49,7 @@ export async function openKey(round: KeyRound, dealings: Uint8Array, holder: Key
     const shares = receive(round, checked, holder, (length) => randomBytes(length));
     if ("dealer" in shares) complaint ??= shares;
     else received.push(shares);
-    // Large committees take seconds, during which other requests are answered.
+    // Yield to other requests: verifying a large committee's dealings takes seconds.
     await setImmediate();
   }
   const shares = complaint === undefined ? sumShares(received) : undefined;

@@ -5,18 +5,20 @@ import {
   verifyAttestationRecord,
 } from "../../../ca/core/attestation-record.js";
 import { refused } from "../../../base/statements/errors.js";
-import { formerKeys } from "../../../committee/node/published.js";
+import { committeeTrust } from "../../../committee/node/published.js";
 import type { IssuingOptions } from "../../../ca/node/published.js";
 
 export type RecordOptions = Pick<IssuingOptions, "context" | "signingStatus" | "checks" | "nowSeconds">;
 
-/** @throws SwarmkeepError `not-attested` for a negative verdict; Refusal as `verifyAttestationRecord` */
+/**
+ * Verifies an attestation record, and returns it if its verdict is positive.
+ * @throws SwarmkeepError `not-attested` for a negative verdict; Refusal as `verifyAttestationRecord`
+ */
 export function positiveRecord(options: RecordOptions, encoded: Uint8Array): AttestationRecord {
   const { context, signingStatus, checks, nowSeconds } = options;
   const { committee, projection } = signingStatus.inOffice();
-  const [{ generation, keys }, now] = [committee, nowSeconds()];
-  const former = formerKeys(projection, generation, now);
-  const trust = { externalAad: context.separators.anchor, generation, keys, former };
+  const now = nowSeconds();
+  const trust = committeeTrust(context, { committee, projection }, now);
   const record = verifyAttestationRecord(encoded, trust, now, checks.bls);
   const { index, reason } = record;
   if (reason === ATTESTATION_REASON.accepted) return record;

@@ -1,6 +1,7 @@
 /**
- * Collects the dealings of t members and the swarm's signature over their key. Members that send invalid dealings or bad shares
- * are replaced by others.
+ * Collects the dealings of t members and the swarm's signature over their key. Members that send invalid dealings or
+ * bad shares are replaced by others. A proposal here is a set of dealings that a member asks the others to sign as the
+ * next key.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -38,7 +39,10 @@ export interface Proposing {
   /** All members including this one, which comes first. */
   readonly members: Pick<Peers, "seats" | "get" | "post">;
   readonly groupKey: SharedBlsKey;
-  /** Seats that must not deal, and the complaint about the last of them if it replaces a key of this committee. */
+  /**
+   * Seats that must not deal. If this key replaces one of the same committee, `complaint` accuses the newly excluded
+   * seat.
+   */
   readonly excluded: readonly number[];
   readonly complaint: Complaint | null;
   /** Contributions for this round by seat, from earlier attempts: null for a dealer that is known to be dishonest. */
@@ -65,11 +69,14 @@ async function collect({ round, members, groupKey, excluded, known, bls, signal 
   return parts.map(({ part }) => part).toSorted((a, b) => a.dealer - b.dealer);
 }
 
-/** @throws GatherError if too few members deal or sign; the signal's reason */
+/**
+ * Collects t dealings and returns their key with the committee's signature.
+ * @throws GatherError if too few members deal or sign; the signal's reason
+ */
 export async function proposeKey(proposing: Proposing): Promise<SignedKey> {
   const { round, members, groupKey, excluded, complaint, known, bls, log, signal } = proposing;
   const { number, epoch } = round;
-  // Each repetition has one dealer less.
+  // Each retry excludes another dishonest dealer, so the loop terminates.
   for (;;) {
     const contributions = await collect(proposing);
     const dealings = encodeKeyDealings({ excluded, contributions });
@@ -88,7 +95,8 @@ export async function proposeKey(proposing: Proposing): Promise<SignedKey> {
       throw new Error(`seat ${seat} did not sign the key for credentials`);
     };
     try {
-      // All are asked, so that most bad shares are found before the key is on the ledger.
+      // Ask all members instead of only t. Each checks its own shares, so most bad shares are found before the key is
+      // on the ledger.
       const { seats } = members;
       const asking = { members: seats, needed: groupKey.t, spare: seats.length, ask, isFinal: isConvicted, signal };
       const partials = (await gather(asking)).parts.map(({ part }) => part);

@@ -1,4 +1,7 @@
-/** HTTP routes for anonymous credentials (docs/protocol.md, sections 9 and 26). */
+/**
+ * HTTP routes for anonymous credentials (docs/protocol/http.md, section 9; docs/protocol/anonymous-credentials.md,
+ * section 26).
+ */
 import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { malformed } from "../../../base/encoding/refusal.js";
@@ -11,7 +14,7 @@ import { indexParameter } from "../../../base/net/parameters.js";
 import type { CredentialIssuer } from "./issuing.js";
 import type { KeyKeeper } from "./key-keeper.js";
 
-/** Proposals of each member: a correct one repeats its proposal once for each dishonest dealer. */
+/** Rate limit for each member's proposals. An honest member proposes again once for each dishonest dealer. */
 const PROPOSALS = { perSecond: 1 / 30, burst: 12 } as const;
 
 export function credentialRoutes(keeper: KeyKeeper, issuer: CredentialIssuer, status: SigningStatus): CalledRoute[] {

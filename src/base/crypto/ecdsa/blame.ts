@@ -1,6 +1,10 @@
 /**
- * Blame after a failed second round. The owner judges by its own copy of order, dealings and parts. No answer reveals a
- * share or a mask of two honest members.
+ * Identifies a cheating signer after the second signing round has produced no valid signature ("blame"). The owner,
+ * which coordinates the signature, checks all answers against its own copies of the request, the dealings and the
+ * partial signatures.
+ *
+ * Each pair of signers has a secret "seed", from which it derives "masks": numbers that hide the partial signatures and
+ * cancel out in their sum. No answer reveals a share or a mask that only two honest members know.
  */
 import { equalBytes } from "../bytes.js";
 import { CryptoError } from "../errors.js";
@@ -20,7 +24,7 @@ export interface Dealer {
 }
 
 export interface Signer extends Dealer {
-  /** u and v; undefined if the signer reported spoilt shares. */
+  /** The partial signature (u, v); undefined if the signer reported that it received invalid shares. */
   readonly part: readonly bigint[] | undefined;
 }
 
@@ -29,11 +33,14 @@ interface Witness extends Signer {
   readonly blinds: readonly Point[];
 }
 
-/** Records a fault of at least one signer in the run. */
+/**
+ * Finds at least one signer that cheated or fails to answer, and records its fault in `run`.
+ * @param order the digest of the signing request
+ */
 export async function blame(run: Run, order: Uint8Array, round: Round, signers: readonly Signer[]): Promise<void> {
   const witnesses = await allOf(signers.map((signer) => testimonyOf(run, signer)));
   if (witnesses === undefined) return;
-  // A signer that reported spoilt shares must complain, so the others' proofs are not needed.
+  // A signer that reported invalid shares must accuse a dealer. One of the two is at fault, so nobody else is asked.
   const spoilt = witnesses.filter(({ part }) => part === undefined);
   const asked = spoilt.length > 0 ? spoilt : witnesses;
   const accounts = await allOf(asked.map((witness) => accountOf(run, order, round, witnesses, witness)));
@@ -42,7 +49,14 @@ export async function blame(run: Run, order: Uint8Array, round: Round, signers: 
   for (const [i, one] of accounts.entries()) {
     for (const [j, other] of accounts.entries()) {
       if (i < j && !equalBytes(one.masks[j] as Uint8Array, other.masks[i] as Uint8Array)) {
-        return settle(run, round, signers[i] as Signer, one.masks[j] as Uint8Array, signers[j] as Signer, other);
+        return resolveMaskDispute(
+          run,
+          round,
+          signers[i] as Signer,
+          one.masks[j] as Uint8Array,
+          signers[j] as Signer,
+          other,
+        );
       }
     }
   }
@@ -60,7 +74,10 @@ function testimonyOf(run: Run, signer: Signer): Promise<Witness | undefined> {
   });
 }
 
-/** Returns the signer's account if it proves its part; otherwise the signer or a dealer has a fault. */
+/**
+ * Asks a signer to prove that its partial signature is correct, and returns the proof. Otherwise records a fault of
+ * that signer, or of the dealer that it rightly accuses, and returns undefined.
+ */
 function accountOf(
   run: Run,
   order: Uint8Array,
@@ -110,8 +127,11 @@ function isJustified(
   );
 }
 
-/** Has `opener` open its seed with a peer that has committed to other masks, and convicts the one that was wrong. */
-async function settle(
+/**
+ * Resolves a conflict between two signers that committed to different values for their common masks. `opener` reveals
+ * the pair's seed, from which the owner recomputes the masks and convicts the signer that lied.
+ */
+async function resolveMaskDispute(
   run: Run,
   round: Round,
   opener: Signer,

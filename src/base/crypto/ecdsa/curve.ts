@@ -1,4 +1,4 @@
-/** Public points and scalars of both curves, by `@noble/curves` and the engine. Nothing here may get a secret. */
+/** Arithmetic on public points and scalars of P-256 and secp256k1. It is not constant-time: never pass it a secret. */
 import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";
 import type { WeierstrassPoint } from "@noble/curves/abstract/weierstrass.js";
 import { p256, p256_hasher } from "@noble/curves/nist.js";
@@ -34,7 +34,9 @@ export class Curve {
     this.#hasher = hasher;
   }
 
-  /** The second generator of Pedersen commitments, whose logarithm nobody knows (RFC 9380). */
+  /**
+   * The second generator of Pedersen commitments. It is hashed to the curve (RFC 9380), so nobody knows its logarithm.
+   */
   get H(): Point {
     return (this.#second ??= this.#hasher.hashToCurve(new Uint8Array(0), { DST: TAG.thresholdEcdsa }));
   }
@@ -90,8 +92,8 @@ export class Curve {
   }
 
   /**
-   * The sum of scalars[i] * points[i]. OpenSSL has fast code for P-256 only: on secp256k1, the two products that give
-   * one point take longer than JavaScript.
+   * Returns the sum of scalars[i] * points[i]. It uses OpenSSL only for P-256: each product needs two Diffie-Hellman
+   * operations, which on secp256k1 are slower than JavaScript.
    */
   weightedSum(engine: PublicEngine, points: readonly Point[], scalars: readonly bigint[]): Point {
     const terms = points
@@ -101,7 +103,7 @@ export class Curve {
       return terms.reduce((sum, { point, scalar }) => sum.add(this.#multiply(engine, point, scalar)), this.Point.ZERO);
     }
     const [first] = terms;
-    // Twice as fast, by the curve's endomorphism.
+    // `multiplyUnsafe` is twice as fast for a single point, because it uses the curve's endomorphism.
     if (first !== undefined && terms.length === 1) return first.point.multiplyUnsafe(first.scalar);
     return mulAddUnsafe(
       this.Point,
@@ -110,7 +112,10 @@ export class Curve {
     );
   }
 
-  /** Recovers y from the x-coordinates of sP and (s + 1)P, by the formula that `Secrets` documents. */
+  /**
+   * Returns scalar * point using native Diffie-Hellman, which gives only x. It recovers y from the x-coordinates of sP
+   * and (s + 1)P, by the formula in secrets.ts.
+   */
   #multiply(engine: PublicEngine, point: Point, scalar: bigint): Point {
     if (scalar === 0n || point === this.Point.BASE) return this.base(engine, scalar);
     if (scalar === 1n) return point;

@@ -1,4 +1,7 @@
-/** Dealings of keys and nonces: Feldman commitments, and shares that are sealed under the seeds of the pairs. */
+/**
+ * Creates and opens dealings of keys and nonces. A dealing consists of Feldman commitments to a polynomial, and a share
+ * for each receiver, encrypted under the seed that the dealer and that receiver have in common.
+ */
 import { malformed } from "../../encoding/refusal.js";
 import { concatBytes, type Randomness } from "../bytes.js";
 import { CURVES, type Point, SCALAR_BYTES } from "./curve.js";
@@ -9,16 +12,19 @@ import type { Secrets } from "./secrets.js";
 import { type Pair, seatOf, type TermKey } from "./term-keys.js";
 import type { Term } from "./types.js";
 
-/** The way of one sealed share. */
+/** The inputs from which the encryption key for one receiver's shares is derived. */
 export interface Envelope {
-  /** Digest of the order. */
+  /** Digest of the request that the dealing answers. */
   readonly order: Uint8Array;
   readonly dealer: TermKey;
   readonly salt: Uint8Array;
   readonly seed: Uint8Array;
 }
 
-/** The seed names both members, and the dealer's digest the direction. */
+/**
+ * Derives a single-use encryption key. It depends on the two members' common seed, and on the digest of the dealer's
+ * term key, so that shares from A to B and from B to A get different keys.
+ */
 function sealingKey(engine: PublicEngine, { order, dealer, salt, seed }: Envelope): Uint8Array {
   return hash(engine, "seal", seed, order, dealer.digest, salt);
 }
@@ -30,7 +36,7 @@ export interface DealingOptions {
   readonly order: Uint8Array;
   readonly dealer: TermKey;
   readonly receivers: readonly Pair[];
-  /** Each receiver gets its value of each. Only the first has commitments. */
+  /** Each receiver gets a share of every polynomial. The dealing commits only to the first polynomial. */
   readonly polynomials: readonly [readonly Uint8Array[], ...(readonly Uint8Array[])[]];
 }
 
@@ -46,7 +52,7 @@ export function deal({ engine, secrets, random, order, dealer, receivers, polyno
   return { salt, commitments: concatBytes(...polynomials[0].map((coefficient) => secrets.base(coefficient))), sealed };
 }
 
-/** Returns `count` numbers of 32 bytes, which count modulo the order; undefined if the bytes are anything else. */
+/** Decrypts `count` unreduced numbers of 32 bytes. Returns undefined if decryption fails or the length is wrong. */
 export function unseal(
   engine: PublicEngine,
   envelope: Envelope,
@@ -60,7 +66,7 @@ export function unseal(
   return Array.from({ length: count }, (_, i) => plain.subarray(i * SCALAR_BYTES, (i + 1) * SCALAR_BYTES));
 }
 
-/** As `unseal`, for the receiver itself: reduces the shares in constant time. */
+/** Decrypts the receiver's own secret shares, and reduces them modulo the group order in constant time. */
 export function unsealShares(
   engine: PublicEngine,
   secrets: Secrets,

@@ -1,6 +1,6 @@
 /**
- * Native code that threshold ECDSA gets as an argument (`src/base/runtime/ecdsa-engine.ts`). There is no portable
- * implementation: big integers of JavaScript take time by their values, so no secret here is ever a `bigint`.
+ * The interface to the native code that threshold ECDSA needs, implemented in `src/base/runtime/ecdsa-engine.ts`. There
+ * is no portable implementation: JavaScript's big integers are not constant-time, so no secret is ever a `bigint`.
  */
 import { TAG } from "../../statements/tags.js";
 import type { CurveName } from "./types.js";
@@ -16,11 +16,11 @@ export interface Field {
   invert(a: Uint8Array): Uint8Array;
 }
 
-/** All that an owner or a proposer needs, which hold no secret. Points are 65 bytes (SEC 1, uncompressed). */
+/** The operations needed to coordinate a signature or a key sharing. Points are 65 bytes (SEC 1, uncompressed). */
 export interface PublicEngine {
   sha256(data: Uint8Array): Uint8Array;
   shake256(data: Uint8Array, length: number): Uint8Array;
-  /** AES-256-GCM with a nonce of zeros, for keys that seal once. */
+  /** Encrypts with AES-256-GCM and an all-zero nonce, so each key must be used only once. */
   seal(key: Uint8Array, plain: Uint8Array): Uint8Array;
   /** Returns undefined if the tag is wrong. */
   unseal(key: Uint8Array, sealed: Uint8Array): Uint8Array | undefined;
@@ -32,7 +32,7 @@ export interface PublicEngine {
   verify(curve: CurveName, publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
 }
 
-/** All that a member needs. */
+/** The operations needed by a member, which computes with secret shares. */
 export interface Engine extends PublicEngine {
   scalars(curve: CurveName): Field;
   coordinates(curve: CurveName): Field;
@@ -90,7 +90,7 @@ export function hash(engine: PublicEngine, purpose: Purpose, ...items: readonly 
 /** Bytes that are reduced to one scalar, with a bias below 2^-128. */
 export const WIDE_BYTES = 48;
 
-/** Returns `count` numbers of `WIDE_BYTES`. Those of a smaller count are the first of a larger one. */
+/** Derives `count` numbers of `WIDE_BYTES` with SHAKE256. A smaller count gives a prefix of the same sequence. */
 export function expand(
   engine: PublicEngine,
   purpose: Purpose,

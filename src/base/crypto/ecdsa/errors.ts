@@ -7,35 +7,39 @@ export function badRequest(problem: string): SwarmkeepError {
   return refused(
     "ecdsa-bad-request",
     `the request for threshold ECDSA is invalid: ${problem}`,
-    "The sender has to follow docs/protocol.md, section 27.1, with the committee of the finalised ledger.",
+    "The sender has to follow docs/protocol/issuer.md, section 27.1, with the committee of the finalised ledger.",
   );
 }
 
 export function nonceGone(problem: string): SwarmkeepError {
-  return refused("ecdsa-nonce-gone", `the dealing of this nonce ${problem}`, "Begin again with a new order.");
+  return refused("ecdsa-nonce-gone", `the dealing of this nonce ${problem}`, "Start again with a new signing request.");
 }
 
 export function tooManyOrders(limit: number, seconds: number): SwarmkeepError {
   return refused(
     "ecdsa-busy",
-    `this caller has ordered ${limit} signatures within ${seconds} s`,
-    "Order fewer signatures, or wait for that time.",
+    `this caller has requested ${limit} signatures within ${seconds} s`,
+    "Request fewer signatures, or wait until that interval has passed.",
     { limit },
   );
 }
 
 export function erased(): SwarmkeepError {
-  return refused("ecdsa-erased", "this member has erased its keys of the term", "Ask the committee that is in office.");
+  return refused(
+    "ecdsa-erased",
+    "this member has erased its keys for this term of office",
+    "Ask the committee that is in office.",
+  );
 }
 
-/** Fewer members than needed remain after the faults of one run. */
+/** Too few members remain for a signature or a key sharing, after those that failed during it were excluded. */
 export class TooFewMembers extends SwarmkeepError {
   override readonly name = "TooFewMembers";
   readonly faults: readonly Fault[];
 
   constructor(needed: number, left: number, faults: readonly Fault[]) {
     const reasons = faults.map(({ seat, reason }) => `seat ${seat}: ${reason}`).join("; ");
-    // One literal, from which docs/errors.md takes the message.
+    // The generator of docs/errors.md needs the message and the code in one object literal.
     const { message, ...options } = {
       message: `threshold ECDSA needs ${needed} members, and ${left} can take part (${reasons})`,
       kind: "network",

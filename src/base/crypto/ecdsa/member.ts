@@ -1,6 +1,8 @@
 /**
- * One member for one term: it deals, takes shares and signs, and trusts neither its caller nor other members. Only key
- * shares leave it, through `MemberHost.storeShare`. Its memory must never be resumed from a snapshot.
+ * One member's side of threshold ECDSA for one term: it deals, receives shares and signs, and trusts neither its caller
+ * nor other members. The only secrets that it hands to the host program are key shares, through
+ * `MemberHost.storeShare`. The process must never be resumed from a memory image, such as a virtual machine's snapshot,
+ * because it could then use a nonce twice.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -15,8 +17,8 @@ import {
   decodeEcdsaRequest,
   encodeEcdsaAnswer,
   type KeyDealing,
-  type KeyOrder,
-  type NonceOrder,
+  type SharingRequest,
+  type NonceRequest,
   type Request,
 } from "./messages.js";
 import { NonceSession, type Tools } from "./nonce-session.js";
@@ -27,7 +29,10 @@ import { Keyring, type KeyringOptions, type Pair, seatOf } from "./term-keys.js"
 import { keyIdOf } from "./term.js";
 import { type MemberHost, NONCE_LIFETIME_MS, type SharedKey, type Term } from "./types.js";
 
-/** Nonces of one caller within their lifetime. Further orders are refused: evicting a nonce would prevent its blame. */
+/**
+ * Maximum number of unexpired nonces for each caller. At the limit, new requests are refused. Old nonces are not
+ * evicted, because their secrets are needed to identify a cheater if their signature fails.
+ */
 export const MAXIMUM_NONCES = 4096;
 
 export interface MemberOptions extends KeyringOptions {
@@ -52,7 +57,7 @@ export class Member {
   readonly #host: MemberHost;
   readonly #now: () => number;
   readonly #maximumNonces: number;
-  /** By the salt of the dealing, oldest first. */
+  /** Nonce sessions by the salt of this member's dealing, oldest first. */
   readonly #sessions = new Map<string, KeptSession>();
   readonly #counts = new Map<string, number>();
 
@@ -68,9 +73,9 @@ export class Member {
 
   /**
    * Answers a request of an authenticated caller.
-   * @param signing approves an order in place of the member's host
+   * @param signing decides whether to sign, in place of `MemberOptions.host`
    * @throws Refusal `malformed`; SwarmkeepError `ecdsa-bad-request`, `ecdsa-nonce-gone`, `ecdsa-busy`, `ecdsa-erased`;
-   * the errors of the host
+   *   the errors of the host
    */
   async answer(caller: string, encoded: Uint8Array, signing: SigningHost = this.#host): Promise<Uint8Array> {
     this.#tools.keyring.expectKeys();
@@ -101,7 +106,7 @@ export class Member {
     return this.#sessions.size;
   }
 
-  /** Erases the nonces whose time is over. The program calls it every few seconds. */
+  /** Erases expired nonces. The host program calls this every few seconds. */
   sweep(): void {
     if (this.#dropExpired() > 0) this.#tools.engine.wipe();
   }
@@ -127,7 +132,7 @@ export class Member {
     return before - this.#sessions.size;
   }
 
-  async #dealKey(caller: string, order: KeyOrder): Promise<KeyDealing> {
+  async #dealKey(caller: string, order: SharingRequest): Promise<KeyDealing> {
     const { engine, secrets, random, keyring } = this.#tools;
     const { to, share } = await this.#host.approveDealing(caller, order.subject);
     expectPrevious(order, share?.key);
@@ -182,14 +187,14 @@ export class Member {
     }
   }
 
-  async #dealNonce(caller: string, order: NonceOrder, host: SigningHost): Promise<Answer<"dealNonce">> {
+  async #dealNonce(caller: string, order: NonceRequest, host: SigningHost): Promise<Answer<"dealNonce">> {
     const { engine, secrets, keyring } = this.#tools;
     const { term, seat } = this;
     this.#expectRoom(caller);
     const place = expectSeatsOf(term, order.signers, "signers", term.t).indexOf(seat);
     if (place < 0) throw badRequest(`seat ${seat} is not among the signers`);
     const { share, digest } = await host.approveSigning(caller, order.subject);
-    // Other orders may have been approved meanwhile.
+    // The limit is checked again, since concurrent requests may have created nonces during the approval.
     const count = this.#expectRoom(caller);
     if (!equalBytes(share.key.term.id, term.id) || !equalBytes(keyIdOf(share.key), order.key)) {
       throw badRequest("it names another sharing than the approved one");
@@ -214,7 +219,7 @@ export class Member {
     return { kind: "dealing", value: session.dealing };
   }
 
-  /** Returns the number of the caller's nonces. */
+  /** Returns the number of the caller's nonces, and throws if it has reached the limit. */
   #expectRoom(caller: string): number {
     const count = this.#counts.get(caller) ?? 0;
     if (count >= this.#maximumNonces) throw tooManyOrders(this.#maximumNonces, NONCE_LIFETIME_MS / 1000);
@@ -228,7 +233,7 @@ export class Member {
   }
 }
 
-function expectPrevious(order: KeyOrder, approved: SharedKey | undefined): void {
+function expectPrevious(order: SharingRequest, approved: SharedKey | undefined): void {
   const isSame =
     approved === undefined
       ? order.previous === null

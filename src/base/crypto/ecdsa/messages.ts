@@ -1,6 +1,6 @@
 /**
- * Requests and answers in deterministic CBOR (docs/protocol.md, section 27.1). Decoders check shapes and sizes; points,
- * scalars and counts are checked where the curve and the committee are known.
+ * Requests and answers in deterministic CBOR (docs/protocol/issuer.md, section 27.1). Decoders check shapes and sizes;
+ * points, scalars and counts are checked where the curve and the committee are known.
  */
 import { type CborValue, decodeCbor, encodeCbor } from "../../encoding/cbor.js";
 import * as read from "../../encoding/reader.js";
@@ -21,7 +21,7 @@ type Choice<C extends Codecs> = { [K in keyof C]: { readonly kind: K; readonly v
 const plain = <T extends CborValue>(reader: read.Reader<T>): Codec<T> => ({ read: reader, write: (value) => value });
 const bytes = (minimum: number, maximum?: number): Codec<Uint8Array> => plain(read.bytes(minimum, maximum));
 
-/** An array with one item for each of some seats. */
+/** Returns a codec for an array with at most one item for each seat. */
 function perSeat<T>(item: Codec<T>): Codec<readonly T[]> {
   return { read: read.list(item.read, 1, MAXIMUM_COMMITTEE), write: (values) => values.map(item.write) };
 }
@@ -35,7 +35,7 @@ function tuple<C extends Codecs>(fields: C): Codec<{ readonly [K in keyof C]: Of
   };
 }
 
-/** [position of the alternative, its value] */
+/** Returns a codec for a tagged union, encoded as [index of the alternative, value]. */
 function choice<C extends Codecs>(alternatives: C): Codec<Choice<C>> {
   const kinds = Object.keys(alternatives);
   const position = read.uint(kinds.length - 1);
@@ -61,10 +61,13 @@ const salt = bytes(SALT_BYTES);
 const subject = bytes(0, MAXIMUM_SUBJECT);
 const termKey = bytes(TERM_KEY_BYTES.minimum, TERM_KEY_BYTES.maximum);
 const commitments = bytes(2 * POINT_BYTES, (MAXIMUM_COMMITTEE / 2) * POINT_BYTES);
-/** One share of a key, or three for a nonce. */
+/** One receiver's encrypted shares: one scalar when a key is dealt, and three when a nonce is dealt. */
 const sealed = bytes(SCALAR_BYTES + TAG_BYTES, 3 * SCALAR_BYTES + TAG_BYTES);
 const opening = bytes(OPENING_BYTES);
-/** For each other signer the commitments to the two masks, and no bytes for the signer itself. */
+/**
+ * One item for each signer: commitments to the two masking values that the sender has in common with that signer. The
+ * sender's own item is empty.
+ */
 const masks = perSeat(bytes(0, 2 * POINT_BYTES));
 
 const dealing = tuple({ salt, commitments, sealed: perSeat(sealed) });
@@ -78,13 +81,13 @@ const account = tuple({ masks, proof: bytes(5 * SCALAR_BYTES), signature });
 
 export type Dealing = Of<typeof dealing>;
 export type Complaint = Of<typeof complaint>;
-export type KeyOrder = Of<typeof keyOrder>;
+export type SharingRequest = Of<typeof keyOrder>;
 export type KeyDealing = Of<typeof keyDealing>;
-export type NonceOrder = Of<typeof nonceOrder>;
+export type NonceRequest = Of<typeof nonceOrder>;
 export type Testimony = Of<typeof testimony>;
 export type Account = Of<typeof account>;
 
-/** `session` is the salt of the asked signer's own dealing. */
+/** The request of each protocol step. `session` identifies a nonce, by the salt in the asked signer's own dealing. */
 const REQUESTS = {
   termKey: nothing,
   dealKey: keyOrder,
@@ -100,9 +103,14 @@ const ANSWERS = {
   termKey,
   dealKey: keyDealing,
   takeKey: choice({ vote: bytes(0, 1024), complaint }),
-  /** `stale` names a signer whose term key in the order is not valid, or no longer the member's own. */
+  /**
+   * `stale` is the seat of a signer whose term key in the request is invalid. It is the answering member's own seat if
+   * that member has a new term key.
+   */
   dealNonce: choice({ dealing, stale: seat }),
-  /** `spoilt` reports shares that do not open, or do not match the commitments. */
+  /**
+   * `spoilt` reports that the signer's shares of the nonce do not decrypt, or do not match the dealers' commitments.
+   */
   sign: choice({ part: bytes(2 * SCALAR_BYTES), spoilt: nothing }),
   testify: testimony,
   account: choice({ account, complaint }),
@@ -121,7 +129,7 @@ export function encodeEcdsaRequest<S extends Step>(step: S, value: Request<S>): 
   return encodeCbor(request.write({ kind: step, value } as AnyRequest));
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `AnyRequest`. @throws Refusal `malformed` */
 export function decodeEcdsaRequest(encoded: Uint8Array): AnyRequest {
   return request.read(decodeCbor(encoded, "request", LIMITS), "request");
 }

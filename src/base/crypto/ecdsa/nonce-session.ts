@@ -28,22 +28,25 @@ export interface Tools {
 }
 
 export interface SessionOptions {
-  /** Digest of the order. */
+  /** Digest of the signing request. */
   readonly order: Uint8Array;
   readonly signers: readonly Pair[];
   readonly share: KeyShare;
   readonly h: bigint;
 }
 
-/** Shares of the nonce, the blind and the hider. */
+/**
+ * Shares of three secrets: the nonce k, the "blind" b by which k is multiplied before it is revealed, and the "hider",
+ * which is the randomness of the Pedersen commitments to b.
+ */
 type Shares = [Uint8Array, Uint8Array, Uint8Array];
 
-/** A session only moves down this list. */
+/** The states of a session. It never returns to `dealt`, so a nonce signs at most once. */
 type State =
   | { readonly name: "dealt" }
-  /** After a second round that was refused. */
+  /** The session was erased, or a step was started and did not complete. */
   | { readonly name: "closed" }
-  /** `signed` is missing if the shares were spoilt. */
+  /** The second round was answered. `signed` is missing if the received shares were invalid. */
   | {
       readonly name: "answered";
       readonly dealings: Request<"sign">["dealings"];
@@ -60,7 +63,7 @@ export class NonceSession {
   readonly #key: SharedKey;
   readonly #h: bigint;
   readonly #digest: Uint8Array;
-  /** A copy: if the host erased its own between the rounds, this member's part would be wrong. */
+  /** A copy of the key share, because the host may erase its own copy between the two rounds. */
   readonly #share: Uint8Array;
   readonly #blind: readonly Uint8Array[];
   readonly #hider: readonly Uint8Array[];
@@ -89,7 +92,7 @@ export class NonceSession {
 
   sign(request: Request<"sign">): Answer<"sign"> {
     if (this.#state.name !== "dealt") throw nonceGone("was used");
-    // Before anything is computed: a second part under another context would reveal the share.
+    // Close the session first: two partial signatures with the same nonce would reveal the key share.
     this.#state = { name: "closed" };
     try {
       return this.#sign(request);
@@ -104,7 +107,8 @@ export class NonceSession {
     const { seat } = keyring.own;
     this.#expectAll(relayed);
     const own = relayed[this.#place];
-    // An order can be repeated, and its earlier shares still unseal with their salts: they would give the same nonce again.
+    // Require this session's fresh dealing. Otherwise an owner could repeat a request and relay the earlier dealings,
+    // which still decrypt and would reproduce the earlier nonce.
     if (own === undefined || !equalBytes(own.salt, this.dealing.salt) || !equalBytes(own.digest, this.#digest)) {
       throw badRequest(`the dealing of seat ${seat} is missing or changed`);
     }
@@ -150,7 +154,9 @@ export class NonceSession {
     return { kind: "part", value: part };
   }
 
-  /** As a dealer: signs the dealing, together with hiding commitments to its blind. */
+  /**
+   * First step of blame: signs this member's dealing, together with Pedersen commitments to its blinding polynomial.
+   */
   testify(): Testimony {
     if (this.#testimony !== undefined) return this.#testimony;
     if (this.#state.name === "dealt" || this.#state.name === "closed") throw badRequest("blame needs a second round");
@@ -160,7 +166,9 @@ export class NonceSession {
     return this.#testimony;
   }
 
-  /** As a signer: complains about a dealer that has signed a wrong share, or proves that the own part was right. */
+  /**
+   * Second step of blame: accuses a dealer that signed a wrong share, or proves that this member's part was correct.
+   */
   account({ dealings }: Request<"account">): Answer<"account"> {
     const state = this.#state;
     if (state.name !== "answered") throw nonceGone("has no second round that is still to be accounted for");
@@ -222,7 +230,10 @@ export class NonceSession {
     }
   }
 
-  /** Opens the seed with a peer, but only if its term key has signed commitments to other masks than the true ones. */
+  /**
+   * Third step of blame: reveals the secret seed shared with a peer, but only if that peer has signed wrong commitments
+   * to the masking values that both derive from this seed.
+   */
   dispute({ peer, masks, signature }: Request<"dispute">): Uint8Array {
     const state = this.#state;
     if (state.name !== "accounted" || state.disputed.has(peer))

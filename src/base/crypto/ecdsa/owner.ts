@@ -1,4 +1,4 @@
-/** The owner of a signature. It leads both rounds and holds no secret, so it need not be a member. */
+/** Coordinates the two rounds of a signature. The coordinator ("owner") holds no secret, and need not be a member. */
 import { malformed } from "../../encoding/refusal.js";
 import { concatBytes, equalBytes, expectLength } from "../bytes.js";
 import { blame, type Dealer, type Signer } from "./blame.js";
@@ -6,20 +6,22 @@ import { CURVES, scalarBytes, sumOfCommitments } from "./curve.js";
 import { commitmentsOfDealing, dealingDigest } from "./dealing.js";
 import type { PublicEngine } from "./engine.js";
 import { badRequest } from "./errors.js";
-import type { NonceOrder } from "./messages.js";
+import type { NonceRequest } from "./messages.js";
 import { allOf, type Peers, Run } from "./peers.js";
 import { nonceOrderDigest, type Round, roundOf } from "./signing.js";
 import type { TermKey } from "./term-keys.js";
 import { keyIdOf, publicKeyOf } from "./term.js";
-import type { SharedKey } from "./types.js";
+import type { SharedKey, Transport } from "./types.js";
 
-export type SigningOrder = {
+export type SigningRequest = {
   readonly key: SharedKey;
   /** Passed to `MemberHost.approveSigning` of each signer, which derives the digest from it. */
   readonly subject: Uint8Array;
+  /** Carries the two signing rounds in place of `Peers.ask`, for example in batches. Blame does not use it. */
+  readonly roundTransport?: Transport | undefined;
 } & (
   | {
-      /** Hashed with SHA-256. */
+      /** The message to sign, which is hashed with SHA-256. */
       readonly message: Uint8Array;
     }
   | {
@@ -31,25 +33,25 @@ export type SigningOrder = {
 export interface Signed {
   /** r | s, with the low s. */
   readonly signature: Uint8Array;
-  /** 0 to 3, as in SEC 1, section 4.1.6. */
+  /** The recovery identifier, 0 to 3 (SEC 1, section 4.1.6). */
   readonly recovery: number;
-  /** Orders that were sent: one, and one more for each fault or replaced term key. */
+  /** Number of attempts. Each fault or replaced term key can add one. */
   readonly attempts: number;
 }
 
 /**
- * Returns a verified signature. Each failed attempt removes a seat from the run, renews a term key for the only time, or
- * follows the blame of a concurrent run.
+ * Returns a verified signature. The retry loop ends, because each failed attempt excludes a seat, refreshes a term key
+ * (at most once for each seat), or waits for a concurrent run to identify a cheater.
  * @throws TooFewMembers; the error of `PeersOptions.admitBlame`
  */
-export async function sign(peers: Peers, wanted: SigningOrder, signal?: AbortSignal): Promise<Signed> {
+export async function sign(peers: Peers, wanted: SigningRequest, signal?: AbortSignal): Promise<Signed> {
   const { engine, term } = peers;
   const digest = "digest" in wanted ? wanted.digest : engine.sha256(wanted.message);
   expectLength(digest, 32, "a digest");
   const h = CURVES[term.curve].reduce(digest);
   if (h === 0n) throw badRequest("its digest is zero");
   if (!equalBytes(wanted.key.term.id, term.id)) throw badRequest("its key is shared in another term");
-  const run = new Run(peers, signal);
+  const run = new Run(peers, signal, wanted.roundTransport);
   const renewed = new Set<number>();
   for (let attempts = 1; ; attempts++) {
     const { blames } = peers;
@@ -73,7 +75,7 @@ export async function sign(peers: Peers, wanted: SigningOrder, signal?: AbortSig
   }
 }
 
-/** Returns the term keys of the t preferred seats that have one, in the order of their seats. */
+/** Chooses the t most preferred seats with a valid term key, and returns their keys, sorted by seat. */
 async function chooseSigners(run: Run): Promise<TermKey[]> {
   const { term, termKeys } = run.peers;
   for (;;) {
@@ -86,7 +88,7 @@ async function chooseSigners(run: Run): Promise<TermKey[]> {
 async function firstRound(
   run: Run,
   keys: readonly TermKey[],
-  order: NonceOrder,
+  order: NonceRequest,
   orderDigest: Uint8Array,
   renewed: Set<number>,
 ): Promise<Dealer[] | undefined> {
@@ -153,8 +155,8 @@ function combine({ key, r, recovery }: Round, signers: readonly Signer[]): Omit<
   return { signature, recovery: recovery ^ Number(isHigh) };
 }
 
-/** The engine verifies only messages. */
-function isValid(engine: PublicEngine, wanted: SigningOrder, signature: Uint8Array): boolean {
+/** Verifies the signature. The native engine cannot verify a bare digest, so that case uses `@noble/curves`. */
+function isValid(engine: PublicEngine, wanted: SigningRequest, signature: Uint8Array): boolean {
   const { curve } = wanted.key.term;
   const publicKey = publicKeyOf(wanted.key);
   return "digest" in wanted

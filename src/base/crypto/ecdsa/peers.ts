@@ -1,4 +1,7 @@
-/** A committee as an owner or a proposer sees it: term keys, faults, and the order in which it asks the seats. */
+/**
+ * A committee as seen by the party that coordinates a signature ("owner") or a key sharing ("proposer"): the members'
+ * term keys, their faults, and the order in which to ask them. A "run" is one signature or sharing, with its retries.
+ */
 import { Refusal } from "../../encoding/refusal.js";
 import type { PublicEngine } from "./engine.js";
 import { TooFewMembers } from "./errors.js";
@@ -15,18 +18,21 @@ export interface PeersOptions {
   readonly ask: Transport;
   /** Milliseconds of a monotonic clock. */
   now(): number;
-  /** The seat that is asked first, usually the own one; the following seats come next. */
+  /** The seat that is asked first, usually the caller's own seat. The others follow in cyclic order. */
   readonly first?: number | undefined;
   /** All seats in the order in which they are asked, in place of `first`. */
   readonly order?: readonly number[];
-  /** Verified term keys that outlast this object. */
+  /** A cache of verified term keys, for callers that keep it longer than this object. */
   readonly termKeys?: Map<number, TermKey>;
   onFault?(fault: Fault): void;
-  /** Throws to end a run instead of its blame. An owner has to stay below the signers' limit, whose refusals would hide the cheater. */
+  /**
+   * Called before blame starts; throws to abort the run instead. The owner uses it to stay below the signers' rate
+   * limit for blame, because refusals by honest signers would hide the cheater.
+   */
   admitBlame?(): void;
 }
 
-/** Kept for a term, and shared by concurrent runs. */
+/** The coordinator's knowledge of a committee. It lasts for one term, and concurrent runs share it. */
 export class Peers {
   readonly engine: PublicEngine;
   readonly term: Term;
@@ -53,7 +59,7 @@ export class Peers {
     return [...this.#cheaters.values()];
   }
 
-  /** All seats but the cheaters. Demoted ones are last, the most recent at the end. */
+  /** Returns all seats except proven cheaters. Seats that failed recently come last, ordered by the time of failure. */
   preferred(): number[] {
     const { n } = this.term;
     const now = this.#options.now();
@@ -62,15 +68,15 @@ export class Peers {
     return order.filter((seat) => !this.#cheaters.has(seat)).sort((one, other) => rank(one) - rank(other));
   }
 
-  /** Number of the blames that have ended. */
+  /** Number of completed runs of the blame protocol. */
   get blames(): number {
     return this.#blames;
   }
 
   /**
-   * Runs a blame, unless another one is under way or has ended since: concurrent runs fail for the same cheater, which that one
-   * removes from the preferred seats.
-   * @param since `blames` before the signers were chosen
+   * Runs the blame protocol, unless it is running already or has run since the signers were chosen. Concurrent
+   * signatures fail because of the same cheater, so identifying it once is enough.
+   * @param since the value of `blames` before the signers were chosen
    */
   async blameOnce(since: number, blame: () => Promise<void>): Promise<void> {
     if (this.#blame !== undefined || this.#blames !== since) return this.#blame;
@@ -90,13 +96,16 @@ export class Peers {
   }
 }
 
-/** One signature or one sharing. A seat with a fault is not asked again within it, so each run ends. */
+/** Tracks the faults during one signature or key sharing. A faulty seat is not asked again, so every run terminates. */
 export class Run {
   readonly peers: Peers;
   readonly #signal: AbortSignal | undefined;
   readonly #faults = new Map<number, Fault>();
+  readonly #roundTransport: Transport;
 
-  constructor(peers: Peers, signal: AbortSignal | undefined) {
+  /** @param roundTransport carries the two rounds of a signature; all other steps use `peers.ask` */
+  constructor(peers: Peers, signal: AbortSignal | undefined, roundTransport: Transport = peers.ask) {
+    this.#roundTransport = roundTransport;
     this.peers = peers;
     this.#signal = signal;
   }
@@ -143,9 +152,10 @@ export class Run {
     check: (answer: Answer<S>) => T | undefined,
   ): Promise<T | undefined> {
     const encoded = encodeEcdsaRequest(step, request);
+    const transport = step === "dealNonce" || step === "sign" ? this.#roundTransport : this.peers.ask;
     let answer: Uint8Array;
     try {
-      answer = await this.peers.ask(seat, encoded, this.#signal);
+      answer = await transport(seat, encoded, this.#signal);
     } catch (error) {
       this.#signal?.throwIfAborted();
       return this.skip(seat, `no answer to ${step}: ${error instanceof Error ? error.message : String(error)}`, error);
@@ -158,7 +168,10 @@ export class Run {
     }
   }
 
-  /** An invalid term key proves nothing: this process may not know yet that the seat has replaced its long-lived key. */
+  /**
+   * Verifies and caches a seat's term key. An invalid key is no proof of cheating, because this process may not know
+   * yet that the seat has replaced its long-lived key.
+   */
   verifyTermKey(seat: number, encoded: Uint8Array): TermKey | undefined {
     const { engine, term, termKeys } = this.peers;
     termKeys.delete(seat);

@@ -1,7 +1,10 @@
-/** The proposer of a new key or a handover. It relays dealings and judges complaints, and learns no share. */
+/**
+ * Coordinates the generation of a shared key, or its resharing to another committee. The coordinator ("proposer")
+ * relays dealings and judges complaints, and learns no share.
+ */
 import { CURVES } from "./curve.js";
 import { unseal } from "./dealing.js";
-import type { Complaint, KeyDealing, KeyOrder } from "./messages.js";
+import type { Complaint, KeyDealing, SharingRequest } from "./messages.js";
 import { type Peers, Run } from "./peers.js";
 import { type CheckedDealing, Sharing } from "./sharing.js";
 import { openedSeed, type TermKey } from "./term-keys.js";
@@ -12,15 +15,20 @@ export interface Proposal {
   readonly receivers: Peers;
   /** The holders of the key and their sharing of it, for a handover. They may be the receivers themselves. */
   readonly from?: { readonly dealers: Peers; readonly key: SharedKey } | undefined;
-  /** Passed to the hosts of dealers and receivers. */
+  /**
+   * Opaque bytes that state the purpose. The program that runs each dealer and receiver approves or refuses by them.
+   */
   readonly subject: Uint8Array;
-  /** Whether a result of `MemberHost.storeShare` is the seat's valid vote for the key. */
+  /**
+   * Whether `vote` is the seat's valid confirmation that it has stored its share (the result of
+   * `MemberHost.storeShare`).
+   */
   isVote(seat: number, key: SharedKey, vote: Uint8Array): boolean;
 }
 
 export interface Shared {
   readonly key: SharedKey;
-  /** At least t, by seat. */
+  /** The votes of at least t receivers, by seat. */
   readonly votes: ReadonlyMap<number, Uint8Array>;
 }
 
@@ -67,7 +75,7 @@ export async function shareKey({ receivers, from, subject, isVote }: Proposal, s
 }
 
 /** Returns f + 1 dealings in the order of their seats; a dealer that fails is replaced by the next. */
-async function collect(run: Run, order: KeyOrder, sharing: Sharing): Promise<Collected[]> {
+async function collect(run: Run, order: SharingRequest, sharing: Sharing): Promise<Collected[]> {
   const needed = run.peers.term.f + 1;
   const dealings = new Map<number, Collected>();
   while (dealings.size < needed) {
@@ -84,7 +92,10 @@ async function collect(run: Run, order: KeyOrder, sharing: Sharing): Promise<Col
   return [...dealings.values()].sort((one, other) => one.dealer.seat - other.dealer.seat);
 }
 
-/** Judges by the proposer's own copy of the dealing: the complaint supplies only a seat and an opening. */
+/**
+ * Returns whether the accused dealer sent a wrong share. It decrypts the proposer's own copy of the dealing, so that
+ * the complaining member supplies only the dealer's seat and the revealed seed.
+ */
 function isJustified(
   { engine, term }: Peers,
   sharing: Sharing,

@@ -1,10 +1,13 @@
-/** Public rules of key generation and handover, which members and proposers apply alike. */
+/**
+ * The checks and computations of key generation and resharing that need no secret. Members and the coordinator use
+ * them.
+ */
 import { malformed } from "../../encoding/refusal.js";
 import { lagrangeAtZero } from "../lagrange.js";
 import { CURVES, type Point, sumOfCommitments } from "./curve.js";
 import { commitmentsOfDealing, dealingDigest } from "./dealing.js";
 import { hash, type PublicEngine } from "./engine.js";
-import type { Dealing, KeyDealing, KeyOrder } from "./messages.js";
+import type { Dealing, KeyDealing, SharingRequest } from "./messages.js";
 import { isSignedWith, type TermKey } from "./term-keys.js";
 import { commitmentsOf } from "./term.js";
 import type { SharedKey, Term } from "./types.js";
@@ -15,11 +18,11 @@ export interface CheckedDealing {
   readonly commitments: readonly Point[];
 }
 
-export function keyOrderDigest(engine: PublicEngine, to: Term, order: KeyOrder): Uint8Array {
+export function keyOrderDigest(engine: PublicEngine, to: Term, order: SharingRequest): Uint8Array {
   return hash(engine, "keyOrder", to.id, order.previous ?? new Uint8Array(0), order.subject, ...order.receivers);
 }
 
-/** One order to share a key among the members of `to`: a new key, or `previous`. */
+/** One request to share a key among the members of `to`: either a new key, or the existing key `previous`. */
 export class Sharing {
   readonly digest: Uint8Array;
   readonly #engine: PublicEngine;
@@ -27,7 +30,7 @@ export class Sharing {
   readonly #receivers: number;
   readonly #previous: readonly Point[] | undefined;
 
-  constructor(engine: PublicEngine, to: Term, order: KeyOrder, previous: SharedKey | undefined) {
+  constructor(engine: PublicEngine, to: Term, order: SharingRequest, previous: SharedKey | undefined) {
     this.digest = keyOrderDigest(engine, to, order);
     this.#engine = engine;
     this.#to = to;

@@ -1,19 +1,24 @@
-/** Public rules of signing and blame, which signers and owners apply alike. */
+/**
+ * The checks and computations of signing and blame that need no secret. Signers and the coordinator ("owner") use them.
+ */
 import { mulAddUnsafe } from "@noble/curves/abstract/curve.js";
 
 import { malformed } from "../../encoding/refusal.js";
 import { lagrangeAtZero } from "../lagrange.js";
 import { type Curve, CURVES, type Point } from "./curve.js";
 import { expand, hash, type PublicEngine } from "./engine.js";
-import type { NonceOrder } from "./messages.js";
+import type { NonceRequest } from "./messages.js";
 import type { Claim } from "./proof.js";
 import { commitmentsOf } from "./term.js";
 import type { SharedKey, Term } from "./types.js";
 
-/** A dealer of a nonce deals three polynomials: the nonce k, the blind b, and the hider of commitments to b. */
+/**
+ * A dealer of a nonce deals three polynomials: for the nonce k, for the "blind" b by which k is multiplied before it is
+ * revealed, and for the "hider", which is the randomness of the Pedersen commitments to b.
+ */
 export const NONCE_POLYNOMIALS = 3;
 
-export function nonceOrderDigest(engine: PublicEngine, term: Term, order: NonceOrder): Uint8Array {
+export function nonceOrderDigest(engine: PublicEngine, term: Term, order: NonceRequest): Uint8Array {
   return hash(engine, "nonceOrder", term.id, order.key, order.digest, order.subject, ...order.signers);
 }
 
@@ -25,9 +30,12 @@ export interface Round {
   readonly h: bigint;
   /** Summed commitments to the nonce. */
   readonly nonce: readonly Point[];
-  /** c: the hash of all that the signers must see alike. */
+  /** c: the hash of the request, the commitments and the dealings, on which all signers must agree. */
   readonly context: Uint8Array;
-  /** d: the nonce of the signature is k + d, so that no party knows r before all of c is fixed. */
+  /**
+   * The offset d, which is derived from `context`. The signature's nonce is k + d, so no party knows r until all inputs
+   * of `context` are fixed.
+   */
   readonly shift: bigint;
   readonly r: bigint;
   /** Recovery identifier of the signature before s is made low. */
@@ -37,8 +45,8 @@ export interface Round {
 export interface RoundOptions extends Pick<Round, "key" | "seats" | "h" | "nonce"> {
   readonly order: Uint8Array;
   /**
-   * Of the t dealings. A signer cannot check another's digest: only the salt, which selects the sealing key, ties the shares
-   * that it unseals to c.
+   * Salt and digest of each of the t dealings. A signer cannot verify the digests of other dealers, so only the salt,
+   * which selects the decryption key, binds the decrypted shares to the context c.
    */
   readonly dealings: readonly { readonly salt: Uint8Array; readonly digest: Uint8Array }[];
   /** The encoding of `nonce`. */
@@ -58,7 +66,7 @@ export function roundOf(engine: PublicEngine, options: RoundOptions): Round {
   const shift = curve.reduce(expand(engine, "shift", 1, context)[0] as Uint8Array);
   const { x, y } = (nonce[0] as Point).add(curve.base(engine, shift)).toAffine();
   const r = x % curve.order;
-  // Takes a preimage of the hash. With r = 0 the signature would not depend on the key.
+  // With r = 0 the signature would not depend on the key. Causing this would require a hash preimage.
   if (r === 0n) throw malformed("commitments", "give r = 0");
   return { key, seats, h, nonce, context, shift, r, recovery: Number(y & 1n) | (x === r ? 0 : 2) };
 }
@@ -68,19 +76,19 @@ export function weightOf({ key, seats }: Round, seat: number): bigint {
 }
 
 /**
- * The numbers of one pair: its masks of u and v and, with `count` 4, the hiders of their commitments. The lower seat
- * adds the masks, and the higher one subtracts them.
+ * Derives the masks for u and v that two signers have in common and, if `count` is 4, the blinding factors of the
+ * commitments to these masks. The lower seat adds the masks and the higher seat subtracts them, so they cancel out.
  */
 export function maskNumbers(engine: PublicEngine, seed: Uint8Array, context: Uint8Array, count: 2 | 4): Uint8Array[] {
   return expand(engine, "masks", count, seed, context);
 }
 
-/** Statement of a dealer: this is my dealing, and these are the commitments to its blind. */
+/** Returns the digest with which a dealer acknowledges its dealing and the commitments to its blinding polynomial. */
 export function testimonyDigest(engine: PublicEngine, dealing: Uint8Array, blinds: Uint8Array): Uint8Array {
   return hash(engine, "testimony", dealing, blinds);
 }
 
-/** Statement of a signer: these are the commitments to my masks under this context. */
+/** Returns the digest with which a signer acknowledges its mask commitments for one signing context. */
 export function accountDigest(
   engine: PublicEngine,
   context: Uint8Array,
@@ -90,14 +98,14 @@ export function accountDigest(
   return hash(engine, "account", context, seat, ...masks);
 }
 
-/** A Pedersen commitment to values that are public, since their seed was opened. */
+/** Computes a Pedersen commitment in variable time. Use it only for values whose seed was revealed during blame. */
 export function openCommitment(curve: Curve, value: Uint8Array, hider: Uint8Array): Point {
   return mulAddUnsafe(curve.Point, [curve.Point.BASE, curve.H], [curve.reduce(value), curve.reduce(hider)]);
 }
 
 export interface PartOptions {
   readonly seat: number;
-  /** u and v */
+  /** The partial signature (u, v). */
   readonly part: readonly bigint[];
   readonly masks: readonly Uint8Array[];
   /** Summed Pedersen commitments to the blind. */
@@ -105,8 +113,9 @@ export interface PartOptions {
 }
 
 /**
- * The claim that a part consists of the committed masks and the committed share of the blind. Its witness is that
- * share, its hider, and the signed sums of the hiders of the masks of u and of v.
+ * Builds the statement that a signer proves during blame: its partial signature (u, v) was computed from the masks and
+ * the share of the blind to which it is committed. The proof's secrets are that share, its hider, and for each of u and
+ * v the sum of the masks' hiders, added or subtracted like the masks.
  * @throws Refusal `malformed` unless there are two points for each other signer
  */
 export function partClaim(engine: PublicEngine, round: Round, { seat, part, masks, blinds }: PartOptions): Claim {

@@ -1,7 +1,8 @@
 /**
- * The two P-256 keys that a process draws for a term and holds only in memory. One gives it a seed with each other
- * member by Diffie-Hellman; the other signs statements that can convict it. The seat's long-lived key only vouches for
- * them: if it signed dealings, a later thief of it could have seeds opened, and read a recorded handover.
+ * Term keys: two P-256 keys that a process generates for a term and holds only in memory. The exchange key establishes
+ * a seed with each other member by Diffie-Hellman; the signing key signs statements that can prove cheating. The seat's
+ * long-lived key only certifies the term keys. If it signed dealings, an attacker who stole it later could forge a bad
+ * dealing, make members reveal their seeds, and decrypt a recorded handover.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -20,9 +21,9 @@ const PROOF_BYTES = 2 * SCALAR_BYTES;
 /** An encoding is: seat, exchange key, signing key, proof of possession, and the signature of the seat. */
 const SIGNATURE_AT = 1 + 2 * POINT_BYTES + PROOF_BYTES;
 export const TERM_KEY_BYTES = { minimum: SIGNATURE_AT + 1, maximum: SIGNATURE_AT + 256 } as const;
-/** The shared point, and the proof that it is right. */
+/** Length of an opening, which reveals a seed: the Diffie-Hellman point and a proof of its correctness. */
 export const OPENING_BYTES = POINT_BYTES + PROOF_BYTES;
-/** Seats whose seeds are kept: those of eight committees of the largest size. */
+/** Maximum number of cached seeds, enough for eight committees of the largest size. */
 const MAXIMUM_PAIRS = 256;
 
 /** The verified public term keys of one process. */
@@ -30,12 +31,12 @@ export interface TermKey {
   readonly seat: number;
   readonly exchange: Uint8Array;
   readonly signing: Uint8Array;
-  /** Covers the term, the seat and both keys. */
+  /** Hash of the term, the seat and both keys. */
   readonly digest: Uint8Array;
   readonly encoded: Uint8Array;
 }
 
-/** Another member, and the seed that this one has with it. */
+/** A peer's term key, and the secret seed that this member shares with that peer. */
 export interface Pair {
   readonly key: TermKey;
   readonly seed: Uint8Array;
@@ -51,8 +52,8 @@ const possession = (digest: Uint8Array, exchange: Point): Claim => ({
 });
 
 /**
- * Without the proof of possession, a member could announce another's exchange key as its own, and have the seed of
- * two honest members opened.
+ * Verifies the seat's signature and the proof of possession. Without that proof, a member could announce another
+ * member's exchange key as its own, and so cause the seed of two honest members to be revealed.
  * @throws Refusal `malformed`
  */
 export function verifyTermKey(engine: PublicEngine, term: Term, bytes: Uint8Array): TermKey {
@@ -143,7 +144,7 @@ export class Keyring {
   }
 
   /**
-   * Verifies a term key, unless it is the last one seen of its seat.
+   * Verifies a peer's term key and derives the common seed. The result for each seat's latest key is cached.
    * @throws Refusal `malformed`
    */
   pairWith(term: Term, encoded: Uint8Array): Pair {
@@ -159,7 +160,7 @@ export class Keyring {
     return pair;
   }
 
-  /** As `pairWith`, and refuses a known term key too if its seat has since replaced the key that signed it. */
+  /** Calls `pairWith`, and also rejects a cached term key if its seat has since replaced the key that signed it. */
   currentPairWith(term: Term, encoded: Uint8Array): Pair {
     const pair = this.pairWith(term, encoded);
     if (!term.isSignedBy(pair.key.seat, pair.key.digest, encoded.subarray(SIGNATURE_AT))) {

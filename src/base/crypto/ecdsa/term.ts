@@ -1,4 +1,6 @@
-/** Terms and shared keys. */
+/**
+ * Creates a `Term`, which describes one committee for threshold ECDSA, and inspects the keys shared among its seats.
+ */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
@@ -11,7 +13,7 @@ import type { PublicEngine } from "./engine.js";
 import type { KeyShare, SharedKey, Term } from "./types.js";
 
 export interface TermOptions extends Omit<Term, "id"> {
-  /** Differs between any two committees, such as the mesh and the epoch. */
+  /** A unique name for the committee, such as the mesh ID followed by the epoch. */
   readonly name: Uint8Array;
 }
 
@@ -27,7 +29,7 @@ export function makeTerm({ curve, name, n, f, t, isSignedBy }: TermOptions): Ter
   return { curve, n, f, t, id, isSignedBy };
 }
 
-/** 65 bytes (SEC 1, uncompressed). */
+/** Returns the public key, 65 bytes (SEC 1, uncompressed). */
 export function publicKeyOf(key: SharedKey): Uint8Array {
   return Uint8Array.from(key.commitments.subarray(0, POINT_BYTES));
 }

@@ -1,5 +1,5 @@
 /**
- * Interfaces between threshold ECDSA and the program that runs it (docs/protocol.md, section 27.1). The program
+ * Interfaces between threshold ECDSA and the program that runs it (docs/protocol/issuer.md, section 27.1). The program
  * supplies network, disk and policy. Requests and answers are bytes that it need not read.
  */
 
@@ -7,7 +7,7 @@ export type CurveName = "p256" | "secp256k1";
 
 /** Limit of a request or an answer, in bytes. */
 export const MAXIMUM_MESSAGE = 262_144;
-/** Limit of a subject: the program's own description of what an order is for. */
+/** Maximum length of a subject, the opaque bytes in which the host program describes the purpose of a request. */
 export const MAXIMUM_SUBJECT = 65_536;
 /** Time for which a signer keeps the secrets of a nonce. */
 export const NONCE_LIFETIME_MS = 30_000;
@@ -23,7 +23,7 @@ export interface Term {
   readonly n: number;
   /** Degree of the polynomials: f members learn nothing, and f + 1 can compute the key. */
   readonly f: number;
-  /** Signers of a signature, and votes for a key: at least 2f + 1. */
+  /** Number of signers for a signature, and of votes for a new sharing: at least 2f + 1. */
   readonly t: number;
   /** Hash of the term's name, curve and sizes. */
   readonly id: Uint8Array;
@@ -58,9 +58,15 @@ export interface MemberHost {
    * share the member deals a new key, and `to` must be its own term.
    */
   approveDealing(caller: string, subject: Uint8Array): Awaitable<{ to: Term; share?: KeyShare | undefined }>;
-  /** Returns the key that is handed over, after verifying its record's signature; none for a new key. */
+  /**
+   * Approves receiving a share. For a handover, returns the previous committee's sharing of the key, which the host
+   * must take from data whose signature it has verified. For a new key, `previous` is absent.
+   */
   approveReceiving(caller: string, subject: Uint8Array): Awaitable<{ previous?: SharedKey | undefined }>;
-  /** Stores a verified share durably, and then returns the member's vote for its key, of at most 1,024 bytes. */
+  /**
+   * Stores a verified share durably, and then returns the member's "vote": a confirmation of that, in at most 1,024
+   * bytes.
+   */
   storeShare(caller: string, subject: Uint8Array, share: KeyShare): Awaitable<Uint8Array>;
 }
 
@@ -70,10 +76,10 @@ export interface MemberHost {
  */
 export type Transport = (seat: number, request: Uint8Array, signal?: AbortSignal) => Promise<Uint8Array>;
 
-/** The reason why an owner or a proposer went on without a seat. */
+/** The reason why the coordinator of a signature or a key sharing went on without a seat. */
 export interface Fault {
   readonly seat: number;
-  /** True if the seat's own answers show that it cheated; false for silence and refusals, which honest members have too. */
+  /** True if the seat's own answers prove that it cheated; false for timeouts and refusals, which can be honest. */
   readonly isProven: boolean;
   readonly reason: string;
   /** The error of the transport or the decoder. */

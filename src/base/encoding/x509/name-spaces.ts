@@ -1,6 +1,7 @@
 /**
- * Name spaces (docs/protocol.md, section 6.4): a DNS domain with everything below it, or a range of IP addresses. Each has
- * one canonical text, such as `example.com` or `10.20.0.0/16`, so that two texts are never the same names.
+ * A name space is a DNS domain with all its subdomains, or an IP address range (docs/protocol/certificates.md, section
+ * 6.4). Each has exactly one canonical text, such as `example.com` or `10.20.0.0/16`, so name spaces can be compared as
+ * strings.
  */
 import { concatBytes } from "@noble/hashes/utils.js";
 
@@ -10,9 +11,14 @@ import { NAME_SUFFIX } from "../../statements/x509.js";
 import { addressBytes, addressText } from "../ip-address.js";
 import { isDnsName, isWithin } from "./x509-names.js";
 
-/** Limits of a domain, so that it fits into one scope of a grant. Names below it have only the limits of DNS. */
+/**
+ * A domain must be short enough to fit into one scope of a grant. Its subdomains are subject only to the DNS limits.
+ */
 const DOMAIN = { characters: 55, labels: 7 } as const;
-/** Go and other verifiers read these as IPv4 addresses, which may belong to another registrar. */
+/**
+ * The IPv4-mapped range, which is not allowed: Go and other verifiers treat its addresses as IPv4 addresses, and those
+ * may belong to another registrar.
+ */
 const MAPPED_IPV4 = "::ffff:0:0/96";
 const WILDCARD = "*.";
 
@@ -56,14 +62,14 @@ export const isWildcard = (name: string): boolean => name.startsWith(WILDCARD);
 /** Returns the domain of a wildcard, and any other name unchanged. */
 export const withoutWildcard = (name: string): string => (isWildcard(name) ? name.slice(WILDCARD.length) : name);
 
-/** Whether a name space has all of another one, or a name, a wildcard or an address. */
+/** Whether `space` fully contains `inner`, which is a name space, a DNS name, a wildcard or an IP address. */
 export function covers(space: string, inner: string): boolean {
   const [outer, range] = [rangeOf(space), rangeOf(inner)];
   if (outer === undefined || range === undefined) return outer === range && isWithin(inner, space);
   return outer.bits <= range.bits && equalBytes(firstOf(outer), firstOf({ base: range.base, bits: outer.bits }));
 }
 
-/** Whether two name spaces have a name in common: domains and ranges can only be nested. */
+/** Whether two name spaces share a name. Domains and ranges overlap only if one contains the other. */
 export const overlap = (one: string, other: string): boolean => covers(one, other) || covers(other, one);
 
 function problemOf(space: string): string | undefined {
@@ -86,7 +92,7 @@ export const isNameSpace = (text: string): boolean => problemOf(text) === undefi
 /** Returns the canonical form of a domain, an address or a range. @throws SwarmkeepError `bad-domain` */
 export function checkedNameSpace(text: string): string {
   const range = rangeOf(text);
-  // Only ASCII: the lower case of U+212A is k.
+  // Convert only ASCII letters: `toLowerCase` would turn the Kelvin sign (U+212A) into "k".
   const domain = text.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/\.$/, "");
   const space = range === undefined ? domain : rangeText(range);
   const problem = problemOf(space);

@@ -162,40 +162,51 @@ export function readNumber(reader: DerReader): number {
 }
 
 /**
- * The names that an authority may certify: DNS names within `domains`, e-mail addresses and URIs at the first of them,
- * single addresses, and own names. All other addresses are excluded, so that the mesh's authority is limited to the mesh.
- * @param ip 4 or 16 bytes each
- * @param spaces own names: further domains, and ranges
- * @param profile `portable` is not critical and has no URI part, which mbed TLS and wolfSSL would refuse
+ * Whether all bits of an address are set. No TLS server has such a broadcast or multicast address, so name constraints
+ * use it as a placeholder.
+ */
+export const isPlaceholder = (address: Uint8Array): boolean => address.every((byte) => byte === 0xff);
+
+/**
+ * Returns an issuer's NameConstraints value. It permits DNS names within `domains`, e-mail addresses at the first
+ * domain, and `ip` and `spaces`. URIs are not constrained, because rustls would then reject every certificate that
+ * contains a URI.
+ * @param ip single addresses, 4 or 16 bytes each
+ * @param spaces further domains and address ranges, for registrars
  */
 export function nameConstraints(
   domains: readonly [string, ...string[]],
   ip: readonly Uint8Array[],
-  profile: "strict" | "portable" = "strict",
   spaces: readonly string[] = [],
 ): Uint8Array {
-  const isStrict = profile === "strict";
   const subtree = (name: Uint8Array): Uint8Array => derSequence(name);
-  const singles = ip.map((base): AddressRange => ({ base, bits: 8 * base.length }));
-  const ranges = [...singles, ...spaces.flatMap((space) => rangeOf(space) ?? [])];
+  const rangeSubtree = (range: AddressRange): Uint8Array => subtree(der(GENERAL_NAME.ip, baseAndMask(range)));
+  const single = (base: Uint8Array): AddressRange => ({ base, bits: 8 * base.length });
+  // Java 17 throws if the first four bytes of an IPv6 range match an IPv4 address, so IPv4 ranges come first.
+  const own = spaces.flatMap((space) => rangeOf(space) ?? []).sort((a, b) => a.base.length - b.base.length);
+  const ranges = [...ip.map(single), ...own];
+  const unused = [4, 16].filter((length) => !ranges.some(({ base }) => base.length === length));
+  // Block an unused IP family by permitting only a placeholder address in it, which works in both Java 17 and GnuTLS.
+  // Java would apply the exclusion of a whole family to the other family too, and GnuTLS accepts every address of a
+  // family that is not mentioned.
+  const placeholders = ranges.length === 0 ? [] : unused.map((length) => single(new Uint8Array(length).fill(0xff)));
+  const excluded = ranges.length === 0 ? unused.map((length) => ({ base: new Uint8Array(length), bits: 0 })) : [];
   const dns = [...domains, ...spaces.filter((space) => rangeOf(space) === undefined)];
   const permitted = [
     ...dns.map((domain) => subtree(text(GENERAL_NAME.dns, domain))),
     subtree(text(GENERAL_NAME.email, domains[0])),
-    ...(isStrict ? [subtree(text(GENERAL_NAME.uri, domains[0]))] : []),
-    ...ranges.map((range) => subtree(der(GENERAL_NAME.ip, baseAndMask(range)))),
+    ...[...placeholders, ...ranges].map(rangeSubtree),
   ];
-  const families = [4, 16].filter((length) => !ranges.some(({ base }) => base.length === length));
-  // Base and mask of zeros exclude the whole address family.
-  const excluded = families.map((length) => subtree(der(GENERAL_NAME.ip, new Uint8Array(2 * length))));
-  const lists = [
+  return derSequence(
     der(DER.context(0), ...permitted),
-    ...(excluded.length === 0 ? [] : [der(DER.context(1), ...excluded)]),
-  ];
-  return extension(OID.nameConstraints, isStrict, derSequence(...lists));
+    ...(excluded.length === 0 ? [] : [der(DER.context(1), ...excluded.map(rangeSubtree))]),
+  );
 }
 
-/** DNS names and single addresses that a NameConstraints value permits, without its ranges. @throws Refusal `malformed` */
+/**
+ * DNS names and single addresses that a NameConstraints value permits, without its ranges.
+ * @throws Refusal `malformed`
+ */
 export function readNameConstraints(
   value: Uint8Array,
   field: string,

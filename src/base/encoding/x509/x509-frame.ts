@@ -1,13 +1,13 @@
 /**
- * The frame that all X.509 v3 certificates have in common (RFC 5280): names, validity and extensions. A profile reads keys
- * and signatures.
+ * Parses the fields common to all X.509 v3 certificates (RFC 5280): names, validity and extensions. The caller supplies
+ * an `X509Profile` that parses keys and signatures.
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { DER, DerReader, der, derInteger, derOid, dottedOid, readSequence } from "../der.js";
 import { Refusal, malformed } from "../refusal.js";
 
-/** Maximum length of a certificate in bytes, except for that of a server. */
+/** Maximum certificate length in bytes. Server certificates have a higher limit. */
 export const MAXIMUM_X509_LENGTH = 4_096;
 /** The version field of every certificate. */
 export const VERSION_3 = der(DER.context(0), derInteger(Uint8Array.of(2)));
@@ -22,7 +22,7 @@ export const EXTENSION = {
 const KEY_CERT_SIGN = 0b0000_0100;
 const CRL_SIGN = 0b0000_0010;
 
-/** Readers of the fields that depend on the algorithms. Each throws SwarmkeepError for one it does not support. */
+/** Parsers for the algorithm-dependent fields. Each throws a SwarmkeepError for an unsupported algorithm. */
 export interface X509Profile<Algorithm, Key> {
   /** Reads the AlgorithmIdentifier of the signature. */
   readonly readAlgorithm: (reader: DerReader) => Algorithm;

@@ -1,6 +1,6 @@
 /**
- * Names in X.509 certificates (docs/protocol.md, section 6.3). Names are unique, so that TLS software which only
- * compares names cannot confuse devices or members.
+ * Names in X.509 certificates (docs/protocol/certificates.md, section 6.3). Names are unique, so that TLS software
+ * which only compares names cannot confuse devices or members.
  *
  * Each mesh has a domain, each device a name in it, and each scope a domain. A scope that contains another has a domain
  * that contains the other's: a geohash is reversed with one character per label, and a group's path is reversed.
@@ -44,6 +44,7 @@ export function meshDomain(label: string): string {
 }
 
 /**
+ * Returns a device's DNS name in the mesh's domain.
  * @example
  * ```ts
  * deviceName("m1", 260); // => "260.m1.swarm.internal"
@@ -89,6 +90,7 @@ export function memberName(label: string, account: Uint8Array): string {
 }
 
 /**
+ * Returns a validator's SPIFFE ID.
  * @example
  * ```ts
  * memberUri("m1", account).startsWith("spiffe://"); // => true

@@ -1,7 +1,7 @@
 /**
- * Own names in an issuer's certificate (docs/protocol.md, section 6.4): the name spaces that the root CA permits for
- * registrars. Name constraints enforce them. An extension of the cross-certificate lists them again, since the constraints
- * cannot tell them from the hosts of members.
+ * Cross-certificate extensions that list names (docs/protocol/certificates.md, section 6.4). "Own names" are the
+ * domains and address ranges that the root CA permits for registrars. Name constraints enforce them, but do not
+ * distinguish them from the members' hosts, so an extension lists them again.
  */
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 
@@ -10,14 +10,14 @@ import { DER, der, derOid, derSequence, readSequence } from "../der.js";
 import { isHostName, isNameSpace } from "./name-spaces.js";
 import { type X509Certificate, extension } from "./x509.js";
 
-/** Maximum number of a mesh's name spaces. Each is twice in a certificate of at most 4,096 bytes. */
+/** Maximum number of name spaces in a mesh. Each appears twice in a certificate that is limited to 4,096 bytes. */
 export const MAXIMUM_NAME_SPACES = 24;
 const OWN_NAMES = derOid(X509_OID.ownNames);
-/** Maximum number of names that all members have. */
+/** Maximum number of DNS names shared by all members. */
 export const MAXIMUM_SHARED_NAMES = 4;
 const SHARED_NAMES = derOid(X509_OID.sharedNames);
 
-/** Returns the extensions that list name spaces, and the hosts that all members have; none for an empty list. */
+/** Encodes the extensions that list the name spaces and the members' shared host names. An empty list is omitted. */
 export function namesExtensions(spaces: readonly string[], shared: readonly string[] = []): Uint8Array[] {
   const listing = (oid: Uint8Array, names: readonly string[]): Uint8Array[] => {
     const texts = names.map((name) => der(DER.utf8String, utf8ToBytes(name)));
@@ -31,7 +31,7 @@ export function readOwnNames(certificate: X509Certificate): string[] {
   return readList(certificate, OWN_NAMES, "crossCertificate.ownNames", isNameSpace);
 }
 
-/** Returns the DNS names that all members have. @throws Refusal `malformed` */
+/** Returns the DNS names shared by all members. @throws Refusal `malformed` */
 export function readSharedNames(certificate: X509Certificate): string[] {
   return readList(certificate, SHARED_NAMES, "crossCertificate.sharedNames", isHostName);
 }

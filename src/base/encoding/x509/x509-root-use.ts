@@ -15,13 +15,13 @@ import type { X509Certificate } from "./x509.js";
 import { CLIENT_AUTH, EXTENDED_KEY_USAGE, SERVER_AUTH } from "./x509-extensions.js";
 import { isWithin } from "./x509-names.js";
 
-/** Hosts of endpoints. */
+/** The host names and IP addresses in the members' endpoints. */
 export interface MemberHosts {
   /** DNS names, lower case. */
   readonly dns: readonly string[];
   /** 4 or 16 bytes each. */
   readonly ip: readonly Uint8Array[];
-  /** Those of `dns` that every member has, such as the name of a proxy in front of all. */
+  /** The subset of `dns` shared by all members, such as the name of a load balancer. */
   readonly shared?: readonly string[];
 }
 
@@ -48,7 +48,8 @@ function readSubtrees(lists: DerReader, which: number): Subtree[] {
     const name = subtree.any();
     const tag = name[0] as number;
     found.push({ tag, base: new DerReader(name, "root.nameConstraints").content(tag) });
-    // Minimum and maximum: RFC 5280 does not use them, and OpenSSL refuses all names if they are present.
+    // Reject the minimum and maximum fields. RFC 5280 does not use them, and OpenSSL rejects all names if they are
+    // present.
     subtree.end();
   }
   return found;
@@ -122,7 +123,7 @@ export function isPermittedBy({ nameConstraints }: X509Certificate, space: strin
   return isPermitted && !bases(excluded).some((base) => hasAll(base) || isPart(base));
 }
 
-/** Whether a range has all addresses of another; each is a base and a mask. */
+/** Whether the address range `outer` contains `inner`. Each range is a base address followed by a mask. */
 function containsRange(outer: Uint8Array, inner: Uint8Array): boolean {
   const length = inner.length / 2;
   const isWider = outer.subarray(length).every((byte, i) => (byte & ~(inner[length + i] ?? 0)) === 0);
@@ -151,8 +152,8 @@ function namesProblem(constraints: Constraints): string | undefined {
 }
 
 /**
- * Both purposes have to be listed in every authority above a certificate: OpenSSL does not accept `anyExtendedKeyUsage`
- * instead.
+ * If the root has an extendedKeyUsage, it must list both serverAuth and clientAuth. OpenSSL checks the purpose in every
+ * CA above a certificate, and does not accept `anyExtendedKeyUsage` instead.
  */
 function purposesProblem({ extensions }: X509Certificate): string | undefined {
   const value = extensions.get(bytesToHex(EXTENDED_KEY_USAGE));

@@ -1,7 +1,7 @@
 /**
- * The root CA and its cross-certificate for the group keys (docs/protocol.md, section 5), by which a single key
- * delegates trust to the swarm. The cross-certificate certifies the Ed25519 group key for any X.509 software, and in an
- * extension the BLS key and the location of the mesh for Swarmkeep's devices.
+ * The root CA and its cross-certificate for the group keys (docs/protocol/certificates.md, section 5), by which a
+ * single key delegates trust to the committee. The cross-certificate certifies the Ed25519 group key for any X.509
+ * software, and in an extension the BLS key and the location of the mesh for Swarmkeep's devices.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -11,7 +11,7 @@ import { equalBytes } from "../../crypto/bytes.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../cbor.js";
 import type { Signer } from "../cose.js";
 import type { DeviceKey } from "../cose-key.js";
-import { DER, DerReader, der, derOid } from "../der.js";
+import { DER, DerReader, der, derOid, derSequence } from "../der.js";
 import { bytes, entry, map, optional, text, uint, uint64 } from "../reader.js";
 import { Refusal, malformed } from "../refusal.js";
 import type { DeviceSignatures, GroupKeys } from "../signatures.js";
@@ -27,7 +27,7 @@ import {
   isIssuedBy,
   keyIdentifier,
 } from "./x509.js";
-import { nameConstraints } from "./x509-extensions.js";
+import { NAME_CONSTRAINTS, nameConstraints } from "./x509-extensions.js";
 import { meshDomain, meshLabel, meshName } from "./x509-names.js";
 import { namesExtensions } from "./x509-own-names.js";
 import { type MemberHosts, hostsPermittedBy } from "./x509-root-use.js";
@@ -55,7 +55,7 @@ export interface Validity {
 
 /** The extension with the facts, DER. */
 export const GROUP_KEYS = derOid(X509_OID.groupKeys);
-/** Bytes that the frame, the algorithm and an ECDSA signature add to a TBSCertificate at most. */
+/** The most bytes that the outer SEQUENCE, the algorithm and an ECDSA signature add to a TBSCertificate. */
 const SIGNATURE_BYTES = 91;
 const LIMITS: CborLimits = { maximumLength: 1_024, maximumDepth: 1 };
 const KEY = {
@@ -69,7 +69,8 @@ const KEY = {
   crlUrl: 8,
 } as const;
 /**
- * Visible ASCII after the scheme. Lists usually use plain HTTP, since verifying an HTTPS server requires a list first.
+ * Matches a CRL URL in printable ASCII. CRLs usually use plain HTTP, because verifying an HTTPS server needs a CRL
+ * first.
  */
 const CRL_URL = /^https?:\/\/[\x21-\x7e]{1,240}$/;
 
@@ -158,6 +159,8 @@ export interface CrossCertificateRequest extends Validity {
   readonly hosts?: MemberHosts;
   /** Domains and ranges for registrars, such as `example.com` and `10.20.0.0/16`, in their canonical form. */
   readonly names?: readonly string[];
+  /** Tells the members to build revocation lists in the second format, which versions before 0.4.0 do not know. */
+  readonly secondListFormat?: boolean | undefined;
   /** 16 random bytes. */
   readonly serial: Uint8Array;
   /** Signs with the root's key: ECDSA with SHA-256, r | s. */
@@ -178,7 +181,8 @@ export async function createCrossCertificate(request: CrossCertificateRequest): 
   const { facts, names = [], serial, notBefore, notAfter, sign } = request;
   const label = meshLabel(facts.meshId);
   const root = decodeX509Certificate(request.root, "root");
-  // Certificates of members with other names would not be accepted by TLS software.
+  // Omit hosts that the root's name constraints forbid: TLS software would reject member certificates that contain
+  // them.
   const hosts = hostsPermittedBy(root, request.hosts ?? { dns: [], ip: [] });
   const key: DeviceKey = { type: KEY_TYPE.ed25519, bytes: facts.keys.ed25519 };
   const tbs = encodeTbsCertificate({
@@ -191,15 +195,18 @@ export async function createCrossCertificate(request: CrossCertificateRequest): 
     issuerKeyType: KEY_TYPE.p256,
     extensions: [
       ...caExtensions(key, 0, root.subjectKeyId ?? keyIdentifier(root.key)),
-      nameConstraints([meshDomain(label), ...hosts.dns], hosts.ip, "strict", names),
+      extension(NAME_CONSTRAINTS, true, nameConstraints([meshDomain(label), ...hosts.dns], hosts.ip, names)),
       extension(GROUP_KEYS, false, der(DER.octetString, encodeFacts(facts))),
+      ...(request.secondListFormat === true
+        ? [extension(derOid(X509_OID.secondListFormat), false, derSequence())]
+        : []),
       ...namesExtensions(
         names,
         request.hosts?.shared?.filter((name) => hosts.dns.includes(name)),
       ),
     ],
   });
-  // No member or device could read it, and the ledger would accept it.
+  // Check the size here, because the ledger would accept an oversized certificate that no member or device can parse.
   if (tbs.length > MAXIMUM_X509_LENGTH - SIGNATURE_BYTES) {
     throw new Refusal("malformed", `the cross-certificate would exceed ${MAXIMUM_X509_LENGTH} bytes`, {
       field: "crossCertificate",

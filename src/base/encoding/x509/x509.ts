@@ -28,7 +28,7 @@ const OID = {
   serialNumber: derOid("2.5.4.5"),
   authorityKeyIdentifier: derOid("2.5.29.35"),
 };
-/** RFC 5280, appendix A.1, has no other type for a serial number. */
+/** RFC 5280, appendix A.1, requires PrintableString for the serialNumber attribute. */
 const PRINTABLE_STRING = 0x13;
 /** KeyUsage bits (RFC 5280, section 4.2.1.3) of a certificate authority. */
 const CA_KEY_USAGE = { bits: 0b0000_0110, unused: 1 } as const;
@@ -164,6 +164,7 @@ export interface X509Certificate extends Omit<X509Frame<DeviceKey["type"], Certi
 }
 
 /**
+ * Reads an X.509 signature algorithm identifier and returns the matching key type, Ed25519 or P-256.
  * @example
  * ```ts
  * decodeX509Certificate(root, "root").issuerKeyType; // => 2
@@ -185,7 +186,7 @@ export function readAlgorithm(reader: DerReader): DeviceKey["type"] {
  */
 export function decodeX509Certificate(encoded: Uint8Array, field: string): X509Certificate {
   const { algorithm: issuerKeyType, ...certificate } = readX509(encoded, field, OWN_PROFILE);
-  // Only leaves have other keys than those of devices.
+  // Only leaf certificates may have RSA or P-384 keys.
   if (certificate.isAuthority || equalBytes(certificate.issuer, certificate.subject)) expectDeviceKey(certificate.key);
   if (certificate.isAuthority && encoded.length > MAXIMUM_X509_LENGTH) {
     throw malformed(field, `has ${encoded.length} bytes, above the limit of ${MAXIMUM_X509_LENGTH}`);

@@ -1,4 +1,7 @@
-/** Fingerprints of code, which leave out the values that a deployment writes into it. */
+/**
+ * Fingerprints of contract bytecode. They exclude the immutable values and library addresses that a deployment fills
+ * in.
+ */
 import { sha256, toBigInt } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../encoding/hex.js";

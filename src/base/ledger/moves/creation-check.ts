@@ -1,7 +1,7 @@
 /**
- * Checks how the contracts of a successor were created. Known code can come from another constructor, with extra grants
- * in its storage or other immutable values, and the root CA signs only addresses. Operators check this before they
- * approve, while nodes still have the blocks.
+ * Checks the transactions that created a successor's contracts. The root CA signs only addresses, and a malicious
+ * constructor could deploy known code with extra grants in storage or different immutable values. Operators run this
+ * check before they approve a move, while nodes still have the blocks.
  */
 import { type Provider, concat, getCreateAddress, zeroPadValue } from "ethers";
 
@@ -11,7 +11,7 @@ import { CODE_PRINTS } from "./code-prints.js";
 import { askAnchor } from "./root-signature.js";
 import type { GenuineSuccessor } from "./successor-check.js";
 
-/** Blocks before and after the deployment of the group keys in which the other creations are sought. */
+/** How many blocks before and after the GroupKeys deployment are searched for the other creation transactions. */
 const SEARCHED_BLOCKS = 4_096;
 const BLOCKS_AT_ONCE = 8;
 
@@ -25,7 +25,7 @@ export async function creationProblem(
   const { anchor, groupKeys, registry, fleets, rotation } = next;
   const words = (...addresses: string[]): string => concat(addresses.map((address) => zeroPadValue(address, 32)));
   const identity = await Promise.all(["rootKey", "nonce"].map((getter) => askAnchor(provider, former, getter)));
-  // As in deploy/modules/Mesh.ts.
+  // The expected constructor arguments, which must match deploy/modules/Mesh.ts.
   const expected: Record<keyof NamedAddresses, string> = {
     anchor: concat([...identity, words(former)]),
     groupKeys: words(anchor),

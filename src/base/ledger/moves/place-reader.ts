@@ -1,9 +1,12 @@
-/** Decides whether a mesh has moved to a named successor, is moving there, or stays (docs/protocol/ledger.md, section 3.9). */
+/**
+ * Determines whether a mesh has moved to the successor contracts that its trust anchor names, is still moving, or stays
+ * on its current contracts (docs/protocol/ledger.md, section 3.9).
+ */
 import { type Provider, toBeHex } from "ethers";
 
 import { quorumOf } from "../../statements/quorum.js";
 import { type MeshAddresses, contractsAt } from "../contracts.js";
-import { Endpoint } from "../endpoint.js";
+import { Endpoint, endpointBehind } from "../endpoint.js";
 import { LedgerError } from "../errors.js";
 import { LAG_BLOCKS } from "../pruning.js";
 import { RELEASES, releaseOf } from "../release.js";
@@ -11,29 +14,36 @@ import { ANCHOR_SLOTS, OFFICE_SLOTS, bitsOf } from "../storage-layout.js";
 import type { MoveEvidence, NamedSuccessor, Place, PlaceReader } from "./place.js";
 import { type StoredState, addressIn, moveWindow, storedAddresses } from "./stored-state.js";
 import { type Verdict, checkSuccessor, isConfirmed, isUnmoved } from "./successor-check.js";
+import { EndpointGroup } from "../endpoints/group.js";
 
-/** A mesh, with the values of its mesh file. */
+/** The mesh to follow, as described by its mesh file. */
 export interface FollowedMesh extends MoveEvidence {
   readonly meshId: string;
   readonly chainId: bigint;
-  /** The successor as a running reader has judged it last. */
+  /** This process's previous verdict on the successor. */
   readonly judged?: NamedSuccessor | undefined;
 }
 
 export interface Reading {
   readonly mesh: FollowedMesh;
   readonly state: StoredState;
-  /** Nodes that have to agree on whether a successor is genuine. */
-  readonly providers: readonly [Provider, ...Provider[]];
+  /** If this provider wraps an endpoint group, a quorum must agree on whether a successor is genuine. */
+  readonly provider: Provider;
 }
 
-/** `DEPLOYMENT_LIFETIME` of contracts/TrustAnchor.sol, which readers apply to successors of earlier releases. */
+/**
+ * How long a successor has to take over: `DEPLOYMENT_LIFETIME` of contracts/TrustAnchor.sol. Successors before release
+ * 4 do not enforce this limit, so this module applies it to them.
+ */
 const DEPLOYMENT_SECONDS = 30 * 86_400;
 const EXPIRED = { kind: "ended", reason: "the time for the move is over" } as const;
 const IMPOSSIBLE = { kind: "false", reason: "it claims a move in a block that did not exist yet" } as const;
 const REPLACED = { kind: "ended", reason: "it is bound to group keys that are not in office" } as const;
 
-/** Its `examine` throws LedgerError `unknown-release`, `move-unproven` and `endpoints-disagree`. */
+/**
+ * Creates a reader that authenticates successors. Its `examine` throws LedgerError `unknown-release`, `move-unproven`
+ * or `endpoints-disagree`.
+ */
 export function placeReader(reading: Reading): PlaceReader {
   const { state } = reading;
   return {
@@ -54,14 +64,19 @@ export function placeReader(reading: Reading): PlaceReader {
   };
 }
 
-/** `safe`: the root CA has signed it, or the anchor checks that itself. `unproven`: it may be a true one that waits. */
+/**
+ * The verdict on a named successor. `safe`: the root CA has signed it, or the anchor verifies that itself. `unproven`:
+ * no signature was found, but it may be genuine and has not taken over. `false`: it must not be trusted.
+ */
 export type Naming = "safe" | "unproven" | "false";
 
-/** Judges a successor that `former` has named at some time, and to which the mesh has not moved. */
+/**
+ * Decides whether the trust anchor at `anchor` can be trusted. The `former` contracts have named it as their successor
+ * at some time, but the mesh has not moved to it.
+ */
 export async function judgeNaming(reading: Reading, former: MeshAddresses, anchor: string): Promise<Naming> {
   try {
-    const releases = await Promise.all(reading.providers.map((provider) => releaseOf(former.anchor, provider)));
-    if (releases.every((release) => RELEASES[release].guardsMoves)) return "safe";
+    if (RELEASES[await releaseOf(former.anchor, reading.provider)].guardsMoves) return "safe";
     const addresses = await storedAddresses(reading.state, anchor);
     const { kind } = await agreedVerdict(reading, former, { addresses, move: undefined });
     if (kind !== "unproven") return kind === "false" ? kind : "safe";
@@ -73,7 +88,7 @@ export async function judgeNaming(reading: Reading, former: MeshAddresses, ancho
   }
 }
 
-/** ethers has its own errors for a node's refusals. Followers repeat a step only after a LedgerError. */
+/** Wraps an ethers error in a LedgerError, because ledger followers retry only after a LedgerError. */
 function failedCheck(anchor: string, cause: unknown): LedgerError {
   if (cause instanceof LedgerError) return cause;
   return new LedgerError(
@@ -96,7 +111,7 @@ async function examine(
   const verdict = await agreedVerdict(reading, former, claimed);
   if (move === undefined) return pending(reading, former, addresses, verdict);
   if (verdict.kind === "genuine") return undefined;
-  // The former contracts get no revocations after a true move, so a reader that cannot follow must not stay there.
+  // Fail if this program cannot follow a genuine move, because the old contracts no longer receive revocations.
   if (verdict.kind === "newer") {
     throw new LedgerError("unknown-release", `the mesh has moved to the trust anchor ${anchor}: ${verdict.reason}`, {
       anchor,
@@ -105,13 +120,15 @@ async function examine(
   if (isConfirmed(mesh, anchor)) return undefined;
   const ignored = { anchor, addresses: undefined, obstacle: { kind: verdict.kind, reason: verdict.reason } };
   if (verdict.kind === "false" || isUnmoved(mesh, former.anchor)) return ignored;
-  // The claim stays false when the chain reaches its block.
+  // A successor that once claimed a move in a future block stays rejected, even after the chain reaches that block.
   if (mesh.judged?.anchor === anchor && mesh.judged.obstacle === IMPOSSIBLE) return mesh.judged;
-  // A naming is final after its move, so the number of a move identifies it.
+  // Accept a move that this program had already followed before a restart. An anchor's successor cannot change once it
+  // has taken over, so the number of moves followed is enough to recognise that move.
   if (earlierMoves < ((await mesh.followedMoves?.()) ?? 0)) return undefined;
   if (await isShownElsewhere(mesh, former, claimed)) return undefined;
   if (move.blockNumber > (await state.block()) + LAG_BLOCKS) return { ...ignored, obstacle: IMPOSSIBLE };
-  // Activity at the former contracts proves nothing: any account can relay the committee's statements to them.
+  // Fail even if the former contracts still look active. That does not disprove the move, because any account can relay
+  // the committee's statements to them.
   throw new LedgerError(
     "move-unproven",
     `the trust anchor ${anchor} claims to have taken over the mesh from ${former.anchor}, but ${verdict.reason}`,
@@ -119,7 +136,7 @@ async function examine(
   );
 }
 
-/** Returns whether a signature was read from a node's history. It proves itself, so one node is enough. */
+/** Whether the root CA's signature was found in a node's history. It is verified locally, so one node is enough. */
 function hasSignature(verdict: Verdict): boolean {
   return verdict.kind === "genuine" && verdict.begun !== undefined;
 }
@@ -140,24 +157,28 @@ async function isShownElsewhere(
 }
 
 async function agreedVerdict(
-  { mesh, providers }: Reading,
+  { mesh, provider }: Reading,
   former: MeshAddresses,
   { addresses, move }: Place,
 ): Promise<Verdict> {
-  const verdicts = await Promise.all(
-    providers.map((provider) => checkSuccessor({ ...mesh, provider }, former.anchor, addresses, move?.blockNumber)),
-  );
-  // A node without the history has still confirmed the code.
-  const fromHistory = verdicts.some(hasSignature);
-  const [first, ...others] = verdicts.filter(({ kind }) => kind !== "unproven" || !fromHistory);
-  if (first !== undefined && others.every(({ kind }) => kind === first.kind)) return first;
-  const { anchor } = addresses;
-  throw new LedgerError("endpoints-disagree", `the ledger endpoints disagree on the successor ${anchor}`, { anchor });
+  const ask = (node: { readonly provider: Provider }): Promise<Verdict> =>
+    checkSuccessor({ ...mesh, provider: node.provider }, former.anchor, addresses, move?.blockNumber);
+  const group = endpointBehind(provider);
+  if (!(group instanceof EndpointGroup)) return ask({ provider });
+  const key = (verdict: Verdict): string => {
+    // Let "unproven" agree with "signature found": a node that has pruned the root CA's signature still confirms the
+    // contract code.
+    if (verdict.kind === "unproven" || hasSignature(verdict)) return "known code";
+    return verdict.kind === "genuine" ? `release ${verdict.release}` : verdict.kind;
+  };
+  const agreed = await group.pool.agreed({ what: `the successor ${addresses.anchor}`, ask, key });
+  if (agreed.kind !== "unproven") return agreed;
+  return (await group.pool.several(ask, (verdicts) => verdicts.some(hasSignature))).find(hasSignature) ?? agreed;
 }
 
 /** Describes a successor that does not claim to have taken over. */
 async function pending(
-  { state, providers }: Reading,
+  { state, provider }: Reading,
   former: MeshAddresses,
   addresses: MeshAddresses,
   verdict: Verdict,
@@ -181,14 +202,17 @@ async function pending(
       ? { anchor, addresses, isUnderWay: true, ...(isRenewed && { isRenewed }) }
       : { anchor, addresses: undefined, obstacle: EXPIRED };
   }
-  // These contracts can take over at any time, so members keep copying revocations to them.
+  // A successor older than release 4 can take over even after expiry, so members keep copying revocations to it.
   const isInTime = now <= expiry && now <= (verdict.begun ?? 0) + DEPLOYMENT_SECONDS;
-  const isOver = !isInTime && RELEASES[await releaseOf(former.anchor, providers[0])].namesAgain;
-  const isUnderWay = isInTime || (await isReadyToTakeOver(providers[0], former, addresses));
+  const isOver = !isInTime && RELEASES[await releaseOf(former.anchor, provider)].namesAgain;
+  const isUnderWay = isInTime || (await isReadyToTakeOver(provider, former, addresses));
   return { anchor, addresses, isUnderWay, ...(isOver && { obstacle: EXPIRED }) };
 }
 
-/** Returns whether a successor has the copies and stakes to take over, which loses all devices that are added now. */
+/**
+ * Whether a successor has the copied fleet data and the members' stakes that it needs to take over. Devices that are
+ * registered at the old contracts from now on would be lost in that takeover.
+ */
 async function isReadyToTakeOver(provider: Provider, former: MeshAddresses, next: MeshAddresses): Promise<boolean> {
   const { fleets, registry } = contractsAt(next, provider);
   if ((await fleets.adoption()).end === 0n) return false;

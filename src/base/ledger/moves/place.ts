@@ -1,7 +1,10 @@
-/** The places of a mesh, and the state from which they are read. */
+/**
+ * Types for following a mesh across contract upgrades. A "place" is one deployed set of the mesh's contracts, and a
+ * "move" switches the mesh to a successor set.
+ */
 import type { MeshAddresses } from "../contracts.js";
 
-/** Block of a move, and block of the deployment of the new group keys contract. */
+/** The block in which the mesh moved, and the block in which the new GroupKeys contract was deployed. */
 export interface Move {
   readonly blockNumber: number;
   readonly deployedIn: number;
@@ -9,7 +12,7 @@ export interface Move {
 
 export interface Place {
   readonly addresses: MeshAddresses;
-  /** The move that brought the mesh here; undefined for the first place. */
+  /** The move to this contract set. Undefined for the original set. */
   readonly move: Move | undefined;
 }
 
@@ -20,22 +23,22 @@ export interface NamedSuccessor {
   readonly addresses: MeshAddresses | undefined;
   /** Whether registrars have to wait for the move. */
   readonly isUnderWay?: boolean;
-  /** Whether the committee has renewed the naming, for up to 7 days. */
+  /** Whether the committee has extended the deadline for the move, by up to 7 days. */
   readonly isRenewed?: boolean;
   /** Why this program takes no part in the move. */
   readonly obstacle?: { readonly kind: "false" | "newer" | "unproven" | "ended"; readonly reason: string };
 }
 
 /**
- * The evidence for a move to contracts of release 2 or 3 if the node does not show the root CA's signature. A mesh file
- * has this form.
+ * Fallback evidence about a move to contracts of release 2 or 3, used if the node has pruned the root CA's signature. A
+ * mesh file satisfies this interface.
  */
 export interface MoveEvidence {
   /** Later anchors that are trusted like the first. */
   readonly confirmedAnchors?: readonly string[] | undefined;
-  /** An anchor from which the mesh has not moved to contracts of release 2 or 3. */
+  /** An anchor that the user declares not to have been replaced by contracts of release 2 or 3. */
   readonly unmovedAnchor?: string | undefined;
-  /** Addresses of nodes in whose history the signature is also sought. */
+  /** URLs of further nodes to search for the root CA's signature. */
   readonly rpc?: readonly string[] | undefined;
   /** Returns the number of moves that this reader has followed in an earlier run. */
   readonly followedMoves?: (() => Promise<number>) | undefined;
@@ -46,12 +49,12 @@ export interface PlaceReader {
   successorOf(anchor: string): Promise<{ readonly chainId: bigint; readonly anchor: string; readonly meshId: string }>;
   /** @throws LedgerError `no-mesh` if the anchor has no genesis (yet) */
   addressesOf(anchor: string): Promise<MeshAddresses>;
-  /** Undefined if the mesh did not move there. */
+  /** Returns the move recorded in a GroupKeys contract, or undefined if the mesh has not moved to it. */
   moveTo(groupKeys: string): Promise<Move | undefined>;
   /**
-   * Authenticates the place that the answers above claim. A reader without this method vouches for those answers.
+   * Authenticates the successor that the other methods reported. If this method is absent, their results are trusted.
    * @param earlierMoves the number of moves that led to `former`
-   * @returns undefined if the mesh has moved there
+   * @returns undefined if the mesh has moved to the successor
    */
   examine?(former: MeshAddresses, claimed: Place, earlierMoves: number): Promise<NamedSuccessor | undefined>;
 }

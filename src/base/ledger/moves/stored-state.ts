@@ -1,4 +1,7 @@
-/** Reads the state of a move from storage. Unlike a call, that cannot fail because of the code at a named address. */
+/**
+ * Reads the state of a move directly from contract storage. Unlike a call, a storage read cannot be made to fail by an
+ * untrusted successor's code.
+ */
 import { type Provider, ZeroAddress, getAddress, toBeHex } from "ethers";
 
 import { type MeshAddresses, allAddresses } from "../contracts.js";
@@ -14,7 +17,7 @@ export interface StoredState {
   block(): Promise<number>;
 }
 
-/** The newest state of one node, which is trusted. */
+/** Reads the latest state from a trusted node, without proofs. */
 export function newestState(provider: Provider): StoredState {
   return {
     words: (address, slots) => Promise.all(slots.map(async (slot) => BigInt(await provider.getStorage(address, slot)))),
@@ -52,10 +55,10 @@ export async function storedAddresses(state: StoredState, anchor: string): Promi
 /** Limits within which contracts of release 4 or later can take over (`Window` of contracts/TrustAnchor.sol). */
 export interface MoveWindow {
   readonly generation: bigint;
-  /** Whether the keys in office at the former contracts are those for which these were deployed. */
+  /** Whether the old contracts still use the key generation for which the successor was deployed. */
   readonly isOfKeysInOffice: boolean;
   readonly until: number;
-  /** Whether `until` replaces the expiry of the naming. */
+  /** Whether the deadline was extended, so that `until` overrides the expiry set when the successor was named. */
   readonly isRenewed: boolean;
 }
 

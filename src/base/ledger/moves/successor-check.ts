@@ -29,27 +29,33 @@ export interface GenuineSuccessor {
 }
 
 export interface RefusedSuccessor {
-  /** `newer`: signed by the root CA, with an unknown anchor. `unproven`: known code, but no signature was found. */
+  /**
+   * `newer`: the root CA signed the successor, but this program does not know its code. `unproven`: the code is known,
+   * but no signature was found.
+   */
   readonly kind: "false" | "newer" | "unproven";
   readonly reason: string;
-  /** Whether another check would only repeat a long search. */
+  /** Whether to cache this verdict permanently, because another check would only repeat a long search. */
   readonly isLasting?: boolean;
 }
 
 export type Verdict = GenuineSuccessor | RefusedSuccessor;
 
 const UNSIGNED: Verdict = { kind: "false", reason: "the root CA has not signed its genesis" };
-/** Readers ask with each block while a successor is named. Most refusals can change. */
+/**
+ * How long a rejection is cached. The check runs on every block while a successor is named, and most rejections can
+ * change.
+ */
 const REFUSAL_MILLISECONDS = 60_000;
 const REMEMBERED_VERDICTS = 32;
 const verdicts = new WeakMap<Provider, BoundedMap<string, { readonly verdict: Verdict; readonly until: number }>>();
-/** Later moves in which a stored signature is sought. */
+/** How many later successors are searched for a stored root signature. */
 const MAXIMUM_LATER_MOVES = 8;
 
 /**
  * @param former the anchor that names `next`
  * @param movedIn the block in which `next` claims to have taken over
- * @throws LedgerError those of the connection
+ * @throws LedgerError if the connection fails
  */
 export async function checkSuccessor(
   mesh: MeshAtNode,
@@ -60,7 +66,7 @@ export async function checkSuccessor(
   const known = verdicts.get(mesh.provider) ?? new BoundedMap(REMEMBERED_VERDICTS);
   verdicts.set(mesh.provider, known);
   const key = [mesh.meshId, former, next.anchor, contractsHashOf(next), isConfirmed(mesh, next.anchor)].join();
-  // A refusal from before a move does not decide on that move.
+  // The key includes the move's block, so that a rejection cached before the move is not reused after it.
   const refusalKey = `${key},${movedIn},${isUnmoved(mesh, former)}`;
   const kept = known.get(key) ?? known.get(refusalKey);
   if (kept !== undefined && performance.now() < kept.until) return kept.verdict;
@@ -96,7 +102,8 @@ async function examine(mesh: MeshAtNode, former: string, next: MeshAddresses, mo
     isSignedBy(rootKey, mesh, next.anchor, { contractsHash: contractsHashOf(next), parametersHash, signature });
   if (RELEASES[code.release].guardsMoves) return isValid(await storedGenesis(provider, next.anchor)) ? code : UNSIGNED;
   if (isConfirmed(mesh, next.anchor) || (await hasSignedSuccessor(rootKey, mesh, next.anchor))) return code;
-  // The mesh file denies this move. One request still finds the usual genesis, in case the file is wrong.
+  // If the mesh file denies this move, search only one block range. That still finds a typical genesis if the file is
+  // wrong.
   const isDenied = isUnmoved(mesh, former);
   const submitted = await submittedGenesis(
     provider,
@@ -115,7 +122,7 @@ async function examine(mesh: MeshAtNode, former: string, next: MeshAddresses, mo
   };
 }
 
-/** Checks everything except the signature. @param release that of the anchor's code */
+/** Checks everything except the root CA's signature. @param release the release that the anchor's code matches */
 async function examineCode(mesh: MeshAtNode, former: string, next: MeshAddresses, release: Release): Promise<Verdict> {
   const { provider } = mesh;
   if (!(await follows(provider, next.anchor, release, former))) {
@@ -133,15 +140,16 @@ async function examineCode(mesh: MeshAtNode, former: string, next: MeshAddresses
       reason: `its contract ${wrong} at ${next[wrong]} does not have the code of release ${release}`,
     };
   }
-  // No getter has this block before the move. All other immutable values are addresses, hashes or the chain id.
+  // Before the move, no getter returns the deployment block, so find it among the immutable values. All the others are
+  // addresses, hashes or the chain id.
   const isBlock = (value: bigint): boolean => value <= Number.MAX_SAFE_INTEGER && value !== mesh.chainId;
   const deployedIn = codes[names.indexOf("groupKeys")]?.immutables.find(isBlock) ?? mesh.chainId;
   return { kind: "genuine", release, deployedIn: Number(deployedIn) };
 }
 
 /**
- * Returns whether a later anchor has stored the root CA's signature. Its code names its predecessor, and so on back to
- * `anchor`: that signature stands for the earlier ones, which the node may have dropped.
+ * Whether a later anchor stores a valid root CA signature. Each anchor's code identifies its predecessor, back to
+ * `anchor`, so that signature also vouches for earlier moves whose signatures the node may have pruned.
  */
 async function hasSignedSuccessor(rootKey: Uint8Array, mesh: MeshAtNode, anchor: string): Promise<boolean> {
   const { provider } = mesh;

@@ -1,9 +1,10 @@
 /**
- * The limits of a daemon's spending (docs/spending.md). A transaction counts with the highest cost that its signature
- * permits, and before it leaves the process: estimates, prices and receipts come from a node, which may lie.
+ * Enforces a daemon's spending limits (docs/spending.md). Each transaction is charged before it is sent, at the highest
+ * cost that its signature permits, because estimates, prices and receipts come from a node that may lie.
  */
 import { type Transaction, formatEther } from "ethers";
 
+import * as v from "../../encoding/schema.js";
 import { type Clock, systemClock } from "../../runtime/clock.js";
 import type { Logger } from "../../runtime/log.js";
 import { SwarmkeepError } from "../../statements/errors.js";
@@ -12,22 +13,28 @@ import { LedgerError } from "../errors.js";
 import { type Spent, changeSpent, readSpent } from "./spent.js";
 import { type Daemon, type Purpose, purposesOf } from "./unasked.js";
 
-/** The first registration, a move, and one repetition of either. */
+/** Three stake payments cover the first registration, one move, and one retry of either. */
 const DEFAULT_MONTHLY_STAKES = 3;
 const HOUR = 3_600_000;
 const HOURS = { fees: 24, stakes: 30 * 24 } as const;
-/** A replacement for an older nonce counts in full. */
+/**
+ * How many recent nonces are remembered, so that a replacement is charged only its fee increase. Older nonces are
+ * charged in full.
+ */
 const KEPT_NONCES = 64;
 
 export interface AllowanceOptions {
   readonly daemon: Daemon;
-  /** For the record of what was spent. */
+  /** The folder that stores the spending record. */
   readonly folder: string;
-  /** Wei in any 24 hours. There is no default: no amount suits every currency, and one too low costs stake. */
+  /**
+   * The fee limit for any 24 hours, in wei. There is no default: no amount suits every chain's currency, and too low a
+   * limit gets the validator slashed.
+   */
   readonly dailyFees?: bigint | undefined;
   /** Returns the highest stake in wei; by default no stake is paid. */
   readonly stake?: () => Promise<bigint>;
-  /** Payments of a stake in any 30 days. */
+  /** The maximum number of stake payments in any 30 days. */
   readonly monthlyStakes?: number | undefined;
   readonly clock?: Pick<Clock, "now">;
   readonly log?: Pick<Logger, "error">;
@@ -40,10 +47,13 @@ interface Intent {
   readonly action: string;
 }
 
-/** The registrar whose own ration pays for a transaction, or `none` for one that no requester can cause. */
+/**
+ * The registrar whose portion of the daily limit pays for a transaction, or `none` if no outside request can trigger
+ * it.
+ */
 export type Ration = { readonly registrar: string } | "none";
 
-interface FeeTerms {
+interface FeeContext {
   readonly action: string;
   readonly hour: number;
   readonly dailyFees: bigint;
@@ -55,7 +65,7 @@ export class Allowance {
   readonly #options: AllowanceOptions;
   readonly #clock: Pick<Clock, "now">;
   readonly #purposes: ReadonlyMap<string, Purpose>;
-  /** The last refusal for each purpose, with its time and that of the last line in the log. */
+  /** The last rejection for each purpose, when it happened, and when a rejection was last logged. */
   readonly #refusals = new Map<Purpose | undefined, { text: string; at: number; logged: number }>();
 
   constructor(options: AllowanceOptions) {
@@ -72,7 +82,7 @@ export class Allowance {
 
   /**
    * Checks the function and the value of a call, before its gas is estimated.
-   * @throws LedgerError `spending-limit`, and those of the endpoint
+   * @throws LedgerError `spending-limit`, and errors from the endpoint
    */
   async expectAllowed({ to, data, value = 0n, action }: Intent, endpoint: Pick<Endpoint, "send">): Promise<void> {
     const { daemon, folder, stake } = this.#options;
@@ -87,10 +97,11 @@ export class Allowance {
       const remedy = this.#remedy(`--stake ${formatEther(value)}ETH`);
       throw refusal(action, problem, `Confirm contract and amount with the mesh's founder. ${remedy}`);
     }
-    // A payment that failed or was lost may be repeated. The monthly limit holds even if the node hides a receipt.
+    // Reject a second stake payment only if an earlier payment succeeded. The monthly limit still applies if the node
+    // hides a receipt.
     for (const { hash } of (await readSpent(folder)).stakes.filter((one) => one.to === to.toLowerCase())) {
-      const receipt = (await endpoint.send("eth_getTransactionReceipt", [hash])) as { status?: unknown } | null;
-      if (receipt?.status !== "0x1") continue;
+      const receipt = v.fieldsOf(await endpoint.send("eth_getTransactionReceipt", [hash]));
+      if (receipt["status"] !== "0x1") continue;
       const advice = "Wait until that block is final. If this lasts, check the node and the contract.";
       throw new LedgerError(
         "behind",
@@ -103,9 +114,10 @@ export class Allowance {
   }
 
   /**
-   * Records a signed transaction, which may then be sent.
-   * @param isReplacement whether it replaces a stuck one; that is not rationed, since all later ones wait for it
-   * @throws LedgerError `spending-limit`, and errors of files
+   * Charges a signed transaction to the limits. The caller may send it only after this resolves.
+   * @param isReplacement whether it replaces a stuck transaction. A replacement may exceed its purpose's ration,
+   *   because all later transactions wait for it
+   * @throws LedgerError `spending-limit`, and file errors
    */
   async charge(transaction: Transaction, action: string, isReplacement: boolean, ration?: Ration): Promise<void> {
     const { value, nonce, to, hash } = transaction;
@@ -113,7 +125,7 @@ export class Allowance {
     if (dailyFees === undefined && value === 0n) return;
     const refused = await changeSpent(folder, (spent) => {
       const hour = Math.floor(this.#clock.now() / HOUR);
-      // Entries of a clock that was ahead count from now, so that they expire too.
+      // Clamp future entries, written while the clock was ahead, to the current hour so that they expire.
       for (const one of [...spent.fees, ...spent.stakes]) one.hour = Math.min(one.hour, hour);
       spent.fees = spent.fees.filter((one) => one.hour >= hour - HOURS.fees);
       const recent = spent.stakes.filter((one) => one.hour >= hour - HOURS.stakes);
@@ -130,7 +142,9 @@ export class Allowance {
     if (refused !== undefined) throw refused;
   }
 
-  /** Shows the operator a failure that needs its attention, whatever the caller of the sender does with the error. */
+  /**
+   * Logs a failure that needs the operator's attention and adds it to `warnings`, even if the caller ignores the error.
+   */
   report(data: string, error: unknown): void {
     if (!(error instanceof SwarmkeepError) || error.kind !== "environment") return;
     const [purpose, at] = [this.#purposeOf(data), this.#clock.now()];
@@ -146,14 +160,21 @@ export class Allowance {
     const payments = new Set([nonce, ...recent.map((one) => one.nonce)]).size;
     if (value === 0n || payments <= monthlyStakes) return undefined;
     const problem = `it would be stake number ${payments} within 30 days, above the limit of ${monthlyStakes}`;
-    return refusal(action, problem, `Find out where the others went. ${this.#remedy(`--monthly-stakes ${payments}`)}`);
+    return refusal(
+      action,
+      problem,
+      `Find out where the earlier stakes went. ${this.#remedy(`--monthly-stakes ${payments}`)}`,
+    );
   }
 
-  /** Adds the fee to the record, or returns the refusal. Of the transactions with one nonce, only one can be mined. */
+  /**
+   * Records the fee, or returns an error if it exceeds the limit. Only the highest fee per nonce is charged, because
+   * only one such transaction can be mined.
+   */
   #countFee(
     spent: Spent,
     { data, nonce, gasLimit, maxFeePerGas }: Transaction,
-    { action, hour, dailyFees, isReplacement, ration }: FeeTerms,
+    { action, hour, dailyFees, isReplacement, ration }: FeeContext,
   ): LedgerError | undefined {
     const fee = gasLimit * (maxFeePerGas ?? 0n);
     const added = fee - (spent.nonces.find((one) => one.nonce === nonce)?.wei ?? 0n);
@@ -164,12 +185,13 @@ export class Allowance {
     const own = spent.fees.filter((one) => one.purpose === name);
     let left = dailyFees - sum(spent.fees);
     if (purpose?.isRationed && ration !== "none") {
-      // The last quarter is reserved for duties such as ceremonies, whose absence costs stake.
+      // Reserve a quarter of the limit for duties such as key ceremonies. A validator that misses them is slashed.
       left -= dailyFees / 4n;
-      // A ration is half of what the others leave.
+      // A rationed purpose may spend at most half of what all other spending leaves.
       if (!isReplacement) left = (left + sum(own)) / 2n - sum(own);
     }
-    // Contracts need heads, so no flood takes their first quarter of the limit, for which they may use half of the reserve.
+    // Contracts depend on posted heads, so a flood of requests must not crowd them out. Until heads have used a quarter
+    // of the daily limit, they may also draw on half of the reserve.
     const isGuaranteed = name === "heads" && 4n * (sum(own) + added) <= dailyFees;
     if (isGuaranteed) left = (7n * dailyFees) / 8n - sum(spent.fees);
     if (added > left) {

@@ -1,28 +1,36 @@
-/** The record of what a daemon has signed recently, which makes its limits hold across restarts. */
+/** Stores a daemon's recent spending, so that its limits apply across restarts. */
 import { join } from "node:path";
 
-import { JsonFields } from "../../encoding/json-fields.js";
+import * as v from "../../encoding/schema.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../runtime/atomic-file.js";
 import { waitForLock } from "../../runtime/lock.js";
 import { SwarmkeepError } from "../../statements/errors.js";
-import { parseJsonObject } from "../../statements/json.js";
-import { decodeText } from "../../statements/text.js";
 
 const FILE = "spent.json";
 const MAXIMUM = { entries: 65_536, bytes: 16 << 20, wei: 1n << 256n } as const;
 const PATIENCE_MILLISECONDS = 30_000;
 
+const WEI = v.bigint("an amount", MAXIMUM.wei);
 /** Hours are counted from 1970. */
-export interface Spent {
-  /** Sums of the highest possible fees. */
-  fees: { hour: number; purpose: string; wei: bigint }[];
+const SPENT = v.object({
+  /** The sum of the maximum fees, per hour and purpose. */
+  fees: v.list(v.object({ hour: v.integer(), purpose: v.text("a name", /./), wei: WEI }), MAXIMUM.entries),
   /** The fee that was counted for each of the last nonces. */
-  nonces: { nonce: number; wei: bigint }[];
-  /** Each signed version of the transactions with a stake. They do not expire: a registry is paid once. */
-  stakes: { hour: number; nonce: number; to: string; hash: string }[];
-}
+  nonces: v.list(v.object({ nonce: v.integer(), wei: WEI }), MAXIMUM.entries),
+  /** Every signed version of each stake payment. These entries never expire, so that no registry is paid twice. */
+  stakes: v.list(
+    v.object({
+      hour: v.integer(),
+      nonce: v.integer(),
+      to: v.text("an address", /^0x[0-9a-f]{40}$/),
+      hash: v.text("a hash", /^0x[0-9a-f]{64}$/),
+    }),
+    MAXIMUM.entries,
+  ),
+});
+export type Spent = v.InferOutput<typeof SPENT>;
 
-/** @throws SwarmkeepError `spending-damaged`, and those of files */
+/** @throws SwarmkeepError `spending-damaged`, and file errors */
 export async function readSpent(folder: string): Promise<Spent> {
   const path = join(folder, FILE);
   const content = await readIfPresent(path, MAXIMUM.bytes);
@@ -34,24 +42,7 @@ export async function readSpent(folder: string): Promise<Spent> {
       advice: "Remove the file. The daemon then counts its fees and stakes from zero.",
       details: { path },
     });
-  const object = parseJsonObject(decodeText(content), damaged);
-  const fields = new JsonFields(object, ({ name, wanted }) => damaged(`${name} must be ${wanted}`));
-  const list = (name: string): JsonFields[] => fields.objects(name, MAXIMUM.entries);
-  const weiOf = (one: JsonFields): bigint => one.bigint("wei", "an amount", MAXIMUM.wei);
-  return {
-    fees: list("fees").map((one) => ({
-      hour: one.integer("hour"),
-      purpose: one.text("purpose", "a name", /./),
-      wei: weiOf(one),
-    })),
-    nonces: list("nonces").map((one) => ({ nonce: one.integer("nonce"), wei: weiOf(one) })),
-    stakes: list("stakes").map((one) => ({
-      hour: one.integer("hour"),
-      nonce: one.integer("nonce"),
-      to: one.text("to", "an address", /^0x[0-9a-f]{40}$/),
-      hash: one.text("hash", "a hash", /^0x[0-9a-f]{64}$/),
-    })),
-  };
+  return v.readEdited(SPENT, content, damaged);
 }
 
 /** Applies `change` to the record and stores it. Several processes may share the folder. @throws as `readSpent` */
@@ -66,7 +57,7 @@ export async function changeSpent<T>(folder: string, change: (spent: Spent) => T
     if (after !== before) await writeAtomically(join(folder, FILE), after);
     return result;
   } finally {
-    // The change is stored, and the next one takes over a lock that could not be released.
+    // Ignore a failed release: the change is already stored, and the next call takes over the lock.
     await lock.release().catch(() => undefined);
   }
 }

@@ -1,4 +1,6 @@
-/** The transactions that daemons send without a command of their operator. They sign no others (docs/spending.md). */
+/**
+ * The allowlist of transactions that daemons send automatically. They sign no other transactions (docs/spending.md).
+ */
 import type { Interface } from "ethers";
 
 import { AnonymousCredentials__factory } from "../../../../typechain-types/factories/AnonymousCredentials__factory.js";
@@ -10,9 +12,11 @@ export interface Purpose {
   readonly name: string;
   readonly daemon: Daemon;
   readonly functions: Partial<Record<AnyContractName | "credentials", readonly string[]>>;
-  /** Whether other parties decide how many are sent. Such a purpose gets only a part of the daily fees. */
+  /**
+   * Whether outside parties can trigger these transactions. Such a purpose may use only part of the daily fee limit.
+   */
   readonly isRationed?: true;
-  /** Whether the transaction carries the stake. No other one has a value. */
+  /** Whether the transaction pays the stake. No other transaction may transfer funds. */
   readonly isStake?: true;
 }
 

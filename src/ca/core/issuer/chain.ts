@@ -1,7 +1,8 @@
 /**
- * The issuer chain (docs/protocol.md, section 27.4): the P-256 root, its revocation list and its issuers, in one
+ * The issuer chain (docs/protocol/issuer.md, section 27.4): the P-256 root, its revocation list and its issuers, in one
  * document. The mesh's first root signs it as a statement, so that validators and devices verify it with the root that
- * they pin. A certificate instead would make that root vouch for P-256 leaves. Experimental.
+ * they pin. It does not cross-certify the P-256 root, because software that trusts the first root would then accept
+ * P-256 leaves too. Experimental.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
@@ -26,11 +27,17 @@ import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, isListed, verifyRootCrl } from "
 export const CHAIN_PATH = {
   /** GET: the newest chain. POST: a chain; the answer is the newest. */
   chain: "/v1/issuer/chain",
-  /** The same for the revocation list of the mesh's first root. */
+  /** GET and POST work as for `chain`, with the CRL of the mesh's first root. */
   firstRootCrl: "/v1/root-crl",
 } as const;
 
-/** Files for TLS software, also on the plain port. */
+/**
+ * Returns the path of a document as signed by the current root key. Versions before 0.4.0 omit this query, and know
+ * only the first root key.
+ */
+export const underRootInForce = (path: string): string => `${path}?roots=1`;
+
+/** Paths of the files for TLS software, which are also served over plain HTTP. */
 export const CHAIN_FILE_PATH = {
   /** DER. */
   firstRootCrl: "/crl/mesh-root.crl",
@@ -48,13 +55,13 @@ export const MAXIMUM_CHAIN_LENGTH = 32_768;
 
 /** An issuer whose key the P-256 root has certified. */
 export interface CertifiedIssuer {
-  /** From 1; each key has a number of its own. */
+  /** The issuer number, which starts at 1 and is different for each key. */
   readonly number: number;
-  /** Generation of the group keys that signed its record. It signs nothing under another generation. */
+  /** Generation of the group keys that signed the issuer's record. The issuer is unusable in other generations. */
   readonly generation: number;
   /**
-   * Seconds since 1970 from which it signs leaves. Until then it signs only CRLs, so that verifiers have its CRL before
-   * they see its first leaf.
+   * Time from which the issuer signs leaf certificates, in seconds since 1970. Until then it signs only CRLs, so that
+   * verifiers have its CRL before they see its first certificate.
    */
   readonly leavesFrom: number;
   /** `key.bytes` is the public key (SEC 1, compressed); `subject` and `subjectKeyId` go into its leaves and CRLs. */
@@ -64,22 +71,28 @@ export interface CertifiedIssuer {
 export interface IssuerChainFields {
   /** 32 bytes. */
   readonly meshId: Uint8Array;
-  /** From 1; a chain replaces those with lower numbers. */
+  /** The chain's version, starting at 1. A chain replaces all chains with lower numbers. */
   readonly sequence: number;
   /** The P-256 root. */
   readonly root: X509Certificate;
   readonly rootCrl: RootCrl;
   /** The highest issuer number so far. */
   readonly lastNumber: number;
-  /** The number for which the committee has to generate a key: `lastNumber`, or undefined if it has to generate none. */
+  /**
+   * The issuer number for which the committee has to generate a key. It equals `lastNumber`, or is undefined if no key
+   * is requested.
+   */
   readonly wanted: number | undefined;
-  /** Ascending by number; none is revoked. Empty before the first key is certified. Members keep no other keys. */
+  /**
+   * The unrevoked issuers by ascending number; empty until a key is certified. Members erase the keys of former
+   * issuers.
+   */
   readonly issuers: readonly CertifiedIssuer[];
 }
 
 /** A verified chain. */
 export interface IssuerChain extends IssuerChainFields {
-  /** As signed by the first root, with the low s. */
+  /** The signed chain, with its ECDSA signature normalised to the low s. */
   readonly encoded: Uint8Array;
 }
 
@@ -87,8 +100,10 @@ export interface IssuerChain extends IssuerChainFields {
 export interface ChainTrust {
   /** 32 bytes. */
   readonly meshId: Uint8Array;
-  /** The mesh's first root, DER. */
+  /** The mesh's root in force, DER. */
   readonly rootCertificate: Uint8Array;
+  /** One certificate for each replaced root key, oldest first. Only `DocumentKind.verify` accepts their signatures. */
+  readonly replacedRoots?: readonly Uint8Array[];
 }
 
 /** The subject of an issuer, DER. Each number has its own, so that verifiers tell CRLs apart by name alone. */
@@ -121,17 +136,29 @@ export function leafIssuer(
   return usable.findLast(({ leavesFrom }) => leavesFrom <= now) ?? usable[0];
 }
 
-/** An array of more than 32 bytes, and so neither DER nor an EIP-712 digest, which the first root signs otherwise. */
-function signedBytes(body: Uint8Array): Uint8Array {
-  return encodeCbor([TAG.issuerChain, body]);
+/**
+ * Returns the bytes to sign. A CBOR array of more than 32 bytes cannot be confused with DER or an EIP-712 digest, which
+ * the first root also signs.
+ */
+function signedBytes(body: Uint8Array, ...byFirstKey: Uint8Array[]): Uint8Array {
+  return encodeCbor([TAG.issuerChain, body, ...byFirstKey]);
 }
 
-/** Creates a chain. The same fields give the same signed bytes. @param sign signs with the key of the first root */
-export async function createIssuerChain(fields: IssuerChainFields, sign: Signer): Promise<IssuerChain> {
+/**
+ * Creates a chain. The same fields give the same signed bytes.
+ * @param sign signs with the root key in force
+ * @param signFirst may add a signature by the replaced first key. `sign` covers it, so that nobody can remove it.
+ */
+export async function createIssuerChain(
+  fields: IssuerChainFields,
+  sign: Signer,
+  signFirst?: (message: Uint8Array) => Promise<Uint8Array | undefined>,
+): Promise<IssuerChain> {
   const { meshId, sequence, root, rootCrl, lastNumber, wanted, issuers } = fields;
   const listed = issuers.map((each) => [each.number, each.generation, each.leavesFrom, each.certificate.encoded]);
   const body = encodeCbor([meshId, sequence, root.encoded, rootCrl.encoded, lastNumber, wanted ?? 0, listed]);
-  const encoded = encodeCbor([body, await sign(signedBytes(body))]);
+  const byFirstKey = [await signFirst?.(signedBytes(body))].filter((one) => one !== undefined);
+  const encoded = encodeCbor([body, await sign(signedBytes(body, ...byFirstKey)), ...byFirstKey]);
   return { meshId, sequence, root, rootCrl, lastNumber, wanted, issuers, encoded };
 }
 
@@ -154,15 +181,27 @@ const readBody = tuple({
   ),
 });
 
+function decodeSigned(encoded: Uint8Array) {
+  const value = decodeCbor(encoded, FIELD, LIMITS);
+  if (!Array.isArray(value) || value.length !== 3) return { ...readSigned(value, FIELD), byFirstKey: [] };
+  return { ...readSigned(value.slice(0, 2), FIELD), byFirstKey: [bytes(64)(value[2], FIELD)] };
+}
+
+/** Returns a chain as programs before 0.4.0 verify it; undefined if it has no signature by a replaced first key. */
+export function underFirstKey({ encoded }: IssuerChain): Uint8Array | undefined {
+  const { body, byFirstKey } = decodeSigned(encoded);
+  return byFirstKey.length === 0 ? undefined : encodeCbor([body, ...byFirstKey]);
+}
+
 /**
  * Decodes a chain and verifies all its signatures. The caller has to check the times (`usableIssuers`), and that the
  * sequence number is not below one that it has seen.
  * @throws Refusal `malformed`, `wrong-kind`, `wrong-mesh`, `revoked` or `bad-signature`
  */
 export function verifyIssuerChain(encoded: Uint8Array, trust: ChainTrust, signatures: DeviceSignatures): IssuerChain {
-  const { body, signature } = readSigned(decodeCbor(encoded, FIELD, LIMITS), FIELD);
+  const { body, signature, byFirstKey } = decodeSigned(encoded);
   const first = decodeX509Certificate(trust.rootCertificate, "root");
-  if (!signatures.verifyP256(first.key.bytes, signedBytes(body), signature)) {
+  if (!signatures.verifyP256(first.key.bytes, signedBytes(body, ...byFirstKey), signature)) {
     throw new Refusal("bad-signature", "the issuer chain is not signed by the mesh's root", { field: FIELD });
   }
   const read = readBody(decodeCbor(body, FIELD, LIMITS), FIELD);
@@ -203,6 +242,13 @@ export function verifyIssuerChain(encoded: Uint8Array, trust: ChainTrust, signat
     }
     return { ...issuer, certificate };
   });
-  // Anyone can negate s, and the operator counts only validators that have the same bytes.
-  return { ...read, root, rootCrl, wanted, issuers, encoded: encodeCbor([body, normalizeP256Signature(signature)]) };
+  // Normalises the signature: anyone can negate s, and the operator compares the validators' copies byte for byte.
+  return {
+    ...read,
+    root,
+    rootCrl,
+    wanted,
+    issuers,
+    encoded: encodeCbor([body, normalizeP256Signature(signature), ...byFirstKey]),
+  };
 }

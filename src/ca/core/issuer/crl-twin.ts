@@ -1,6 +1,6 @@
 /**
- * Twins of the complete and the delta CRL (docs/protocol.md, section 27.5). A twin has the serial of its original, so the
- * entries are copied. Like the twin of a certificate it contains the original's signature.
+ * Twins of the complete and the delta CRL (docs/protocol/issuer.md, section 27.5). A twin has the serial of its
+ * original, so the entries are copied. Like the twin of a certificate it contains the original's signature.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { DER, DerReader, readSequence } from "../../../base/encoding/der.js";
@@ -39,14 +39,14 @@ export const MAXIMUM_CRL_TWIN_LENGTH = MAXIMUM_CRL_LENGTH + 1_024;
  */
 export function crlTwinToSign(original: Uint8Array, issuer: TwinIssuer): Uint8Array {
   const { authority, signature, ...content } = readCrlFrame(original);
-  // Not critical: mbed TLS refuses a list with any critical extension.
+  // The extension is non-critical, because mbed TLS rejects a CRL with any critical extension.
   const own = twinExtension({ signature, keyId: authority.keyId, addresses: [] });
   return crlUnder(content, asX509Issuer(issuer, authority.crlUrl), [own]);
 }
 
 export interface CrlTwin extends CrlContent {
   readonly tbs: Uint8Array;
-  /** Name, DER. */
+  /** The issuer's distinguished name, DER. */
   readonly issuer: Uint8Array;
   /** r | s, 64 bytes. */
   readonly signature: Uint8Array;
@@ -68,7 +68,7 @@ export function decodeCrlTwin(encoded: Uint8Array): CrlTwin {
   const signature = readSignatureBits(KEY_TYPE.p256, list, `${field}.signature`);
   list.end();
   const reader = new DerReader(tbs, field).enter(DER.sequence, "tbs");
-  // Version and algorithm: `verifyCrlTwin` compares all bytes.
+  // Skips the version and the algorithm, which `verifyCrlTwin` checks by comparing all bytes.
   reader.content(DER.integer);
   reader.content(DER.sequence);
   const issuer = reader.whole(DER.sequence);

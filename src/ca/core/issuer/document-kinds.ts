@@ -1,29 +1,100 @@
-/** The two documents that roots sign and validators keep: operators, validators and explorers treat them alike. */
+/** A common interface to the two documents that roots sign: the issuer chain and the first root's CRL. */
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
-import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
-import { CHAIN_PATH, type ChainTrust, type IssuerChain, MAXIMUM_CHAIN_LENGTH, verifyIssuerChain } from "./chain.js";
+import { decodeX509Certificate, type X509Certificate } from "../../../base/encoding/x509/x509.js";
+import {
+  CHAIN_PATH,
+  type ChainTrust,
+  type IssuerChain,
+  MAXIMUM_CHAIN_LENGTH,
+  underFirstKey,
+  verifyIssuerChain,
+} from "./chain.js";
 import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, verifyRootCrl } from "./root-crl.js";
+import { lastOfEachKey } from "../roots/root-steps.js";
 
 export interface Signed {
   readonly encoded: Uint8Array;
 }
 
 export interface DocumentKind<T extends Signed> {
-  /** For messages. */
+  /** The document's name in messages. */
   readonly name: string;
-  /** Of the routes. */
+  /** The HTTP path at which validators serve and accept the document. */
   readonly path: string;
-  /** In the data folders of validators and of the operator. */
+  /** The file name in the data folders of validators and of the operator. */
   readonly file: string;
   readonly maximumLength: number;
-  /** The command that creates one. */
+  /**
+   * Returns the latest start of validity among the certificates and CRLs in the document, if that can be later than
+   * `timeOf`.
+   */
+  beginsAt?(document: T): number;
+  /** The command that creates the document. */
   readonly command: string;
-  /** @throws Refusal */
+  /**
+   * Decodes and verifies a document. A replaced root key is accepted too, so that the new root can continue from its
+   * last document.
+   * @throws Refusal
+   */
   verify(encoded: Uint8Array): T;
-  /** A document replaces those with lower numbers. */
+  /** Returns whether a replaced root key has signed a result of `verify`. */
+  isReplaced(document: T): boolean;
+  /** Returns the encoding for versions before 0.4.0; undefined if the document has no separate encoding for them. */
+  underFirstKey?(document: T): Uint8Array | undefined;
+  /** Returns the sequence number. A document replaces all documents with lower numbers. */
   numberOf(document: T): number;
-  /** The time of its CRL. It decides if a restored operator has signed a number again that too few members had. */
+  /**
+   * Returns the issue time of the document's CRL. It breaks the tie if an operator that was restored from a backup has
+   * signed the same sequence number twice.
+   */
   timeOf(document: T): number;
+}
+
+/** The number of the root key that signed each verified document. */
+const signers = new WeakMap<Signed, number>();
+/**
+ * Sequence numbers are capped for ranking, so that a document signed with a stolen key cannot outrank the next key's.
+ */
+const MAXIMUM_DOCUMENT_NUMBER = 2 ** 40 - 1;
+
+export const signerOf = (document: Signed): number => signers.get(document) ?? 0;
+
+/** Returns a number that is higher for a later root key, and then for a later document. */
+export function orderOf<T extends Signed>(kind: DocumentKind<T>, document: T): number {
+  return (
+    signerOf(document) * (MAXIMUM_DOCUMENT_NUMBER + 1) + Math.min(kind.numberOf(document), MAXIMUM_DOCUMENT_NUMBER)
+  );
+}
+
+/** Returns the trust anchors for a history of root certificates, of which the last is in force. */
+export function chainTrustOf(meshId: Uint8Array, certificates: readonly X509Certificate[]): Required<ChainTrust> {
+  const roots = lastOfEachKey(certificates).map(({ encoded }) => encoded);
+  return { meshId, rootCertificate: roots.at(-1) as Uint8Array, replacedRoots: roots.slice(0, -1) };
+}
+
+/** Verifies under the current and the replaced roots. It reads `trust` at each call, since the root can change. */
+function underAnyRoot<T extends Signed>(
+  trust: ChainTrust,
+  verify: (encoded: Uint8Array, rootCertificate: Uint8Array) => T,
+): Pick<DocumentKind<T>, "verify" | "isReplaced"> {
+  return {
+    isReplaced: (document) => signerOf(document) < (trust.replacedRoots?.length ?? 0),
+    verify(encoded) {
+      let refusal: unknown;
+      for (const [number, root] of [
+        ...[...(trust.replacedRoots ?? []), trust.rootCertificate].entries(),
+      ].toReversed()) {
+        try {
+          const document = verify(encoded, root);
+          signers.set(document, number);
+          return document;
+        } catch (error) {
+          refusal ??= error;
+        }
+      }
+      throw refusal;
+    },
+  };
 }
 
 export function chainKind(trust: ChainTrust, signatures: DeviceSignatures): DocumentKind<IssuerChain> {
@@ -33,9 +104,14 @@ export function chainKind(trust: ChainTrust, signatures: DeviceSignatures): Docu
     file: "issuer-chain.cbor",
     maximumLength: MAXIMUM_CHAIN_LENGTH,
     command: "swarmkeep mesh issuer add",
-    verify: (encoded) => verifyIssuerChain(encoded, trust, signatures),
+    ...underAnyRoot(trust, (encoded, rootCertificate) =>
+      verifyIssuerChain(encoded, { meshId: trust.meshId, rootCertificate }, signatures),
+    ),
+    underFirstKey,
     numberOf: ({ sequence }) => sequence,
     timeOf: ({ rootCrl }) => rootCrl.thisUpdate,
+    beginsAt: ({ rootCrl, issuers }) =>
+      Math.max(rootCrl.thisUpdate, ...issuers.map(({ certificate }) => certificate.notBefore)),
   };
 }
 
@@ -46,7 +122,7 @@ export function firstRootCrlKind(trust: ChainTrust, signatures: DeviceSignatures
     file: "root-crl.der",
     maximumLength: MAXIMUM_ROOT_CRL_LENGTH,
     command: "swarmkeep mesh root-crl",
-    verify: (encoded) => verifyRootCrl(encoded, decodeX509Certificate(trust.rootCertificate, "root"), signatures),
+    ...underAnyRoot(trust, (encoded, root) => verifyRootCrl(encoded, decodeX509Certificate(root, "root"), signatures)),
     numberOf: ({ number }) => number,
     timeOf: ({ thisUpdate }) => thisUpdate,
   };

@@ -1,6 +1,6 @@
 /**
- * A fleet's choice of issuer (docs/protocol.md, section 27.6), signed by its registrar. The policy on the ledger has no
- * field for it, so validators keep the newest, and verify it against the fleet's registrar on the ledger.
+ * A fleet's choice of issuer (docs/protocol/issuer.md, section 27.6), signed by its registrar. The policy on the ledger
+ * has no field for it, so validators keep the newest, and verify it against the fleet's registrar on the ledger.
  */
 import { type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { boolean, bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
@@ -8,12 +8,12 @@ import { statementDigest } from "../../../base/statements/eip712.js";
 import { type IssuerName, isIssuerName } from "./issuer-name.js";
 
 export const FLEET_ISSUER_PATH = {
-  /** POST: a signed choice. GET: all that a validator has, or with `/<fleet>` none or one. */
+  /** POST: submits a signed choice. GET: lists all choices, or with `/<fleet>` only that fleet's choice, if any. */
   choices: "/v1/fleet-issuers",
 } as const;
 
 export interface IssuerChoice {
-  /** The issuer of a client that names none. */
+  /** The default issuer for clients that do not request one. */
   readonly issuer: IssuerName;
   /** Whether twins keep the URI name, with which wolfSSL 5.5 refuses the chain. */
   readonly uriName: boolean;
@@ -26,7 +26,7 @@ export interface FleetIssuer extends IssuerChoice {
   readonly fleetId: number;
   /** Seconds since 1970, by the registrar's clock: the latest choice applies. */
   readonly issued: number;
-  /** By the registrar's account over the statement FleetIssuer, 65 bytes. */
+  /** The registrar's signature over the statement FleetIssuer, 65 bytes. */
   readonly signature: Uint8Array;
 }
 
@@ -44,7 +44,10 @@ const readFleetIssuer = tuple<FleetIssuer>({
   signature: bytes(65),
 });
 
-/** Returns the digest that the registrar signs. @param separator of the mesh's first FleetRegistry */
+/**
+ * Returns the digest that the registrar signs.
+ * @param separator the EIP-712 domain separator of the mesh's first FleetRegistry
+ */
 export function fleetIssuerDigest(separator: Uint8Array, choice: Omit<FleetIssuer, "signature">): Uint8Array {
   const { fleetId, issued, issuer, uriName } = choice;
   const values = { fleetId, isP256: Number(issuer === "p256"), uriName: Number(uriName), issued };
@@ -59,7 +62,7 @@ export function encodeFleetIssuer(choice: FleetIssuer): Uint8Array {
   return encodeCbor(valueOf(choice));
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `FleetIssuer`. @throws Refusal `malformed` */
 export function decodeFleetIssuer(encoded: Uint8Array): FleetIssuer {
   const limits = { maximumLength: MAXIMUM_FLEET_ISSUER_LENGTH, maximumDepth: 1 };
   return readFleetIssuer(decodeCbor(encoded, "fleetIssuer", limits), "fleetIssuer");
@@ -69,7 +72,10 @@ export function encodeFleetIssuers(choices: readonly FleetIssuer[]): Uint8Array 
   return encodeCbor(choices.map(valueOf));
 }
 
-/** @throws Refusal `malformed` */
+/**
+ * Decodes a list of fleets' choices, without verifying their signatures.
+ * @throws Refusal `malformed`
+ */
 export function decodeFleetIssuers(encoded: Uint8Array): readonly FleetIssuer[] {
   const limits = { maximumLength: MAXIMUM_FLEET_ISSUERS_LENGTH, maximumDepth: 2 };
   return list(readFleetIssuer, 0, MAXIMUM_FLEET_ISSUERS)(decodeCbor(encoded, "fleetIssuers", limits), "fleetIssuers");

@@ -1,4 +1,7 @@
-/** The certificate of a P-256 issuer (docs/protocol.md, section 27.4), in the profile that small TLS stacks accept. */
+/**
+ * The certificate of a P-256 issuer (docs/protocol/issuer.md, section 27.4), in the profile that small TLS stacks
+ * accept.
+ */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes } from "@noble/hashes/utils.js";
 
@@ -25,10 +28,13 @@ import { type MemberHosts, hostsPermittedBy } from "../../../base/encoding/x509/
 import { KEY_TYPE } from "../../../base/statements/cose.js";
 import { issuerName } from "./chain.js";
 
-/** Lifetime of an issuer's certificate in seconds. It limits the use of a key that f + 1 members have computed. */
+/**
+ * Lifetime of an issuer's certificate in seconds. f + 1 colluding members can compute the issuer's private key, and the
+ * lifetime limits how long they could use it.
+ */
 export const ISSUER_LIFETIME = 90 * 86_400;
 
-/** Maximum number of certificates for one key. Its revocation lists them all, in a CRL of at most 256 entries. */
+/** Maximum number of certificates for one key. Revoking the key puts all of them on a CRL of at most 256 entries. */
 export const MAXIMUM_REVISIONS = 32;
 
 export interface IssuerCertificateRequest extends Validity {
@@ -44,7 +50,7 @@ export interface IssuerCertificateRequest extends Validity {
   readonly names?: readonly string[] | undefined;
   /** Number of earlier certificates for this key, below `MAXIMUM_REVISIONS`; 0 by default. */
   readonly revision?: number;
-  /** Address of the mesh's Ed25519 CRL, from which that of the root's is derived; undefined for none. */
+  /** URL of the mesh's Ed25519 CRL, from which the URL of the root's CRL is derived; undefined to omit it. */
   readonly crlUrl: string | undefined;
   /** Signs with the key of the P-256 root. */
   readonly sign: Signer;
@@ -55,7 +61,7 @@ export function rootCrlUrl(url: string): string {
   return url.replace(/(\.crl)?$/, "-p256-root$1");
 }
 
-/** The serials of one key follow from it, so that a revocation can list each certificate that was signed for it. */
+/** Derives a serial from the key and the revision, so that a revocation can list every certificate for that key. */
 function serialOf(meshId: Uint8Array, subject: Uint8Array, key: X509Certificate["key"], revision: number): Uint8Array {
   const serial = sha256(concatBytes(meshId, subject, key.bytes)).slice(0, 16);
   serial[0] = ((serial[0] as number) & 0x3f) | 0x40;
@@ -73,12 +79,12 @@ type Constrained = Pick<IssuerCertificateRequest, "root" | "meshId" | "hosts" | 
 
 function constraintsOf({ root, meshId, hosts: all, names }: Constrained): Uint8Array {
   const hosts = hostsPermittedBy(root, all);
-  return nameConstraints([meshDomain(meshLabel(meshId)), ...hosts.dns], hosts.ip, "portable", names);
+  return nameConstraints([meshDomain(meshLabel(meshId)), ...hosts.dns], hosts.ip, names);
 }
 
 /** Whether an issuer's certificate permits exactly these hosts and names. */
 export function hasConstraints({ nameConstraints: value }: X509Certificate, wanted: Constrained): boolean {
-  return value !== undefined && equalBytes(extension(NAME_CONSTRAINTS, false, value), constraintsOf(wanted));
+  return value !== undefined && equalBytes(value, constraintsOf(wanted));
 }
 
 /** Creates the certificate. The same request gives the same signed bytes, so that an external root signs once. */
@@ -96,7 +102,8 @@ export async function createIssuerCertificate(request: IssuerCertificateRequest)
     issuerKeyType: KEY_TYPE.p256,
     extensions: [
       ...caExtensions(key, 0, root.subjectKeyId ?? keyIdentifier(root.key)),
-      constraintsOf(request),
+      // mbed TLS refuses a critical extension that it does not know.
+      extension(NAME_CONSTRAINTS, false, constraintsOf(request)),
       ...(crlUrl === undefined ? [] : [crlDistributionPoints(rootCrlUrl(crlUrl))]),
     ],
   });

@@ -6,5 +6,5 @@ export function isIssuerName(text: unknown): text is IssuerName {
   return ISSUER_NAMES.includes(text as IssuerName);
 }
 
-/** Header in which a member's answer to an issuance names the choice of the device's fleet, if there is one. */
+/** The header of a certificate response that names the default issuer of the device's fleet, if it has chosen one. */
 export const ISSUER_HEADER = "swarmkeep-issuer";

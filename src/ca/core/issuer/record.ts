@@ -1,6 +1,6 @@
 /**
- * The issuer record: the swarm's statement that a committee holds shares of a P-256 key (docs/protocol.md, section 27.3). The
- * second root certifies the key of such a record, and each handover starts from one.
+ * The issuer record: the swarm's statement that a committee holds shares of a P-256 key (docs/protocol/issuer.md,
+ * section 27.3). The P-256 root certifies the key of such a record, and each handover starts from one.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -14,7 +14,7 @@ import { MAXIMUM_COMMITTEE, quorumOf } from "../../../base/statements/quorum.js"
 import { type GenerationTrust, checkGeneration } from "../../../committee/core/succession.js";
 
 export const MAXIMUM_RECORD_LENGTH = 1_024;
-/** Records in one answer. */
+/** Maximum number of records in one response. */
 export const MAXIMUM_RECORDS = 16;
 export const MAXIMUM_RECORDS_LENGTH = MAXIMUM_RECORDS * (MAXIMUM_RECORD_LENGTH + 3) + 1;
 
@@ -22,19 +22,19 @@ const KIND = { typ: COSE_TYP.issuerRecord, algorithm: COSE_ALG.bls } as const;
 const LIMITS: CborLimits = { maximumLength: MAXIMUM_RECORD_LENGTH, maximumDepth: 3 };
 const LIST_LIMITS: CborLimits = { maximumLength: MAXIMUM_RECORDS_LENGTH, maximumDepth: 2 };
 
-/** The mesh is named by the external data of the signature. */
+/** Describes one sharing of an issuer key. The signature's external data binds the record to its mesh. */
 export interface IssuerRecord {
   /** The issuer number. */
   readonly number: number;
-  /** Of the committee that holds the shares. */
+  /** The key generation and epoch of the committee that holds the shares. */
   readonly generation: number;
   readonly epoch: number;
-  /** To the f + 1 coefficients of the shared polynomial: uncompressed points (SEC 1), 65 bytes each. */
+  /** Commitments to the f + 1 coefficients of the shared polynomial: uncompressed points (SEC 1), 65 bytes each. */
   readonly commitments: readonly Uint8Array[];
 }
 
 export interface SignedIssuerRecord extends IssuerRecord {
-  /** By the BLS group key of the record's generation. */
+  /** The signature by the BLS group key of the record's generation. */
   readonly signature: Uint8Array;
 }
 
@@ -60,7 +60,7 @@ export function recordPayload({ number, generation, epoch, commitments }: Issuer
   return encodeCbor([number, generation, epoch, commitments]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `IssuerRecord`. @throws Refusal `malformed` */
 export function decodeRecordPayload(payload: Uint8Array): IssuerRecord {
   return readRecord(decodeCbor(payload, "record", LIMITS), "record");
 }
@@ -96,8 +96,8 @@ export function decodeIssuerRecords(body: Uint8Array): SignedIssuerRecord[] {
 }
 
 /**
- * Checks that the current group key signed a record. Replaced keys have no time of grace: a re-key or a recovery ends the
- * issuer's key too.
+ * Verifies that the current group key signed a record. Replaced group keys get no grace period, because a re-key or a
+ * recovery also retires the issuer's key.
  * @throws Refusal `generation-old`, `generation-unknown` or `bad-signature`
  */
 export function verifyIssuerRecord(record: SignedIssuerRecord, trust: RecordTrust, bls: SwarmSignatures): void {

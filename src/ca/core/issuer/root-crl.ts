@@ -1,6 +1,6 @@
 /**
- * The revocation list of a root (RFC 5280, section 5; docs/protocol.md, section 27.4), which its operator signs. It
- * lists issuers, never leaves. Software that checks a whole chain needs one for each root, also an empty one.
+ * The revocation list of a root (RFC 5280, section 5; docs/protocol/issuer.md, section 27.4), which its operator signs.
+ * It lists issuers, never leaves. Software that checks a whole chain needs one for each root, also an empty one.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Signer } from "../../../base/encoding/cose.js";
@@ -32,7 +32,7 @@ export type IssuerRevocationReason = keyof typeof REASON_CODE;
 export const ISSUER_REVOCATION_REASONS = Object.keys(REASON_CODE) as readonly IssuerRevocationReason[];
 
 export interface RevokedIssuer {
-  /** Serial of its certificate, 16 bytes. */
+  /** The serial of the issuer's certificate, 16 bytes. */
   readonly serial: Uint8Array;
   /** Seconds since 1970. */
   readonly revoked: number;
@@ -40,7 +40,7 @@ export interface RevokedIssuer {
 }
 
 export interface RootCrlFields {
-  /** Grows with each list of the root. */
+  /** The CRL number, which increases with each CRL of the root. */
   readonly number: number;
   /** Seconds since 1970. */
   readonly thisUpdate: number;
@@ -136,7 +136,7 @@ export function verifyRootCrl(encoded: Uint8Array, root: X509Certificate, signat
   if (!signatures.verifyP256(root.key.bytes, tbs, signature)) {
     throw new Refusal("bad-signature", "the revocation list is not signed by its root", { field: FIELD });
   }
-  // With the low s: anyone can negate it, and the operator counts only validators that have the same bytes.
+  // Re-encodes with the low s: anyone can negate s, and the operator compares the validators' copies byte for byte.
   return { ...fields, encoded: encodeX509Certificate(tbs, KEY_TYPE.p256, signature) };
 }
 

@@ -1,31 +1,25 @@
-/** The times by which an operator has to use a root again, and the warnings before them. */
+/**
+ * The deadlines by which the founder has to renew the P-256 issuer, its root and the roots' CRLs, and their warnings.
+ */
+import { DEADLINES, type Deadline, deadlineOf, renewalSeconds } from "../../../base/statements/deadlines.js";
 import { when } from "../../../base/statements/time.js";
 import type { CertifiedIssuer, IssuerChain } from "./chain.js";
 import type { RootCrl } from "./root-crl.js";
 
-const DAY = 86_400;
-/** Seconds before an end from which health, status and explorer warn. */
-export const WARNING_SECONDS = 30 * DAY;
-/** A week earlier, so that a weekly timer renews before the first warning. */
-export const RENEWAL_SECONDS = WARNING_SECONDS + 7 * DAY;
+export const RENEWAL_SECONDS = renewalSeconds(DEADLINES["p256-issuer"]);
 
-/** Time for the first key and its certificate, which no device misses yet. */
+/** Time allowed for generating and certifying the first key before a warning. No device depends on that key yet. */
 const ADDING_SECONDS = 600;
 
-/** The documents of a mesh's roots; each is undefined until the operator has asked for it. */
+/** The issuer chain and the first root's CRL. Both are optional, and undefined until the founder creates them. */
 export interface RootDocuments {
   readonly chain: IssuerChain | undefined;
   readonly firstRootCrl: RootCrl | undefined;
 }
 
-/** Everything that ends, and the command that renews it. */
-export const DEADLINE_NAMES = {
-  "p256-issuer": { name: "the P-256 issuer's certificate", command: "mesh issuer renew" },
-  "p256-root": { name: "the P-256 root", command: "mesh issuer add --replace-root" },
-  "p256-root-crl": { name: "the P-256 root's CRL", command: "mesh issuer crl" },
-  "root-crl": { name: "the root's CRL", command: "mesh root-crl" },
-} as const;
-export type DeadlineSubject = keyof typeof DEADLINE_NAMES;
+/** The subjects of `DEADLINES` whose expiry times come from these documents. */
+export const DOCUMENT_SUBJECTS = ["p256-issuer", "p256-root", "p256-root-crl", "root-crl"] as const;
+type DeadlineSubject = (typeof DOCUMENT_SUBJECTS)[number];
 
 export interface RootDeadline {
   readonly subject: DeadlineSubject;
@@ -36,20 +30,31 @@ export interface RootDeadline {
   readonly warning: string | undefined;
 }
 
-/** Returns the issuer of this generation that ends last. */
+/** Returns the newest issuer of this generation. */
 export function newestIssuer(chain: IssuerChain, generation: number): CertifiedIssuer | undefined {
   return chain.issuers.findLast((issuer) => issuer.generation === generation);
 }
 
-/** Returns the time from which a list is to be replaced: in the last `seconds` of its lifetime, and not before its last third. */
+/**
+ * Returns the time from which a root's CRL is due for renewal: `seconds` before its expiry, but no earlier than the
+ * last third of its lifetime.
+ */
 export function replacedFrom({ thisUpdate, nextUpdate }: RootCrl, seconds: number): number {
   return nextUpdate - Math.min(seconds, Math.floor((nextUpdate - thisUpdate) / 3));
 }
 
-/** @param generation of the group keys in office @param now seconds since 1970 */
+/**
+ * Returns the expiry times and warnings for the roots' documents.
+ * @param generation the generation of the current group keys
+ * @param now seconds since 1970
+ */
 export function rootDeadlines({ chain, firstRootCrl }: RootDocuments, generation: number, now: number): RootDeadline[] {
-  const deadline = (subject: DeadlineSubject, ends: number, warnsFrom = ends - WARNING_SECONDS): RootDeadline => {
-    const { name, command } = DEADLINE_NAMES[subject];
+  const deadline = (
+    subject: DeadlineSubject,
+    ends: number,
+    warnsFrom = ends - DEADLINES[subject].warningSeconds,
+  ): RootDeadline => {
+    const { name, command } = DEADLINES[subject];
     const state =
       ends === 0
         ? `no P-256 issuer is certified for generation ${generation}`
@@ -58,7 +63,7 @@ export function rootDeadlines({ chain, firstRootCrl }: RootDocuments, generation
     return { subject, ends, warnsFrom, warning };
   };
   const ofList = (subject: DeadlineSubject, list: RootCrl): RootDeadline =>
-    deadline(subject, list.nextUpdate, replacedFrom(list, WARNING_SECONDS));
+    deadline(subject, list.nextUpdate, replacedFrom(list, DEADLINES[subject].warningSeconds));
   const first = firstRootCrl === undefined ? [] : [ofList("root-crl", firstRootCrl)];
   if (chain === undefined) return first;
   const issuer = newestIssuer(chain, generation);
@@ -76,4 +81,9 @@ export function rootDeadlines({ chain, firstRootCrl }: RootDocuments, generation
 /** Returns the warnings of `rootDeadlines`. */
 export function rootWarnings(documents: RootDocuments, generation: number, now: number): string[] {
   return rootDeadlines(documents, generation, now).flatMap(({ warning }) => warning ?? []);
+}
+
+/** Converts the expiry times of existing documents to the common `Deadline` type. */
+export function asDeadlines(all: readonly RootDeadline[]): Deadline[] {
+  return all.flatMap(({ subject, ends, warnsFrom }) => (ends === 0 ? [] : deadlineOf(subject, ends, { warnsFrom })));
 }

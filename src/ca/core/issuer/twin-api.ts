@@ -1,19 +1,21 @@
-/** Paths and messages for twins (docs/protocol.md, section 27.5). */
+/** Paths and messages for twins (docs/protocol/issuer.md, section 27.5). */
 import { type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { type Reader, boolean, bytes, tuple, uint } from "../../../base/encoding/reader.js";
 import { MAXIMUM_SERVER_LENGTH } from "../../../base/statements/x509.js";
 import type { TwinOptions } from "./twin.js";
 
 export const TWIN_PATH = {
-  /** POST, by any client: a twin certifies nothing that its original does not. */
+  /**
+   * POST: returns a certificate's twin. Any client may ask, since a twin certifies nothing that its original does not.
+   */
   twin: "/v1/issuer/twin",
-  /** POST, between members: the signatures of a list's twin. */
+  /** POST, between members: announces the finished signature of a CRL's twin. */
   listResult: "/v1/issuer/list-result",
   /** GET: the address at which a validator serves ACME with twins. */
   acmePlace: "/v1/issuer/acme-place",
   /** GET, with `/<index>`: the name of the issuer that the fleet of a device has chosen. */
   choice: "/v1/issuer/of-device",
-  /** GET: the beginning of `crlTwinPath`. */
+  /** GET: the prefix of the paths that `crlTwinPath` returns. */
   list: "/crl/mesh-p256-",
   /** GET, PEM: the root's CRL and the complete list of each issuer, for software that reads one file. */
   allLists: "/crl/mesh-p256.pem",
@@ -41,41 +43,41 @@ export interface TwinRequest {
 
 export const encodeTwinRequest = (request: TwinRequest): Uint8Array => encodeCbor([request.certificate]);
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `TwinRequest`. @throws Refusal `malformed` */
 export function decodeTwinRequest(encoded: Uint8Array): TwinRequest {
   return decoded(tuple<TwinRequest>({ certificate }), encoded, "twinRequest");
 }
 
 export interface TwinAnswer {
-  /** DER. */
+  /** The certificate signed by the P-256 issuer, DER. */
   readonly twin: Uint8Array;
-  /** Number of its issuer: a client that does not know it needs a newer issuer chain. */
+  /** The number of the twin's issuer. A client that does not know this number must fetch a newer issuer chain. */
   readonly issuer: number;
 }
 
 export const encodeTwinAnswer = ({ twin, issuer }: TwinAnswer): Uint8Array => encodeCbor([twin, issuer]);
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `TwinAnswer`. @throws Refusal `malformed` */
 export function decodeTwinAnswer(encoded: Uint8Array): TwinAnswer {
   return decoded(tuple<TwinAnswer>({ twin: certificate, issuer: uint() }), encoded, "twinAnswer");
 }
 
-/** The request in an order to sign the twin of a certificate. */
-export interface LeafOrder extends TwinRequest, TwinOptions {}
+/** A member's request that the others sign the twin of a certificate. */
+export interface LeafTwinRequest extends TwinRequest, TwinOptions {}
 
-export function encodeLeafOrder(order: LeafOrder): Uint8Array {
+export function encodeLeafTwinRequest(order: LeafTwinRequest): Uint8Array {
   return encodeCbor([order.certificate, order.uriName, order.addresses]);
 }
 
-/** @throws Refusal `malformed` */
-export function decodeLeafOrder(encoded: Uint8Array): LeafOrder {
-  return decoded(tuple<LeafOrder>({ certificate, uriName: boolean, addresses: boolean }), encoded, "leafOrder");
+/** Decodes a CBOR-encoded `LeafTwinRequest`. @throws Refusal `malformed` */
+export function decodeLeafTwinRequest(encoded: Uint8Array): LeafTwinRequest {
+  return decoded(tuple<LeafTwinRequest>({ certificate, uriName: boolean, addresses: boolean }), encoded, "leafOrder");
 }
 
-/** The request in an order to sign the twin of a list. Members have the list, or build it from the ledger. */
-export interface ListOrder {
+/** A member's request that the others sign the twin of a CRL. They have the CRL, or build it from the ledger. */
+export interface ListTwinRequest {
   readonly isDelta: boolean;
-  /** Of the head. */
+  /** The number of the revocation head. */
   readonly number: number;
   /** The original's Ed25519 signature, which a member may not have received yet. */
   readonly original: Uint8Array;
@@ -83,16 +85,16 @@ export interface ListOrder {
 
 const LIST_ORDER = { isDelta: boolean, number: uint(), original: bytes(64) };
 
-export function encodeListOrder({ isDelta, number, original }: ListOrder): Uint8Array {
+export function encodeListTwinRequest({ isDelta, number, original }: ListTwinRequest): Uint8Array {
   return encodeCbor([isDelta, number, original]);
 }
 
-/** @throws Refusal `malformed` */
-export function decodeListOrder(encoded: Uint8Array): ListOrder {
-  return decoded(tuple<ListOrder>(LIST_ORDER), encoded, "listOrder");
+/** Decodes a CBOR-encoded `ListTwinRequest`. @throws Refusal `malformed` */
+export function decodeListTwinRequest(encoded: Uint8Array): ListTwinRequest {
+  return decoded(tuple<ListTwinRequest>(LIST_ORDER), encoded, "listOrder");
 }
 
-export interface ListResult extends ListOrder {
+export interface ListResult extends ListTwinRequest {
   readonly issuer: number;
   /** r | s, 64 bytes. */
   readonly signature: Uint8Array;
@@ -102,7 +104,7 @@ export function encodeListResult({ isDelta, number, original, issuer, signature 
   return encodeCbor([isDelta, number, original, issuer, signature]);
 }
 
-/** @throws Refusal `malformed` */
+/** Decodes a CBOR-encoded `ListResult`. @throws Refusal `malformed` */
 export function decodeListResult(encoded: Uint8Array): ListResult {
   return decoded(tuple<ListResult>({ ...LIST_ORDER, issuer: uint(), signature: bytes(64) }), encoded, "listResult");
 }

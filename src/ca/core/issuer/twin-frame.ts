@@ -1,4 +1,4 @@
-/** Parts that twins of certificates and of revocation lists have in common (docs/protocol.md, section 27.5). */
+/** Parts that twins of certificates and of revocation lists have in common (docs/protocol/issuer.md, section 27.5). */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { DER, der, derOid, derSequence, readSequence } from "../../../base/encoding/der.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
@@ -16,7 +16,7 @@ export interface TwinIssuer {
 /** Object identifier of a twin's extension, DER. */
 export const TWIN: Uint8Array = derOid(X509_OID.twin);
 
-/** The parts of an original that do not follow from its twin. */
+/** The parts of the Ed25519 original that cannot be derived from the twin's other fields. */
 export interface OriginalParts {
   /** Ed25519, 64 bytes. */
   readonly signature: Uint8Array;
@@ -31,7 +31,11 @@ export function twinExtension({ signature, keyId, addresses }: OriginalParts): U
   return extension(TWIN, false, derSequence(...parts));
 }
 
-/** @param value of the extension; undefined if there is none @throws Refusal `malformed` or `wrong-kind` */
+/**
+ * Decodes the twin extension.
+ * @param value the extension's value; undefined if the extension is missing
+ * @throws Refusal `malformed` or `wrong-kind`
+ */
 export function readOriginalParts(value: Uint8Array | undefined, field: string): OriginalParts {
   if (value === undefined) throw new Refusal("wrong-kind", `${field}: lacks the extension of a twin`, { field });
   const parts = readSequence(value, field, "twin");
@@ -55,7 +59,7 @@ export function originalCrlUrl(url: string): string {
   return url.replace(/-p256-\d+(\.crl)?$/, "$1");
 }
 
-/** @param crlUrl that of the original */
+/** Returns the issuer fields for a twin. @param crlUrl the CRL address in the Ed25519 original */
 export function asX509Issuer({ number, certificate }: TwinIssuer, crlUrl: string | undefined): X509Issuer {
   return {
     name: certificate.subject,

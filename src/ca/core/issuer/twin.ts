@@ -1,7 +1,7 @@
 /**
- * Twins (docs/protocol.md, section 27.5): the certificate of a device, a member or a server, signed again by the P-256
- * issuer. A twin contains the signature of its Ed25519 original, which can so be rebuilt. The mesh judges only that
- * original, since f + 1 members can compute the issuer's key.
+ * Twins (docs/protocol/issuer.md, section 27.5): the certificate of a device, a member or a server, signed again by the
+ * P-256 issuer. A twin embeds the signature of its Ed25519 original, so the original can be rebuilt from it. The mesh
+ * trusts only the original, since f + 1 members are enough to compute the P-256 issuer's key.
  */
 import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 
@@ -20,7 +20,7 @@ import {
 } from "../../../base/encoding/x509/x509.js";
 import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
 import { X509_OID } from "../../../base/statements/x509.js";
-import { serverSubject } from "../acme/server-certificate.js";
+import { serverSubject } from "../x509/server-certificate.js";
 import { checkValidity } from "../certificate.js";
 import { type MeshAuthority, signedBySwarm } from "../x509/x509-authority.js";
 import { type Leaf, leafToSign, leafUnder } from "../x509/x509-leaf-frame.js";
@@ -42,7 +42,7 @@ const TWIN_HEX = bytesToHex(TWIN);
 /** RFC 5280, appendix A.1: ub-common-name. */
 const MAXIMUM_COMMON_NAME = 64;
 
-/** The holder of a certificate. A server has the index of the device that lends it its serials. */
+/** The holder of a certificate. A server's `index` is that of the device whose serial numbers the server uses. */
 export type LeafHolder =
   | { readonly kind: "device" | "server"; readonly index: number }
   | { readonly kind: "member"; readonly account: Uint8Array };
@@ -53,11 +53,14 @@ export interface MeshLeaf {
   readonly holder: LeafHolder;
   readonly generation: number;
   readonly authority: MeshAuthority;
-  /** The fields of the original, also if `x509` is its twin. */
+  /** The Ed25519 original's fields, even if `x509` is the twin. */
   readonly leaf: Leaf;
 }
 
-/** @throws Refusal `malformed`; `wrong-kind` without the extension of a device, a member or a server */
+/**
+ * Reads the holder and the fields of a leaf certificate.
+ * @throws Refusal `malformed`; `wrong-kind` without the extension of a device, a member or a server
+ */
 function readLeaf(x509: X509Certificate, field: string): MeshLeaf {
   const found = KINDS.find(({ oid }) => x509.extensions.has(bytesToHex(oid)));
   if (found === undefined || x509.isAuthority) {
@@ -75,7 +78,7 @@ function readLeaf(x509: X509Certificate, field: string): MeshLeaf {
   const uri: string[] = [];
   if (holder.kind === "member") uri.push(memberUri(authority.label, holder.account));
   if (holder.kind === "device") {
-    // The class is between index and scope.
+    // Skips the device class, which lies between the index and the scope.
     readNumber(own);
     uri.push(deviceUri(authority.label, holder.index, readScope(own)));
   }
@@ -109,7 +112,7 @@ export function decodeOriginal(encoded: Uint8Array): MeshLeaf {
 /** Names that a twin keeps only on request: wolfSSL 5.5 refuses a chain with any other name than a DNS name. */
 export interface TwinOptions {
   readonly uriName: boolean;
-  /** IP addresses of a member. A server keeps its own, since they are what it ordered. */
+  /** Whether a member's twin keeps its IP addresses. A server's twin always does, because the server ordered them. */
   readonly addresses: boolean;
 }
 
@@ -155,8 +158,8 @@ export function originalOf(twin: X509Certificate): Uint8Array {
 }
 
 /**
- * Returns the certificate by which the mesh judges a client: the rebuilt original of a twin, and any other bytes
- * unchanged.
+ * Returns the certificate to verify when authenticating a client. For a P-256 twin, that is the reconstructed Ed25519
+ * original; any other input is returned unchanged.
  */
 export function judgedCertificate(presented: Uint8Array): Uint8Array {
   try {
@@ -176,8 +179,8 @@ export interface VerifiedTwin<Issuer extends TwinIssuer> extends TwinOptions {
 }
 
 /**
- * Verifies that one of the issuers signed a twin, that it has nothing but the fields of its original, and its validity.
- * The caller has to verify the original, or to compare it with a verified certificate.
+ * Verifies that a twin is signed by one of `issuers`, contains only its original's fields, and is valid at `now`. The
+ * caller must verify the original, or compare it with a verified certificate.
  * @param now seconds since 1970
  * @throws Refusal `malformed`, `wrong-kind`, `wrong-mesh`, `bad-signature`, `not-yet-valid` or `expired`
  */

@@ -1,6 +1,6 @@
 /**
- * Own names of devices (docs/protocol.md, section 14.6). A device proves no control of a name, so it has exactly those that
- * follow from its registrar's patterns, its index and its registered serial number.
+ * Own names of devices (docs/protocol/est.md, section 14.6). A device proves no control of a name, so it has exactly
+ * those that follow from its registrar's patterns, its index and its registered serial number.
  */
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { isHostName } from "../../../base/encoding/x509/name-spaces.js";
@@ -33,14 +33,16 @@ export function patternName(pattern: string, index: number, serial: string | und
 export interface DeviceNaming {
   readonly patterns: readonly string[];
   readonly serialNumber: string | undefined;
-  /** Called only for a device with a name. */
+  /** The common name that the registrar has chosen, whether or not it has a grant for it. */
+  readonly commonName?: string | undefined;
+  /** Returns the registrar's name grants. Called only if the device has a name to check. */
   readonly rights: () => RightsBesideHosts;
 }
 
 export interface OwnNames {
-  /** Ascending, each with the end of its grant in seconds since 1970. */
+  /** The names that the device may use, sorted, each with its grant's expiry in seconds since 1970. */
   readonly granted: ReadonlyMap<string, number>;
-  /** Names of the patterns that the registrar does not have now. */
+  /** Names that the patterns produce, but for which the registrar has no valid grant. */
   readonly refused: ReadonlyMap<string, Refusal>;
 }
 
@@ -63,7 +65,10 @@ export function ownNamesOf(index: number, naming: DeviceNaming | undefined): Own
 
 const OTHER_PATTERN = "The fleet's registrar sets the patterns with `swarmkeep fleet host-names --pattern`.";
 
-/** Checks the own names in a compact request, whose device chooses the certificate's end. @throws Refusal `name-not-allowed` */
+/**
+ * Checks that a device may use the own names that its agent requests, until the requested expiry.
+ * @throws Refusal `name-not-allowed`
+ */
 export function expectOwnNames(names: readonly string[], expires: number, { granted, refused }: OwnNames): void {
   for (const name of names) {
     const until = granted.get(name);
@@ -75,7 +80,7 @@ export function expectOwnNames(names: readonly string[], expires: number, { gran
     if (expires <= until) continue;
     throw nameRefused(
       name,
-      "the registrar's grant of it ends before the certificate would",
+      "the registrar's grant for this name ends before the certificate would",
       "The validators' operators can grant it again with `swarmkeep mesh grant --domain`.",
     );
   }
@@ -90,4 +95,14 @@ export function expectSerialNumber(asked: readonly string[], index: number, regi
     `device ${index} is registered with the serial number ${registered}`,
     "The fleet's registrar can correct it with `swarmkeep fleet serials`.",
   );
+}
+
+/** The registrar's statements about a device's names, which a member forwards to the signers with a request. */
+export interface ForwardedNames {
+  /** The registrar's signed rule on host names (section 14.5), if the request needs it. */
+  readonly hostNames?: Uint8Array | undefined;
+  /** The registrar's signed page with the device's serial number (section 14.6), if it has one. */
+  readonly serials?: Uint8Array | undefined;
+  /** The device's common name as the contacted member knows it. Each signer compares it with its own page. */
+  readonly commonName?: string | undefined;
 }

@@ -1,27 +1,58 @@
 /**
- * Grants of own names (docs/protocol.md, section 6.4). A scope of a grant encodes a name space, so deployed contracts store
- * it. They cannot compare grants, so every validator applies the same rule to them: the earlier grant has the name.
+ * Grants of own names (docs/protocol/certificates.md, section 6.4). Name spaces are encoded as scopes, so that already
+ * deployed contracts can store them. The contracts cannot detect overlaps, so all validators apply the same rule: the
+ * earlier grant wins.
  */
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { Refusal } from "../../../base/encoding/refusal.js";
 import {
-  covers,
+  covers as coversHosts,
   isNameSpace,
   isWildcard,
-  overlap,
   rangeOf,
   rangeText,
   withoutWildcard,
 } from "../../../base/encoding/x509/name-spaces.js";
 import { when } from "../../../base/statements/time.js";
 
-/** No DNS label begins with a hyphen, so no scope of devices with X.509 certificates does. */
+/**
+ * The prefix of scopes that encode a domain. A device with X.509 certificates cannot have such a scope: its scope
+ * becomes part of a DNS name, and no DNS label begins with a hyphen.
+ */
 const DNS_SCOPE = "grp:-dns/";
 const IP_SCOPE = /^grp:-ip\/([0-9a-f]{8}|[0-9a-f]{32})\/([0-9]{1,3})$/;
+const COMMON_NAME_SCOPE = /^grp:-cn\/((?:[0-9a-f]{2})+)$/;
+/**
+ * Matches a common name pattern that can be granted, such as `CN=lamp-*`. A grant stores the pattern hex-encoded in a
+ * scope, whose length limit leaves 27 characters before the `*`.
+ */
+const COMMON_NAME_SPACE = /^CN=([a-z0-9_:-]{0,27}\*)$/;
+
+/** Returns a common name, or a prefix with `*`, as grants compare it. Some clouds ignore the case of letters. */
+export const asCommonName = (name: string): string => `CN=${name.toLowerCase()}`;
+
+/** Whether a name or a name space is a result of `asCommonName`. */
+export const isOfCommonNames = (name: string): boolean => name.startsWith("CN=");
+
+export const isCommonNameSpace = (space: string): boolean => COMMON_NAME_SPACE.test(space);
+
+/** Whether a name space contains a name, or the whole of another name space. */
+export function covers(space: string, inner: string): boolean {
+  if (isOfCommonNames(space) !== isOfCommonNames(inner)) return false;
+  return isOfCommonNames(space) ? inner.startsWith(space.slice(0, -1)) : coversHosts(space, inner);
+}
+
+const overlap = (one: string, other: string): boolean => covers(one, other) || covers(other, one);
+
+/** Name constraints do not apply to common names, so these need no permission of the root. */
+export const isPermitted = (name: string, permitted: readonly string[]): boolean =>
+  isOfCommonNames(name) || permitted.some((space) => covers(space, name));
 
 /** Converts `example.com` to `grp:-dns/com/example`, and `10.20.0.0/16` to `grp:-ip/0a140000/16`. */
 export function scopeOfNameSpace(space: string): string {
+  const [, prefix] = COMMON_NAME_SPACE.exec(space) ?? [];
+  if (prefix !== undefined) return `grp:-cn/${bytesToHex(utf8ToBytes(prefix))}`;
   const range = rangeOf(space);
   if (range !== undefined) return `grp:-ip/${bytesToHex(range.base)}/${range.bits}`;
   return `${DNS_SCOPE}${space.split(".").reverse().join("/")}`;
@@ -29,6 +60,8 @@ export function scopeOfNameSpace(space: string): string {
 
 /** Returns the name space that a scope encodes; undefined for any other scope. */
 export function nameSpaceOfScope(scope: string): string | undefined {
+  const [, prefix] = COMMON_NAME_SCOPE.exec(scope) ?? [];
+  if (prefix !== undefined) return COMMON_NAME_SPACE.exec(`CN=${String.fromCharCode(...hexToBytes(prefix))}`)?.[0];
   const [, base, bits] = IP_SCOPE.exec(scope) ?? [];
   const space =
     base === undefined
@@ -40,7 +73,7 @@ export function nameSpaceOfScope(scope: string): string | undefined {
 /** One name space of a grant. */
 export interface NameGrant {
   readonly grantId: number;
-  /** Checksummed. */
+  /** The registrar's address, with EIP-55 checksum. */
   readonly registrar: string;
   readonly space: string;
   /** Seconds since 1970. */
@@ -63,7 +96,7 @@ export function nameGrantsOf(grants: Iterable<GivenGrant>, now: number): NameGra
   return [...grants]
     .filter(({ registrar, expiry }) => registrar !== NOBODY && expiry > now)
     .flatMap(({ grantId, registrar, scopes, expiry }) =>
-      // A copy: `flatMap` of a list from ethers begins its result with a 0.
+      // Copy into a plain array: `flatMap` on an ethers list prepends a 0 to its result.
       [...scopes]
         .flatMap((scope) => nameSpaceOfScope(scope) ?? [])
         .map((space) => ({ grantId: Number(grantId), registrar, space, expiry: Number(expiry) })),
@@ -71,17 +104,17 @@ export function nameGrantsOf(grants: Iterable<GivenGrant>, now: number): NameGra
     .sort((a, b) => a.grantId - b.grantId);
 }
 
-/** Inputs of the decision about a registrar's names. */
+/** The data that decides which names a registrar may use. */
 export interface NameRights {
-  /** Checksummed. */
+  /** The registrar's address, with EIP-55 checksum. */
   readonly registrar: string;
   /** Name spaces in the root's newest certificate for the group keys. */
   readonly permitted: readonly string[];
-  /** Of all registrars (`nameGrantsOf`). */
+  /** The valid name grants of all registrars (`nameGrantsOf`). */
   readonly grants: readonly NameGrant[];
 }
 
-/** The same at a member, with the hosts of validators in the root's certificate. */
+/** `NameRights` plus the validators' hosts from the cross-certificate, which registrars must not use. */
 export interface RightsBesideHosts extends NameRights {
   readonly hosts: readonly string[];
 }
@@ -95,7 +128,7 @@ const listed = (spaces: readonly string[]): string =>
   spaces.length === 0 ? "none" : `${spaces.slice(0, 8).join(", ")}${spaces.length > 8 ? ", ..." : ""}`;
 
 function expectPermitted(name: string, permitted: readonly string[]): void {
-  if (permitted.some((space) => covers(space, name))) return;
+  if (isPermitted(name, permitted)) return;
   throw nameRefused(
     name,
     `it is outside the domains and ranges that the root CA permits (${listed(permitted)})`,
@@ -112,8 +145,8 @@ function takenBy(name: string, { grantId, registrar, space, expiry }: NameGrant)
 }
 
 /**
- * Returns the time until which a registrar has a name, a wildcard or an address, in seconds since 1970. A certificate has
- * to end by then, since a later grant of another registrar takes effect at that time.
+ * Returns when a registrar's right to a name, wildcard or address expires, in seconds since 1970. A certificate must
+ * expire by then, since another registrar's grant may then take effect.
  * @throws Refusal `name-not-allowed`
  */
 export function grantedUntil(name: string, { registrar, permitted, grants }: NameRights): number {
@@ -133,7 +166,9 @@ export function grantedUntil(name: string, { registrar, permitted, grants }: Nam
   throw nameRefused(
     name,
     `it is outside the valid grants of the registrar ${registrar} (${listed(own)})`,
-    "The validators' operators can grant it with `swarmkeep mesh grant --domain`.",
+    isOfCommonNames(name)
+      ? "The validators' operators can grant its prefix with `swarmkeep mesh grant --common-name 'PREFIX*'`. `swarmkeep up` has the same option."
+      : "The validators' operators can grant it with `swarmkeep mesh grant --domain`.",
   );
 }
 
@@ -144,12 +179,29 @@ export function expectGrantable(space: string, { registrar, permitted, grants }:
   if (other !== undefined) throw takenBy(space, other);
 }
 
-/** Returns why a grant gives less than its name space now; undefined if it gives all. */
+/** Explains why part of a grant's name space cannot be used at present; undefined if all of it can. */
 export function obstacleOf(grant: NameGrant, { permitted, grants }: Omit<NameRights, "registrar">): string | undefined {
-  if (!permitted.some((space) => covers(space, grant.space))) return "the root CA does not permit all of it";
+  if (!isPermitted(grant.space, permitted)) return "the root CA does not permit all of it";
   const earlier = grants.find(
     ({ grantId, registrar, space }) =>
       grantId < grant.grantId && registrar !== grant.registrar && overlap(space, grant.space),
   );
   return earlier && `grant ${earlier.grantId} has ${earlier.space} first`;
+}
+
+/** Returns the domains and ranges in which a registrar's servers can have names now. */
+export function serverNameSpaces({ registrar, permitted, grants }: NameRights): string[] {
+  const isOwn = (space: string): boolean => grants.find((grant) => covers(grant.space, space))?.registrar === registrar;
+  const spaces = new Set([...grants.map(({ space }) => space), ...permitted]);
+  return [...spaces].filter((space) => !isOfCommonNames(space) && isPermitted(space, permitted) && isOwn(space));
+}
+
+/** Returns the options of `mesh grant` for name spaces, quoted for a shell. */
+export function grantOptions(spaces: readonly string[]): string[] {
+  const domains = spaces.filter((space) => !isOfCommonNames(space));
+  const prefixes = spaces.filter(isOfCommonNames).map((space) => space.replace(COMMON_NAME_SPACE, "'$1'"));
+  return [
+    ...(domains.length > 0 ? ["--domain", ...domains] : []),
+    ...(prefixes.length > 0 ? ["--common-name", ...prefixes] : []),
+  ];
 }

@@ -1,6 +1,6 @@
 /**
- * The names of a server's certificate (docs/protocol.md, section 23.3). Each is a text: a DNS name in lower case, a wildcard
- * such as `*.example.com`, or an IP address in its canonical form.
+ * The names of a server's certificate (docs/protocol/acme.md, section 23.3). Each is a text: a DNS name in lower case,
+ * a wildcard such as `*.example.com`, or an IP address in its canonical form.
  */
 import { addressBytes, addressText } from "../../../base/encoding/ip-address.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
@@ -11,7 +11,10 @@ import { NAME_SUFFIX } from "../../../base/statements/x509.js";
 import { type RightsBesideHosts, grantedUntil, nameRefused } from "./name-grants.js";
 import { expectNoValidator } from "./validator-hosts.js";
 
-/** Limits of one certificate. With the largest key, its request and its twin stay below 10,240 bytes. */
+/**
+ * Limits on the names in a certificate. They keep the request and the twin below 10,240 bytes, even with the largest
+ * key.
+ */
 export const SERVER_NAMES = { count: 100, characters: 8_000 } as const;
 const MAXIMUM_NAME_LENGTH = 253;
 const DIGITS = /^[0-9]+$/;
@@ -34,9 +37,9 @@ export function expectDnsName(name: string): void {
   );
 }
 
-/** An ACME account, with the inputs of the decision about its names. */
+/** The properties of an ACME account that determine which names it may use. */
 export interface NamedServer {
-  /** `meshLabel` */
+  /** The mesh's DNS label (`meshLabel`). */
   readonly label: string;
   readonly scope: string;
   /** Called only for names outside `swarm.internal`. */
@@ -44,8 +47,10 @@ export interface NamedServer {
 }
 
 /**
- * Checks the names of a certificate. @returns the time by which it has to end, in seconds since 1970; Infinity for names of
- * a scope. @throws Refusal `name-not-allowed`
+ * Checks the names of a certificate.
+ * @returns the time by which the certificate has to expire because a name's grant ends, in seconds since 1970; Infinity
+ *   if all names are under `swarm.internal`
+ * @throws Refusal `name-not-allowed`
  */
 export function expectServerNames(names: readonly string[], server: NamedServer): number {
   const characters = names.join("").length;

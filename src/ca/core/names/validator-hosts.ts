@@ -1,13 +1,13 @@
 /**
- * Keeps the hosts of validators and the names of registrars apart (docs/protocol.md, section 6.4). EST and ACME clients
- * know a validator only by its host, and a validator chooses its endpoint without a proof of control.
+ * Keeps the hosts of validators and the names of registrars apart (docs/protocol/certificates.md, section 6.4). EST and
+ * ACME clients know a validator only by its host, and a validator chooses its endpoint without a proof of control.
  */
 import { addressText } from "../../../base/encoding/ip-address.js";
 import { covers } from "../../../base/encoding/x509/name-spaces.js";
 import type { MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
 import { type NameGrant, nameRefused } from "./name-grants.js";
 
-/** These name each client's own machine, so nobody has them alone. */
+/** Loopback names are exempt: they refer to each client's own machine, so nobody owns them. */
 const LOOPBACK = ["localhost", "127.0.0.0/8", "::1/128"];
 
 export const hostTexts = ({ dns, ip }: MemberHosts): string[] => [...dns, ...ip.map(addressText)];
@@ -23,7 +23,10 @@ export function expectNoValidator(name: string, hosts: readonly string[]): void 
   );
 }
 
-/** Returns the registered hosts for the root's next certificate: within a grant only those that its last one has. */
+/**
+ * Returns the validator hosts for the next cross-certificate. A host within a registrar's grant is included only if the
+ * previous cross-certificate already names it.
+ */
 export function hostsToName(registered: MemberHosts, named: MemberHosts, grants: readonly NameGrant[]): MemberHosts {
   const kept = hostTexts(named);
   const isFree = (host: string): boolean => kept.includes(host) || !grants.some(({ space }) => covers(space, host));

@@ -15,6 +15,7 @@ const VERSION_1 = derInteger(Uint8Array.of(1));
 const EMPTY_SET = der(DER.set);
 
 /**
+ * Encodes certificates as a certs-only message.
  * @param certificates DER; their order is kept
  * @example
  * ```ts

@@ -15,6 +15,7 @@ export interface CsrAttribute {
 const MAXIMUM_LENGTH = 4_096;
 
 /**
+ * Encodes an EST CSR attributes response as DER.
  * @example
  * ```ts
  * decodeCsrAttributes(encodeCsrAttributes([])); // => []
@@ -27,6 +28,7 @@ export function encodeCsrAttributes(attributes: readonly CsrAttribute[]): Uint8A
 }
 
 /**
+ * Decodes an EST CSR attributes response.
  * @throws Refusal `malformed`
  * @example
  * ```ts
@@ -62,9 +64,9 @@ const OID = {
 };
 
 /**
- * Requirements of this CA in the form of RFC 9908, section 3.2: a P-256 key, and a signature with SHA-256. Other keys are
- * accepted too, but cannot be listed, since a client has to meet all of the list. Extensions are not listed, because
- * the committee sets all of them.
+ * Requirements of this CA in the form of RFC 9908, section 3.2: a P-256 key, and a signature with SHA-256. Other keys
+ * are accepted too, but cannot be listed, since a client has to meet all of the list. Extensions are not listed,
+ * because the committee sets all of them.
  */
 export const WANTED_ATTRIBUTES: readonly CsrAttribute[] = [
   { oid: OID.ecPublicKey, values: [OID.p256] },

@@ -1,6 +1,6 @@
 /**
- * Attributes by which a certificate request authenticates the device (docs/protocol.md, section 14.2): the position of
- * its key in the manifest, or a signature of the current certificate's key over a new one. They are part of the data
+ * Attributes by which a certificate request authenticates the device (docs/protocol/est.md, section 14.2): the position
+ * of its key in the manifest, or a signature of the current certificate's key over a new one. They are part of the data
  * signed by the request's key, so any EST client can transport them, and no validator can reuse them for another key.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -54,6 +54,7 @@ function contentOf({ attributes }: CertificateRequest, oid: Uint8Array, field: s
 }
 
 /**
+ * Encodes a device's enrolment data as a CSR attribute.
  * @example
  * ```ts
  * const attributes = [enrolmentAttribute({ index: 256, scope: "geo:u33", enrolment })];
@@ -66,6 +67,7 @@ export function enrolmentAttribute({ index, scope, enrolment }: CsrEnrolment): U
 }
 
 /**
+ * Returns the enrolment data in a CSR, or undefined if that attribute is absent.
  * @throws Refusal `malformed`
  * @example
  * ```ts
@@ -79,6 +81,7 @@ export function enrolmentOf(request: CertificateRequest): CsrEnrolment | undefin
 }
 
 /**
+ * Encodes the CSR attribute by which the current key authorises a new one.
  * @param signature of the current certificate's key over `renewedKeyProof`, 64 bytes
  * @example
  * ```ts

@@ -36,7 +36,7 @@ const HASHES = (["sha256", "sha384", "sha512"] as const).map((hash, i) => ({
 /** RFC 4055, section 3.1. */
 const DEFAULT_SALT_LENGTH = 20;
 
-/** Software writes absent parameters and NULL, whichever the RFC demands: mbed TLS 2.28 has NULL for ECDSA. */
+/** Accept both absent and NULL parameters, regardless of the RFC: mbed TLS 2.28 writes NULL for ECDSA. */
 const identifiersOf = (oid: Uint8Array): Uint8Array[] => [derSequence(oid), derSequence(oid, NULL)];
 
 /** Reads the algorithm and the signature at the end of a request. @throws Refusal `malformed` or `wrong-kind` */
@@ -64,7 +64,7 @@ export function readEcdsaSignature(key: CertifiedKey, encoded: Uint8Array, field
   return signature;
 }
 
-/** Reads the identifier of RSASSA-PSS, if it has one hash for the message and the mask. */
+/** Reads an RSASSA-PSS algorithm identifier. The message digest and the mask generation must use the same hash. */
 function readPss(request: DerReader): SignatureScheme | undefined {
   const identifier = request.peek(DER.sequence, "algorithm");
   if (!identifier.skipIf(PSS)) return undefined;
@@ -85,7 +85,10 @@ function otherAlgorithm(request: DerReader, wanted: string): Refusal {
   return new Refusal("wrong-kind", message, { advice: `Sign it with ${wanted}.` });
 }
 
-/** @throws Refusal `wrong-kind` if these verifiers have only the algorithms of devices, and the request has another */
+/**
+ * Returns whether a CSR's signature is valid for `key`.
+ * @throws Refusal `wrong-kind` if `signatures` supports only the device algorithms, and the request uses another
+ */
 export function isRequestSigned(
   key: CertifiedKey,
   signed: Uint8Array,

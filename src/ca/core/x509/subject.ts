@@ -24,3 +24,9 @@ export function readSubjectValues(
   }
   return found;
 }
+
+/**
+ * Whether a registrar can choose a text as a common name. It has at most 64 characters (RFC 5280, appendix A.1), and
+ * none with a meaning in MQTT topics or in the text of a distinguished name.
+ */
+export const isCommonName = (value: string): boolean => /^[A-Za-z0-9][A-Za-z0-9_:.-]{0,63}$/.test(value);

@@ -1,10 +1,10 @@
 /**
- * The mesh's certificate authority in X.509 (docs/protocol.md, section 6.2): its own certificate, signed by the committee
- * with the Ed25519 group key for software that trusts only this mesh, and the fields that issued certificates take from
- * it.
+ * The mesh's certificate authority in X.509 (docs/protocol/certificates.md, section 6.2): its own certificate, signed
+ * by the committee with the Ed25519 group key for software that trusts only this mesh, and the fields that issued
+ * certificates take from it.
  *
  * It repeats the content of the root's cross-certificate: key, name, validity, name constraints and facts. So all
- * members can build the same bytes from the ledger, and the swarm cannot grant itself more than the root did.
+ * members can build the same bytes from the ledger, and the committee cannot grant itself more than the root did.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
@@ -25,7 +25,7 @@ import {
   extension,
   keyIdentifier,
 } from "../../../base/encoding/x509/x509.js";
-import { NAME_CONSTRAINTS, readNameConstraints } from "../../../base/encoding/x509/x509-extensions.js";
+import { NAME_CONSTRAINTS, readNameConstraints, isPlaceholder } from "../../../base/encoding/x509/x509-extensions.js";
 import { rangeOf } from "../../../base/encoding/x509/name-spaces.js";
 import { meshLabel, meshName } from "../../../base/encoding/x509/x509-names.js";
 import { readOwnNames, readSharedNames } from "../../../base/encoding/x509/x509-own-names.js";
@@ -42,6 +42,7 @@ export interface MeshAuthority {
 }
 
 /**
+ * Derives the description of the mesh's X.509 CA from the mesh id and the group keys.
  * @example
  * ```ts
  * meshAuthority(facts).label; // => meshLabel(meshId)
@@ -110,8 +111,9 @@ export function authorityToSign(crossCertificate: Uint8Array): Uint8Array {
 }
 
 /**
- * @param tbs result of `authorityToSign`, or the TBSCertificate of a leaf. @param signature 64 bytes, by the Ed25519
- * group key
+ * Assembles a DER certificate from its TBSCertificate and the committee's signature.
+ * @param tbs result of `authorityToSign`, or the TBSCertificate of a leaf.
+ * @param signature 64 bytes, by the Ed25519 group key
  * @example
  * ```ts
  * const tbs = authorityToSign(crossCertificate);
@@ -146,7 +148,9 @@ export function verifyAuthority(
 }
 
 /**
- * @param groupKey Ed25519, 32 bytes. @throws Refusal `bad-signature`
+ * Verifies that the Ed25519 group key has signed a certificate.
+ * @param groupKey Ed25519, 32 bytes.
+ * @throws Refusal `bad-signature`
  * @example
  * ```ts
  * const x509 = decodeX509Certificate(deviceCertificate, "certificate");
@@ -175,11 +179,14 @@ export function permittedHosts(crossCertificate: Uint8Array): MemberHosts {
   const cross = decodeX509Certificate(crossCertificate, "crossCertificate");
   if (cross.nameConstraints === undefined) return { dns: [], ip: [] };
   const { domains, ip } = readNameConstraints(cross.nameConstraints, "crossCertificate.nameConstraints");
-  // The constraints list own names last, also those that are a member's host too.
+  // Strip the own names, which the constraints list last. A member's host that is also an own name appears twice.
   const ranges = readOwnNames(cross).map(rangeOf);
   const ownDomains = ranges.filter((range) => range === undefined).length;
   const ownAddresses = ranges.filter((range) => range !== undefined && range.bits === 8 * range.base.length).length;
-  const hosts = { dns: domains.slice(0, domains.length - ownDomains), ip: ip.slice(0, ip.length - ownAddresses) };
+  const hosts = {
+    dns: domains.slice(0, domains.length - ownDomains),
+    ip: ip.slice(0, ip.length - ownAddresses).filter((one) => !isPlaceholder(one)),
+  };
   const shared = readSharedNames(cross);
   return shared.length === 0 ? hosts : { ...hosts, shared };
 }

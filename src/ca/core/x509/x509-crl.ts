@@ -1,7 +1,8 @@
 /**
- * Certificate revocation lists (RFC 5280, section 5) under the Ed25519 group key (docs/protocol.md, section 8.1):
- * complete lists, and delta lists since an earlier one. Both are functions of the ledger, so all members build the same
- * bytes. Lists may have tens of thousands of entries, so these are written and read without an object for each.
+ * Certificate revocation lists (RFC 5280, section 5) under the Ed25519 group key (docs/protocol/certificates.md,
+ * section 8.1): complete lists, and delta lists since an earlier one. Both are functions of the ledger, so all members
+ * build the same bytes. Lists may have tens of thousands of entries, so these are written and read without an object
+ * for each.
  */
 import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
 import {
@@ -55,7 +56,7 @@ export interface CrlEntry {
 }
 
 export interface CrlFields {
-  /** Number of the head. */
+  /** The CRL number, which is the number of the revocation head on which the CRL is based. */
   readonly number: number;
   /** Delta lists only: the number of the complete list that it is based on. */
   readonly base: number | undefined;
@@ -156,7 +157,7 @@ export function crlToSign(fields: CrlFields, authority: MeshAuthority): Uint8Arr
   return crlOfPieces(fields, [...crlEntryPieces(fields.entries)], authority);
 }
 
-/** Same as `crlToSign`, with the result of `crlEntryPieces`. */
+/** Builds the TBSCertList from entries that `crlEntryPieces` has already encoded. */
 export function crlOfPieces(
   fields: Omit<CrlFields, "entries">,
   pieces: readonly Uint8Array[],
@@ -179,7 +180,7 @@ export function crlUnder(content: CrlContent, issuer: X509Issuer, further: reado
     VERSION_2,
     signatureAlgorithm(issuer.keyType),
     issuer.name,
-    // TLS software allows no clock skew, as for certificates.
+    // Backdate the CRL like a certificate, since TLS software tolerates no clock skew.
     derTime(thisUpdate - CLOCK_SKEW_SECONDS),
     derTime(nextUpdate),
     ...(encodedEntries === undefined ? [] : [encodedEntries]),

@@ -1,4 +1,7 @@
-/** What all X.509 certificates of the swarm for TLS have in common (docs/protocol.md, section 6.2). */
+/**
+ * The structure shared by all X.509 leaf certificates that the committee issues (docs/protocol/certificates.md, section
+ * 6.2).
+ */
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { encodeTbsCertificate, keyIdentifier } from "../../../base/encoding/x509/x509.js";
@@ -12,7 +15,7 @@ import {
   subjectKeyIdentifier,
 } from "../../../base/encoding/x509/x509-extensions.js";
 
-/** Fields of a certificate for TLS in which the kinds differ. */
+/** The fields that differ between device, member and server certificates. */
 export interface Leaf {
   readonly serial: Uint8Array;
   readonly subject: Uint8Array;
@@ -22,7 +25,7 @@ export interface Leaf {
   readonly names: AlternativeNames;
   /** Swarmkeep's extensions, one after the other. */
   readonly own: Uint8Array;
-  /** Whether it identifies a client in TLS too. */
+  /** Whether the certificate is also valid for TLS client authentication. */
   readonly isClient: boolean;
 }
 
@@ -31,14 +34,14 @@ export function leafToSign(leaf: Leaf, authority: MeshAuthority): Uint8Array {
   return leafUnder(leaf, authorityAsIssuer(authority));
 }
 
-/** The same under any issuer. */
+/** Builds the TBSCertificate of a leaf under any issuer. */
 export function leafUnder(leaf: Leaf, { name, keyType, keyId, crlUrl }: X509Issuer): Uint8Array {
   const { serial, subject, key, names, own, isClient } = leaf;
   return encodeTbsCertificate({
     serial,
     issuer: name,
     subject,
-    // TLS software allows no clock skew, and the last second of an X.509 validity is included.
+    // Backdate the start, since TLS software tolerates no clock skew. notAfter is inclusive, unlike `expires`.
     notBefore: leaf.notBefore - CLOCK_SKEW_SECONDS,
     notAfter: leaf.expires - 1,
     key,

@@ -1,7 +1,7 @@
 /**
  * X.509 certificates that the committee issues for TLS: for devices, with the same fields as the compact form, and for
- * members (docs/protocol.md, section 6.2). Every signer builds the bytes itself; a reader encodes the decoded fields
- * again and accepts only identical bytes.
+ * members (docs/protocol/certificates.md, section 6.2). Every signer builds the bytes itself; a reader encodes the
+ * decoded fields again and accepts only identical bytes.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
@@ -60,8 +60,10 @@ export interface LeafFields extends Omit<CertificateFields, "key"> {
   readonly key: CertifiedKey;
   /** Names outside the mesh's domain, strictly ascending. The signers decide whether the device has them. */
   readonly ownNames?: readonly string[];
-  /** Of the subject, as the registrar has registered it. */
+  /** The subject's serialNumber attribute, as registered by the registrar. */
   readonly serialNumber?: string | undefined;
+  /** The common name that the registrar has chosen; by default the subject has the device's first DNS name. */
+  readonly commonName?: string | undefined;
 }
 
 /** Separates additional names into those in the domain of meshes and own names. */
@@ -114,7 +116,7 @@ export function deviceCertificateToSign(
     ip: [],
     uri: [deviceUri(label, index, scope)],
   };
-  const subject = distinguishedName(deviceName(label, index), {
+  const subject = distinguishedName(fields.commonName ?? deviceName(label, index), {
     organization: meshName(label),
     unit: scope,
     serialNumber,
@@ -149,7 +151,12 @@ export function decodeDeviceCertificate(encoded: Uint8Array): DeviceCertificate 
   const { authority, names } = surroundings(x509, field);
   const { requested, ownNames } = splitNames(names.dns.slice(2));
   const [serialNumber] = readSubjectValues(x509, "serialNumber");
-  const named = { ...(ownNames.length > 0 && { ownNames }), ...(serialNumber !== undefined && { serialNumber }) };
+  const commonName = readSubjectValues(x509, "commonName").find((name) => name !== deviceName(authority.label, index));
+  const named = {
+    ...(commonName !== undefined && { commonName }),
+    ...(ownNames.length > 0 && { ownNames }),
+    ...(serialNumber !== undefined && { serialNumber }),
+  };
   const fields = { ...common(x509), scope, generation, index, deviceClass, ...named };
   expectRebuilt(x509, deviceCertificateToSign(fields, requested, authority), field);
   return { ...fields, x509, names: names.dns, authority };
@@ -190,7 +197,7 @@ export interface MemberFields {
   /** 20 bytes. */
   readonly account: Uint8Array;
   readonly generation: number;
-  /** As registered; may be empty. */
+  /** The validator's registered scope; may be empty. */
   readonly scope: string;
   /** 16 bytes; see `memberSerial`. */
   readonly serial: Uint8Array;
@@ -198,7 +205,7 @@ export interface MemberFields {
   readonly expires: number;
   /** P-256: the registered TLS key. */
   readonly key: CertifiedKey;
-  /** Host of its endpoint, if the authority's name constraints permit it. */
+  /** The host of the member's endpoint, if the CA's name constraints permit that host. */
   readonly hosts: MemberHosts;
 }
 
@@ -277,7 +284,8 @@ export function decodeMemberCertificate(encoded: Uint8Array): MemberCertificate 
 }
 
 /**
- * Same as `verifyDeviceCertificate`, for a member's certificate. @throws Refusal
+ * Decodes a member's certificate and verifies its mesh, generation, validity and signature.
+ * @throws Refusal
  * @example
  * ```ts
  * verifyMemberCertificate(memberCertificate, trust, now, checks.device).scope; // => "geo:u33"
@@ -341,7 +349,7 @@ export function ownExtension(x509: X509Certificate, oid: Uint8Array, what: strin
   return own;
 }
 
-/** @throws Refusal `malformed` */
+/** Reads a scope, which may be empty, from a DER UTF8String. @throws Refusal `malformed` */
 export function readScope(own: DerReader): string {
   const scope = String.fromCharCode(...own.content(DER.utf8String));
   if (scope !== "" && !isScope(scope)) throw own.problem("has an invalid scope");
@@ -355,7 +363,7 @@ export function surroundings(
 ): { readonly authority: MeshAuthority; readonly names: AlternativeNames } {
   const value = (oid: Uint8Array): Uint8Array | undefined => x509.extensions.get(bytesToHex(oid));
   const names = readAlternativeNames(value(SUBJECT_ALT_NAME) ?? new Uint8Array(), `${field}.names`);
-  // A server may have no name in the mesh's domain, but the name of either issuer has the label.
+  // Read the mesh label from the issuer's name, since a server may have no name in the mesh's domain.
   const label = /Swarmkeep mesh ([0-9a-f]{8})/.exec(String.fromCharCode(...x509.issuer))?.[1];
   if (label === undefined) throw malformed(`${field}.issuer`, "is not the name of a mesh");
   const identifier = new DerReader(value(AUTHORITY_KEY_IDENTIFIER) ?? new Uint8Array(), `${field}.authority`);

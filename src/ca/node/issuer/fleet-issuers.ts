@@ -1,4 +1,7 @@
-/** Fleets' choices of issuer (docs/protocol.md, section 27.6). Registrars sign them, and the newest of a fleet applies. */
+/**
+ * Fleets' choices of issuer (docs/protocol/issuer.md, section 27.6). Registrars sign them, and the newest of a fleet
+ * applies.
+ */
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import { indexParameter } from "../../../base/net/parameters.js";
@@ -28,13 +31,13 @@ import { decodeRequest } from "../../core/request.js";
 import { listFile } from "../replication/record-files.js";
 import { type RecordKind, RecordStore } from "../replication/record-store.js";
 
-/** Maximum number of one registrar's fleets with a choice, so that it cannot use up the places of the others. */
+/** Maximum number of fleets for which one registrar can store a choice, so that it cannot fill the whole store. */
 export const MAXIMUM_OF_REGISTRAR = 250;
 
 export interface FleetIssuersOptions {
-  /** The file with all choices; it exists once there is one. */
+  /** Path of the file with all choices, which is created with the first choice. */
   readonly path: string;
-  /** Of the mesh's first FleetRegistry. */
+  /** The EIP-712 domain separator of the mesh's first FleetRegistry. */
   readonly separator: Uint8Array;
   readonly projection: Projection;
   readonly nowSeconds: () => number;
@@ -48,7 +51,7 @@ interface StoredChoice {
 export class FleetIssuers {
   readonly store: RecordStore<StoredChoice>;
   readonly #options: FleetIssuersOptions;
-  /** The list that anyone may ask for. Encoding it takes up to 10,000 steps, so it is built at most once a second. */
+  /** The cached public list of choices. It has up to 10,000 entries, so it is reused for a second unless it changes. */
   #list: { readonly at: number; readonly encoded: Promise<Uint8Array> } | undefined;
 
   private constructor(options: FleetIssuersOptions) {
@@ -66,7 +69,7 @@ export class FleetIssuers {
       rankOf: ({ choice }) => [choice.issued, 2 * Number(choice.issuer === "p256") + Number(choice.uriName)],
       check: ({ choice }, tolerance) => this.#check(choice, tolerance),
       isInForce,
-      // The choices of former registrars would keep their places for ever.
+      // Choices signed by a former registrar are dropped, or they would count against the limits for ever.
       hasEnded: (stored) => !isInForce(stored),
       withRoom: (choices) => this.#withRoom(choices),
     };
@@ -74,14 +77,14 @@ export class FleetIssuers {
     this.store.onChange(() => (this.#list = undefined));
   }
 
-  /** @throws SwarmkeepError `record-damaged` */
+  /** Loads the fleets' issuer choices from disk. @throws SwarmkeepError `record-damaged` */
   static async open(options: FleetIssuersOptions): Promise<FleetIssuers> {
     const issuers = new FleetIssuers(options);
     await issuers.store.load();
     return issuers;
   }
 
-  /** Returns the newest choice of a device's fleet; undefined stands for `NO_CHOICE`. */
+  /** Returns the latest issuer choice of a device's fleet. Callers treat undefined as `NO_CHOICE`. */
   ofDevice(index: number): FleetIssuer | undefined {
     const batch = this.store.size === 0 ? undefined : this.#options.projection.batchOf(BigInt(index));
     return batch && this.#ofFleet(batch.fleetId);
@@ -107,7 +110,7 @@ export class FleetIssuers {
     return choice === undefined ? {} : { [ISSUER_HEADER]: [choice.issuer, choice.issued].join(" ") };
   }
 
-  /** @param limited throws for too many requests */
+  /** Returns the routes that store and list the choices. @param limited throws for too many requests */
   routes(limited: (exchange: Exchange) => void): Route[] {
     return [
       {
@@ -139,7 +142,9 @@ export class FleetIssuers {
     return this.store.find(String(fleetId))?.record.choice;
   }
 
-  /** Leaves out the choices of former registrars: a member of Swarmkeep 0.3.0 refuses a list that has one. */
+  /**
+   * Encodes the list without the choices of former registrars, for which Swarmkeep 0.3.0 would reject the whole list.
+   */
   #encodedList(): Promise<Uint8Array> {
     const encode = async (): Promise<Uint8Array> => {
       const pace = new Pace("urgent");
@@ -155,7 +160,7 @@ export class FleetIssuers {
     return this.#list.encoded;
   }
 
-  /** Returns those first choices of fleets that are within the limits. */
+  /** Filters the choices of fleets that have none stored yet, keeping only as many as the limits allow. */
   #withRoom(choices: readonly StoredChoice[]): readonly StoredChoice[] {
     if (choices.length === 0) return choices;
     const counts = new Map<string | undefined, number>();
@@ -173,12 +178,13 @@ export class FleetIssuers {
   #check(choice: FleetIssuer, tolerance: number): void {
     const { separator, projection, nowSeconds } = this.#options;
     const { fleetId, issued } = choice;
-    // Older versions stored other encodings of a signature. Neither key nor rank depends on the encoding.
+    // Older versions stored other encodings of a signature, so normalise it before verifying. This is harmless, since
+    // the encoding does not affect which of a fleet's choices wins.
     const signature = canonicalSignature(choice.signature);
     const digest = fleetIssuerDigest(separator, choice);
     expectOfRegistrar(projection, { fleetId, digest, signature, devices: [] }, "issuer settings");
     if (issued <= nowSeconds() + CLOCK_SKEW_SECONDS + tolerance) return;
-    // Until that time, no later choice could replace it.
+    // A choice dated in the future is rejected, because nothing could replace it until that date.
     throw refused(
       "clock-skew",
       `the choice of issuer was signed at ${when(issued)}, but the current time is ${when(nowSeconds())}`,

@@ -9,7 +9,10 @@ export interface IssuerHealthSources {
 }
 
 export interface IssuerHealth {
-  /** Returns the fields of `/health`: none in a mesh whose roots have signed no document. They never change `ok`. */
+  /**
+   * Returns the issuer's fields in `/health`; none if the mesh has neither an issuer chain nor a root CRL. They never
+   * make the health check fail.
+   */
   fields(): Readonly<Record<string, unknown>>;
   /** Sets the metrics. */
   measure(): void;

@@ -1,36 +1,60 @@
-/** The newest version of a document that a root signs, in a validator (docs/protocol.md, section 27.4). */
+/**
+ * A validator's copy of a document that a root CA signs: the issuer chain or the first root's CRL
+ * (docs/protocol/issuer.md, section 27.4). Only the newest version is kept.
+ */
 import { parse } from "node:path";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { Route } from "../../../base/net/server.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import type { DocumentKind, Signed } from "../../core/issuer/document-kinds.js";
+import { type DocumentKind, type Signed, orderOf, signerOf } from "../../core/issuer/document-kinds.js";
 import { singleFile } from "../replication/record-files.js";
 import { type RecordKind, RecordStore, isDamaged } from "../replication/record-store.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
+import { SINCE, contentTag } from "../../core/x509/list-changes.js";
 
 const ONLY_KEY = "newest";
+
+/** Returns the number of the root key in force, and whether the previous key's overlap lasts. */
+export type RootInForce = () => { readonly number: number; readonly isOverlap: boolean };
+
+const FIRST_ROOT: RootInForce = () => ({ number: 0, isOverlap: false });
 
 export class RootDocument<T extends Signed> {
   readonly store: RecordStore<T>;
   readonly #kind: DocumentKind<T>;
 
-  private constructor(kind: DocumentKind<T>, file: string) {
+  private constructor(kind: DocumentKind<T>, file: string, inForce: RootInForce) {
     this.#kind = kind;
     const records: RecordKind<T> = {
+      beginsAt: kind.beginsAt ?? kind.timeOf,
       name: parse(kind.file).name,
-      // The pinned root is all that the verification needs, so decoding includes it.
+      // Decoding includes verification, which needs only the stored root certificates.
       decode: (encoded) => kind.verify(encoded),
-      check: () => undefined,
+      check(document) {
+        if (signerOf(document) < inForce().number)
+          throw new Refusal("root-old", `the ${kind.name} is signed by a replaced root key`);
+      },
+      // A document signed by the previous root key stays valid during the overlap. A stolen key has no overlap.
+      isInForce: (document) => signerOf(document) >= inForce().number - Number(inForce().isOverlap),
       keyOf: () => ONLY_KEY,
-      rankOf: (document) => [kind.numberOf(document), kind.timeOf(document)],
+      rankOf: (document) => [orderOf(kind, document), kind.timeOf(document)],
     };
     this.store = new RecordStore(records, singleFile(file));
   }
 
-  /** @throws SwarmkeepError `root-document-damaged` */
-  static async open<T extends Signed>(kind: DocumentKind<T>, file: string): Promise<RootDocument<T>> {
-    const document = new RootDocument(kind, file);
+  /**
+   * Loads and verifies the version stored in `file`, if there is one.
+   * @throws SwarmkeepError `root-document-damaged`
+   */
+  static async open<T extends Signed>(
+    kind: DocumentKind<T>,
+    file: string,
+    inForce = FIRST_ROOT,
+  ): Promise<RootDocument<T>> {
+    const document = new RootDocument(kind, file, inForce);
     try {
       await document.store.load();
     } catch (cause) {
@@ -51,7 +75,7 @@ export class RootDocument<T extends Signed> {
     return this.store.find(ONLY_KEY)?.record;
   }
 
-  /** Calls `listener` with each later version, once that is on disk. @returns a function that ends this */
+  /** Calls `listener` with each newer version once it is on disk. @returns a function that removes the listener */
   onChange(listener: (document: T) => void): () => void {
     return this.store.onChange((added) => added && listener(added));
   }
@@ -75,11 +99,23 @@ export class RootDocument<T extends Signed> {
     });
   }
 
-  /** Anyone may send a version: an invalid one costs one verification. */
+  /**
+   * Routes to fetch and submit the document. They are public, since an invalid document costs only its verification.
+   */
   get routes(): Route[] {
     const { path, maximumLength } = this.#kind;
     return [
-      { method: "GET", path, handle: () => ({ body: this.expect().encoded, maximumAge: 1 }) },
+      // A document signed by a replaced key is served too: clients verify it, and the new root continues its numbering.
+      {
+        method: "GET",
+        path,
+        handle: ({ query }) => {
+          const document = this.store.all()[0]?.record ?? this.expect();
+          const earlier = this.#kind.underFirstKey?.(document);
+          const body = earlier === undefined || query.has("roots") ? document.encoded : earlier;
+          return { body: query.get(SINCE) === contentTag(body, nativeSha256) ? new Uint8Array() : body, maximumAge: 1 };
+        },
+      },
       {
         method: "POST",
         path,

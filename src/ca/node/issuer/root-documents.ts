@@ -1,4 +1,4 @@
-/** The issuer chain and the first root's CRL in a validator: routes, files for TLS software, and their ends. */
+/** Stores and serves the issuer chain and the first root's CRL in a validator, and reports when they expire. */
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { pem } from "../../../base/encoding/pem.js";
@@ -7,21 +7,28 @@ import type { FileRoute } from "../../../base/net/plain-server.js";
 import type { Route } from "../../../base/net/server.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import type { DaemonHost } from "../../../committee/node/published.js";
-import { CHAIN_FILE_PATH, type IssuerChain } from "../../core/issuer/chain.js";
-import { type DocumentKind, type Signed, chainKind, firstRootCrlKind } from "../../core/issuer/document-kinds.js";
+import { CHAIN_FILE_PATH, type IssuerChain, type ChainTrust } from "../../core/issuer/chain.js";
+import {
+  type DocumentKind,
+  type Signed,
+  chainKind,
+  firstRootCrlKind,
+  chainTrustOf,
+} from "../../core/issuer/document-kinds.js";
 import type { RootCrl } from "../../core/issuer/root-crl.js";
 import { type RootDeadline, rootDeadlines } from "../../core/issuer/root-deadlines.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
 import { entityTag } from "../revocation/x509-files.js";
 import { fileAnswer } from "../revocation/x509-routes.js";
 import type { ChainStore } from "./chain-store.js";
-import { RootDocument } from "./root-document.js";
+import { RootDocument, type RootInForce } from "./root-document.js";
+import type { RootStore } from "../issuing/root-store.js";
 
 export interface RootDocumentsPart {
   readonly chain: ChainStore;
-  /** For the validator's port, with those of `files`. */
+  /** Routes for the validator's main port, including `files`. */
   readonly routes: readonly Route[];
-  /** For the plain port. */
+  /** Routes for the plain HTTP port. */
   readonly files: readonly FileRoute[];
   deadlines(): RootDeadline[];
 }
@@ -29,14 +36,32 @@ export interface RootDocumentsPart {
 type Host = Pick<DaemonHost, "folder" | "mesh">;
 type Member = Pick<IssuingOptions, "replication" | "nowSeconds" | "signingStatus">;
 
-/** @throws SwarmkeepError `root-document-damaged` */
-export async function openRootDocuments(host: Host, member: Member): Promise<RootDocumentsPart> {
+/**
+ * Loads the issuer chain and the first root's CRL from the data folder.
+ * @throws SwarmkeepError `root-document-damaged`
+ */
+export async function openRootDocuments(host: Host, member: Member, roots?: RootStore): Promise<RootDocumentsPart> {
   const { folder, mesh } = host;
   const { replication, nowSeconds, signingStatus } = member;
+  // At startup both files are loaded before the ledger is read, so they are verified under the root history on disk.
+  const stored = (): ChainTrust => (roots?.signed ? chainTrustOf(mesh.meshId, roots.signed.certificates) : mesh);
+  const trust: ChainTrust = {
+    meshId: mesh.meshId,
+    get rootCertificate() {
+      return stored().rootCertificate;
+    },
+    get replacedRoots() {
+      return stored().replacedRoots ?? [];
+    },
+  };
+  const inForce: RootInForce = () => ({
+    number: Math.max(roots?.onLedger.replaced.length ?? 0, trust.replacedRoots?.length ?? 0),
+    isOverlap: nowSeconds() < (roots?.onLedger.overlapUntil ?? 0),
+  });
   const open = <T extends Signed>(kind: DocumentKind<T>): Promise<RootDocument<T>> =>
-    RootDocument.open(kind, folder.file(kind.file));
-  const chain = await open(chainKind(mesh, nativeSignatures));
-  const firstRootCrl = await open(firstRootCrlKind(mesh, nativeSignatures));
+    RootDocument.open(kind, folder.file(kind.file), inForce);
+  const chain = await open(chainKind(trust, nativeSignatures));
+  const firstRootCrl = await open(firstRootCrlKind(trust, nativeSignatures));
   replication.add(chain.store, firstRootCrl.store);
 
   function deadlines(): RootDeadline[] {
@@ -63,7 +88,7 @@ function fileRoutes(chain: () => IssuerChain, firstRootCrl: () => RootCrl): File
     handle({ conditions }) {
       const [content, { thisUpdate, nextUpdate }] = read();
       const file = { content, etag: entityTag(content), modified: thisUpdate, until: nextUpdate };
-      // Two versions may be signed in one second, so only the entity tag tells them apart.
+      // Two versions may be signed in one second, so If-Modified-Since is ignored and only the ETag is compared.
       return fileAnswer(file, type, { ...conditions, ifModifiedSince: undefined });
     },
   });

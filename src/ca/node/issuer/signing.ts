@@ -1,5 +1,5 @@
 /**
- * Signatures of the P-256 issuer, as other parts of a validator use them (docs/protocol.md, section 27.3).
+ * Signatures of the P-256 issuer, as other parts of a validator use them (docs/protocol/issuer.md, section 27.3).
  *
  * A **topic** is one kind of message. The owner of a signature sends only a kind and a request: each of the t signers builds the
  * bytes with its own topic, or refuses.
@@ -23,7 +23,7 @@ export type IssuerTopic = (
 ) => Promise<Uint8Array> | Uint8Array;
 
 export interface IssuerSignature {
-  /** As built by this member's topic. */
+  /** The signed bytes, as built by this member's topic. */
   readonly message: Uint8Array;
   /** r | s with the low s, 64 bytes, verified. */
   readonly signature: Uint8Array;
@@ -46,12 +46,14 @@ export interface IssuerKeyStatus {
   readonly state: IssuerKeyState;
   /** Seconds since 1970 at which this validator first saw that state. */
   readonly since: number;
-  /** Of the newest signed record that this validator has. */
+  /** The epoch of the newest signed issuer record that this validator has stored. */
   readonly epoch: number | undefined;
 }
 
 export interface IssuerStatus {
-  /** The wanted number and those with an unexpired certificate, ascending; empty without a chain. */
+  /**
+   * The requested key and all keys with an unexpired certificate, by ascending number; empty without an issuer chain.
+   */
   readonly keys: readonly IssuerKeyStatus[];
   /** Shares of earlier terms that this validator still has. */
   readonly oldShares: number;
@@ -60,7 +62,7 @@ export interface IssuerStatus {
 }
 
 export interface IssuerSigning {
-  /** Sets the topic of a kind, while the module opens. */
+  /** Registers the function that builds messages of this kind. Call it during start-up. */
   register(kind: IssuerKind, topic: IssuerTopic): void;
   /** Returns the issuers under which this member can sign now, oldest first: two during an overlap. */
   usable(): readonly CertifiedIssuer[];

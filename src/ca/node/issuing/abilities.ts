@@ -1,6 +1,7 @@
 /**
- * Kinds of requests that members of a released version cannot judge (docs/protocol.md, section 9). A member records a
- * code or a serial as used before it asks the others, so it first makes sure that enough of them know the kind.
+ * Abilities name the kinds of requests that members of older versions cannot judge (docs/protocol/http.md, section 9).
+ * A failed attempt can use up a one-time code or a serial, so a member first checks that enough others support the
+ * request.
  */
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { isWithin } from "../../../base/encoding/x509/x509-names.js";
@@ -12,11 +13,15 @@ import type { CalledRoute, FrostSigning } from "../../../committee/node/publishe
 import { CA_PATH } from "../../core/paths.js";
 import type { CertificateRequest } from "../../core/x509/pkcs10.js";
 
-/** By their name between members, with the words for errors. */
+/** Each ability's name on the wire, and its description in error messages. */
 const ABILITIES = {
+  "second-list-format": "revocation lists with long periods",
+  "common-names": "common names that a registrar has chosen",
   "key-types": "requests with RSA, P-384 or another hash than SHA-256",
+  "any-key": "codes for a key that is made at first boot",
   "not-after": "orders with notAfter",
   "own-names": "names outside swarm.internal, more than 8 names, or serial numbers",
+  "factory-keys": "an enrolment with a factory certificate",
   "new-key": "a renewal by EST with a new key",
   "single-revocation": "the revocation of one certificate",
 } as const;
@@ -34,7 +39,7 @@ export function abilitiesForNames(names: readonly string[]): Ability[] {
   return isKnown ? [] : ["own-names"];
 }
 
-/** For a member that does not answer. */
+/** Time after which `expectAllAble` stops waiting for a member. */
 const PATIENCE_MILLISECONDS = 1_500;
 const LIMITS = { maximumLength: 4_096, maximumDepth: 1 } as const;
 
@@ -85,8 +90,8 @@ export async function expectAble(signing: Members, needs: readonly Ability[], si
 }
 
 /**
- * For a change that would keep an outdated member from building revocation lists: resolves unless one answers that it
- * lacks an ability. @throws HttpError `members-outdated`
+ * Resolves unless a member answers that it lacks an ability. Use it before a change that would stop an older member
+ * from building revocation lists. @throws HttpError `members-outdated`
  */
 export async function expectAllAble(signing: Members, needs: readonly Ability[], signal: AbortSignal): Promise<void> {
   const { seats } = signing.peers;
@@ -102,7 +107,7 @@ function membersOutdated(needs: readonly Ability[], seats: readonly number[]): H
   return new HttpError(
     `the committee has members of an earlier version, which does not know ${what} (seats: ${sorted})`,
     {
-      // Not 503: clients would repeat the request in silence.
+      // With status 503, clients would retry without showing the reason.
       status: 403,
       kind: "refused",
       code: "members-outdated",

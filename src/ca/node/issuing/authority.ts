@@ -1,5 +1,5 @@
 /** The mesh's certificate authority as the finalised ledger has it: the newest cross-certificate of the generation in office. */
-import { fromHex0x } from "../../../base/encoding/hex.js";
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { type MeshAuthority, authorityToSign, meshAuthority, permittedHosts } from "../../core/x509/x509-authority.js";
 import { isWithin } from "../../../base/encoding/x509/x509-names.js";
@@ -7,14 +7,15 @@ import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
 import { type RightsBesideHosts, nameGrantsOf } from "../../core/names/name-grants.js";
 import { hostTexts } from "../../core/names/validator-hosts.js";
 import { type MeshFacts, readMeshFacts } from "../../../base/encoding/x509/x509-root.js";
-import { type MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
+import type { MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import { endpointHosts } from "../../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { ifValid } from "../../client/roots/ledger-roots.js";
 
 export interface KnownAuthority {
-  /** DER. */
+  /** The root's certificate for the group keys, DER. */
   readonly crossCertificate: Uint8Array;
   readonly facts: MeshFacts;
   readonly authority: MeshAuthority;
@@ -26,18 +27,38 @@ export interface KnownAuthority {
   readonly names: readonly string[];
 }
 
-/** The last decoded one: it changes only when the root certifies again, which is rare. */
-let last: { readonly hex: string; readonly known: KnownAuthority } | undefined;
+/** Caches the last decoded cross-certificate, which changes only when the root certifies the keys again. */
+let last: { readonly hex: string; readonly generation: number; readonly known: KnownAuthority } | undefined;
 
 /** Returns undefined before the root has certified the group keys. The contract verified the root's signature. */
 export function knownAuthority(projection: Projection, generation: number): KnownAuthority | undefined {
   const hex = projection.certificates.get(BigInt(generation));
   if (hex === undefined) return undefined;
-  if (last?.hex !== hex) {
+  if (last?.hex !== hex || last.generation !== generation) {
+    // Use the newest certificate that matches the ledger. A thief of the root key can publish arbitrary bytes, which
+    // must not stop the members who have to replace that key.
+    const fits = (one: string): boolean => isOfLedger(decoded(one)?.facts, projection, generation);
+    const known = decoded(projection.certifications.get(BigInt(generation))?.findLast(fits) ?? hex);
+    if (known === undefined) return undefined;
+    last = { hex, generation, known };
+  }
+  return last.known;
+}
+
+function isOfLedger(facts: MeshFacts | undefined, projection: Projection, generation: number): boolean {
+  return (
+    facts?.generation === generation &&
+    toHex0x(facts.meshId) === projection.genesis?.meshId &&
+    toHex0x(facts.keys.ed25519) === projection.generation(BigInt(generation))?.edKey
+  );
+}
+
+function decoded(hex: string): KnownAuthority | undefined {
+  return ifValid(() => {
     const crossCertificate = fromHex0x(hex);
     const cross = decodeX509Certificate(crossCertificate, "crossCertificate");
     const facts = readMeshFacts(cross, "crossCertificate");
-    const known = {
+    return {
       crossCertificate,
       facts,
       authority: meshAuthority(facts),
@@ -45,12 +66,10 @@ export function knownAuthority(projection: Projection, generation: number): Know
       hosts: permittedHosts(crossCertificate),
       names: readOwnNames(cross),
     };
-    last = { hex, known };
-  }
-  return last.known;
+  });
 }
 
-/** @throws SwarmkeepError `no-bundle` */
+/** Returns the mesh's CA for a key generation. @throws SwarmkeepError `no-bundle` */
 export function neededAuthority(projection: Projection, generation: number): KnownAuthority {
   const known = knownAuthority(projection, generation);
   if (known !== undefined) return known;
@@ -61,7 +80,10 @@ export function neededAuthority(projection: Projection, generation: number): Kno
   });
 }
 
-/** Returns the inputs of the decision about the own names of a device's registrar. @throws SwarmkeepError `no-bundle` */
+/**
+ * Returns the grants and root constraints that decide which DNS names a device's registrar may assign. @throws
+ * SwarmkeepError `no-bundle`
+ */
 export function nameRightsOf(
   projection: Projection,
   generation: number,
@@ -78,7 +100,9 @@ export function nameRightsOf(
   };
 }
 
-/** The domain of a mesh has the names of devices, servers and other members. */
+/**
+ * Matches names in a mesh's own domain. They belong to devices, servers and members, so an endpoint must not claim one.
+ */
 const IN_MESH_DOMAIN = /(?:^|\.)[0-9a-f]{8}\.swarm\.internal$/;
 
 /**

@@ -1,4 +1,7 @@
-/** Counts the used entries of files in which newer files replace single entries. */
+/**
+ * Counts how many entries of each file are still in use, so that a file can be deleted once newer files have replaced
+ * all of them.
+ */
 import { rm } from "node:fs/promises";
 
 export class FileUses {

@@ -1,7 +1,8 @@
 /**
- * One handover of records, as a new member reads it (docs/protocol.md, sections 13.5 and 13.7). It takes over the
- * claims, then the certificates, then the refusals, each in order of the devices. A device that asks before its turn
- * has its claims fetched alone, so issuance does not wait for the size of the fleets.
+ * Copies the previous committee's records to a new member (docs/protocol/committee.md, sections 13.5 and 13.7): first
+ * the claims (each marks a serial as used for one certificate), then the certificates, then the log of refused
+ * requests, each in order of device index. If a device requests a certificate before the copy has reached it, its
+ * claims are fetched separately, so that large fleets do not delay issuance.
  */
 import { ZeroAddress } from "ethers";
 
@@ -10,7 +11,7 @@ import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import { Pace, ownTurn } from "../../../base/runtime/pace.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
-import { quorumOf } from "../../../base/statements/quorum.js";
+import { type Quorum, quorumOf } from "../../../base/statements/quorum.js";
 import { type Peers, type SigningStatus, officeName, seatOf } from "../../../committee/node/published.js";
 import { isChainWhole } from "../../core/issued-serials.js";
 import {
@@ -21,6 +22,7 @@ import {
   byDevice,
   periodOfClaim,
   refusalOf,
+  claimOf,
 } from "../../record/entries.js";
 import {
   GRACE_MILLISECONDS,
@@ -31,25 +33,36 @@ import {
   confirmed,
   confirmedCertificates,
   countsOf,
+  witnessesOf,
 } from "../../record/merging.js";
 import type { DeviceRange, HandoverRequest, RecordPage } from "../../record/pages.js";
-import type { IssuedBook, SerialRules } from "./issued-book.js";
+import type { IssuedStore, SerialRules } from "./issued-store.js";
 import { PreviousMember } from "./previous-members.js";
+import { isBegunLongPeriod } from "./fleet-periods.js";
 
-/** Devices whose claims are fetched alone at the same time. */
+/** Limit for concurrent lookups of a single device's claims. */
 const MAXIMUM_LOOKUPS = 64;
-/** Seconds before the last handover from which certificates are requested again, for clocks and late twins. */
+/**
+ * Certificates are requested from this many seconds before the last completed handover, to allow for clock differences
+ * and for twins that were signed later.
+ */
 const OVERLAP_SECONDS = 3_600;
-/** Refusals of each kind and device that are taken from one member, which so cannot displace those of the others. */
+/**
+ * Limit for the refusals that are copied from one member for one device, so that it cannot displace other members'
+ * entries.
+ */
 const RELAYED = { proven: 4, unproven: 1 } as const;
-/** Refusals that are taken from one member beyond the number that f + 1 have, 8 MB: nobody confirms them, so it could fill the disk. */
+/**
+ * Limit for the refusals (8 MB) that are copied from one member, beyond the count that at least f + 1 members have each
+ * reported. A refusal is copied on a single member's word, so a dishonest member could otherwise fill the disk.
+ */
 export const MAXIMUM_RELAYED = 16_384;
-/** Refusals that wait for the disk at once, ahead of claims. */
+/** Number of copied refusals that are written at a time. New claims have to wait behind them. */
 const RELAYED_AT_ONCE = 64;
 
 export interface HandoverOptions extends SerialRules {
   readonly signingStatus: SigningStatus;
-  readonly issued: IssuedBook;
+  readonly issued: IssuedStore;
   /** Connects to the members of a committee, except the one in the seat `own`. */
   readonly connect: (accounts: ReadonlyMap<number, string>, own: number | undefined) => Peers;
   /** Account of this member. */
@@ -57,12 +70,12 @@ export interface HandoverOptions extends SerialRules {
   readonly clock: Clock;
   readonly office: Office;
   readonly before: Office;
-  /** Seconds of the block in which `office` began. */
+  /** Timestamp of the block in which the new committee took office, in seconds. */
   readonly time: number;
-  /** Milliseconds for which members that may be gone are waited for. */
+  /** Time to wait for previous members that may have left for good, in milliseconds. */
   readonly patience: number;
   /** Reads this member's own records; undefined if they are incomplete. */
-  readonly own: ((request: HandoverRequest) => RecordPage) | undefined;
+  readonly own: ((request: HandoverRequest) => Promise<RecordPage>) | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -72,7 +85,10 @@ interface Earlier {
   readonly members: readonly PreviousMember[];
   readonly hadSeat: boolean;
   readonly reader: RecordReader;
-  /** By table: the number of reports that it still gave after `patience`. */
+  /**
+   * For each table, the number of members that still answered when `patience` ran out. Later pages wait for no more
+   * than these.
+   */
   readonly remaining: Map<Table, number>;
 }
 
@@ -81,7 +97,7 @@ export const firstPeriodAt = (time: number, periodSeconds: number): number =>
   Math.max(0, Math.floor((time - CLOCK_SKEW_SECONDS) / periodSeconds));
 
 export class Handover {
-  /** Devices below these indexes are taken over. */
+  /** For each table, the device index below which all records have been copied. */
   readonly reached: Record<Table, number> = { claims: 0, certificates: 0, refusals: 0 };
   /** Numbers of entries that more than f members reported. */
   readonly taken = { claims: 0, certificates: 0 };
@@ -91,9 +107,9 @@ export class Handover {
   readonly #since: Record<Table, number>;
   /** Committees of which fewer than n - f members reported their certificates. */
   readonly #lacking = new Set<Office>();
-  /** Time from which the members have all certificates. */
+  /** The time from which the previous members' record of certificates is complete. */
   #begins = Infinity;
-  /** By account: the number of refusals taken from it. */
+  /** The number of refusals copied from each member, by account. */
   readonly #relayed = new Map<string, number>();
   #relayLimit = MAXIMUM_RELAYED;
 
@@ -128,14 +144,15 @@ export class Handover {
     const isWhole = this.#lacking.size === 0;
     const earliest = Math.min(this.#begins, issued.state.begins ?? Infinity, this.#since.claims * periodSeconds);
     const begins = isWhole ? earliest : time;
-    // The previous committee is asked once more, at the next handover. An earlier one has had that chance.
+    // If too few previous members answered, the progress is not stored, so the next handover asks them again.
+    // Committees before the previous one have already had that second chance.
     await issued.remember(
       this.#lacking.has(before) ? { begins } : { known: officeName(office), through: time, begins },
     );
     return isWhole;
   }
 
-  /** Takes over the claims of one device. @returns false if that fails within the grace and a little more */
+  /** Copies the claims of one device. @returns false if that fails, or takes 2 s longer than `GRACE_MILLISECONDS` */
   lookUp(index: number): Promise<boolean> {
     const known = this.#lookups.get(index);
     if (known !== undefined || this.#lookups.size >= MAXIMUM_LOOKUPS) return known ?? Promise.resolve(false);
@@ -161,10 +178,10 @@ export class Handover {
   }
 
   /**
-   * Takes over the first devices of a range from a committee, and if too few of its members had all entries, from
-   * earlier ones: a member that could not take them over in its own term reports that.
-   * @param later names of the terms after `from`
-   * @returns the end of those devices
+   * Copies one page of records from a committee, starting at the beginning of the range. If too few of its members had
+   * completed their own handover, the same devices are also read from the committee before it.
+   * @param later the names of the terms of office after `from`
+   * @returns the device index at which the next page begins
    */
   async #take(
     table: Table,
@@ -185,7 +202,7 @@ export class Handover {
     const { end, reports } = await reader.round(self && hadSeat ? [...sources, self] : sources, range, {
       f,
       needed: remaining.get(table) ?? n - f,
-      // Only for claims is it better to sign nothing than to lack some.
+      // Claims are awaited without a time limit, because a missing claim could let a serial be signed twice.
       patience: isUrgent || (table === "claims" && !isGone) ? undefined : patience,
       isUrgent,
       signal,
@@ -194,8 +211,14 @@ export class Handover {
     const isFew = reports.length < n - f;
     if (isFew) remaining.set(table, reports.length);
     if (table === "certificates" && isFew) this.#lacking.add(from);
-    await this.#store(table, reports, f, members.filter(({ isOutdated }) => isOutdated).length > f);
-    // So few can confirm nothing, and one of them could go on with short pages for ever.
+    await this.#store(
+      table,
+      reports,
+      quorumOf(from.committee.length),
+      members.filter(({ isOutdated }) => isOutdated).length,
+    );
+    // Skip the rest of the range. An entry needs more than f reports, so these few members cannot confirm any, and a
+    // dishonest one could send short pages for ever.
     if (isFew && reports.length <= f) return range.to;
     const names = [...later, officeName(from)];
     // The committee before a recovery may be dishonest as a whole, so only its direct successor reads it.
@@ -210,22 +233,35 @@ export class Handover {
     return end;
   }
 
-  /** @param isOutdated whether so many members run a version before 0.3.0 that the others may not confirm a certificate's details */
-  async #store(table: Table, reports: readonly Report[], f: number, isOutdated: boolean): Promise<void> {
+  /**
+   * Merges the members' reports for one page, and stores the result.
+   * @param outdated the number of members that run a version before 0.3.0, which report no details of certificates
+   */
+  async #store(table: Table, reports: readonly Report[], { t, f }: Quorum, outdated: number): Promise<void> {
+    const isOutdated = outdated > f;
     const { issued, account, clock, time, periodSeconds } = this.#options;
     const stored = new Set(reports.find(({ name }) => name === account)?.entries);
     const isNew = (entry: Entry): boolean => !stored.has(entry);
     if (table === "claims") {
-      // Otherwise a committee that a recovery has replaced could use up the quotas of all future periods.
+      // Ignore claims for future periods. A dishonest committee could otherwise use up quotas beyond the recovery that
+      // replaces it.
       const lastPeriod = Math.floor((time + CLOCK_SKEW_SECONDS) / periodSeconds) + 1;
-      const claims = confirmed(reports, f).filter((entry) => periodOfClaim(entry) <= lastPeriod);
+      const claims = confirmed(reports, f).filter(
+        (entry) =>
+          periodOfClaim(entry) <= lastPeriod ||
+          isBegunLongPeriod(this.#options.signingStatus.projection, claimOf(entry), time),
+      );
       failpoint("inheritance.before-write");
       await issued.inherit(claims.filter(isNew));
       if (isOutdated) await issued.listSerials(claims, this.#options);
       this.taken.claims += claims.length;
     } else if (table === "certificates") {
       const certificates = confirmedCertificates(countsOf(reports), f);
-      await issued.certificates.store(certificates.filter(isNew));
+      const witnesses = witnessesOf(reports);
+      // If fewer than t previous members are left, a certificate counts as signed when all remaining members vouch for
+      // it.
+      const needed = Math.min(t, reports.length) - outdated;
+      await issued.certificates.takeOver(certificates.filter(isNew), (entry) => (witnesses.get(entry) ?? 0) >= needed);
       const begins = (isOutdated ? null : beginningOf(reports, f)) ?? Infinity;
       this.#begins = Math.min(this.#begins, begins);
       this.taken.certificates += certificates.length;

@@ -1,7 +1,8 @@
 /**
- * Handover of records of issued certificates (docs/protocol.md, section 13.5). For a period for which the previous
- * committee could sign, a new member signs nothing for a device until it knows the device's serials: it asks all
- * previous members, who answer once they have left office, and takes over the records that more than f of them report.
+ * Handover of records of issued certificates (docs/protocol/committee.md, section 13.5). For a period for which the
+ * previous committee could sign, a new member signs nothing for a device until it knows the device's serials: it asks
+ * all previous members, who answer once they have left office, and takes over the records that more than f of them
+ * report. The entry that marks a serial as used is called a claim.
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import type { Office } from "../../../base/ledger/projection.js";
@@ -18,25 +19,31 @@ import { MAXIMUM_SERIALS, decodeSerialsRequest, encodeSerialsAnswer } from "../.
 import { END_OF_INDEXES, type Entry, claimEntry, claimOf } from "../../record/entries.js";
 import { type HandoverRequest, type RecordPage, decodeHandoverRequest, encodeRecordPage } from "../../record/pages.js";
 import { Handover, type HandoverOptions, firstPeriodAt } from "./handover.js";
-import type { IssuedBook } from "./issued-book.js";
+import type { IssuedStore } from "./issued-store.js";
 import { removeReports } from "./previous-members.js";
+import { crlTimesOf, isBegunLongPeriod } from "./fleet-periods.js";
+import { Rebuilding, recordsLost, stillRebuilding } from "./rebuilding.js";
+import { keepWitnessing } from "./witnessing.js";
 
 const RETRY = 200;
 /** Milliseconds after which a handover that failed, as on a full disk, is continued. */
 const AFTER_FAILURE = 5_000;
-/** Milliseconds for which a request waits for the claims of its device: less than its sender does. */
+/**
+ * Time for which a certificate request waits for its device's claims to be fetched. It is shorter than the client's
+ * timeout.
+ */
 const LOOKUP_MILLISECONDS = 1_500;
-/** Number of devices that are remembered as taken over before their turn. */
+/** Limit for the remembered devices whose claims were fetched ahead of the bulk copy. */
 const LOOKED_UP = 16_384;
 
 export interface InheritanceOptions {
   readonly signingStatus: SigningStatus;
-  readonly issued: IssuedBook;
+  readonly issued: IssuedStore;
   readonly connect: HandoverOptions["connect"];
   /** Account of this member. */
   readonly account: string;
   readonly meshId: Uint8Array;
-  /** File with the name of the last committee term before which all claims are known. */
+  /** The file that names the last term of office for which the handover of claims was completed. */
   readonly path: string;
   readonly clock: Clock;
   readonly log: Logger;
@@ -53,13 +60,18 @@ interface Pending {
   readonly office: Office;
   /** Last period for which the previous committee can have signed. */
   readonly lastPeriod: number;
+  /** When the committee took office, in seconds since 1970. */
+  readonly time: number;
   readonly stop: AbortController;
   readonly lookedUp: BoundedMap<number, true>;
-  /** Undefined until this validator knows whether its own records count. */
+  /** Undefined until this validator has established whether its own records are complete. */
   handover?: Handover;
 }
 
-/** The position of a member of a version before 0.3.0 in a report, which it knows only as a number of records. */
+/**
+ * The progress of a reader that runs a version before 0.3.0. It pages by offset, so this member remembers the last
+ * entry that it sent.
+ */
 interface Reading {
   readonly ceremony: number;
   readonly offset: number;
@@ -67,14 +79,16 @@ interface Reading {
   readonly known: string | null;
 }
 
-/** Reports that are read at the same time; the oldest is dropped first. */
+/** Limit for the readers whose progress is remembered. The oldest is dropped first. */
 const MAXIMUM_READINGS = 64;
 
 export class Inheritance {
   readonly #options: InheritanceOptions;
-  /** By the reader's account, the oldest first. */
+  /** The progress of each reader, by account. */
   readonly #readings = new BoundedMap<string, Reading>(MAXIMUM_READINGS);
   #pending: Pending | undefined;
+  #term = new AbortController();
+  #rebuilding: Rebuilding | undefined;
   /** Name of the committee term at whose beginning this validator knew all earlier claims. */
   #known: string | undefined;
   /** First period for which the committee in office can sign. */
@@ -87,9 +101,9 @@ export class Inheritance {
   }
 
   /**
-   * Called when a committee takes office.
-   * @param time of the block in which it did, in seconds
-   * @param holdsSeat whether this validator is in it
+   * Starts the handover when a committee takes office.
+   * @param time the timestamp of the block in which it took office, in seconds
+   * @param holdsSeat whether this validator is a member of the new committee
    */
   async begin(office: Office, before: Before | undefined, time: number, holdsSeat: boolean): Promise<void> {
     this.close();
@@ -102,10 +116,17 @@ export class Inheritance {
     const periodSeconds = Number(parameters.certificatePeriodSeconds);
     this.#firstPeriod = firstPeriodAt(time, periodSeconds);
     if (issued.state.known === undefined) {
-      // The folder of a version before 0.3.0 has the serials of two periods, and there is nothing more to take over.
+      // A data folder written before 0.3.0 has the serials of only the last two periods, so the record of certificates
+      // begins there.
       const begins = Math.max(0, firstPeriodAt(seconds(clock), periodSeconds) - 1) * periodSeconds;
       await issued.remember(done === undefined ? { known: null } : { known: done, begins });
     }
+    if (issued.state.isLost && issued.state.lostPeriod === undefined) {
+      // Use the later of the local time and the ledger's time, since the ledger node may be behind.
+      const lostAt = Math.max(seconds(clock), signingStatus.finalised?.timestamp ?? time);
+      await issued.remember({ lostAt, lostPeriod: Math.floor((lostAt + CLOCK_SKEW_SECONDS) / periodSeconds) });
+    }
+    if (holdsSeat) this.#readFellows(office, before?.office);
     if (!holdsSeat || (done === name && issued.state.known === name)) return;
     if (before === undefined) {
       await issued.remember({ known: name, through: time, begins: office.generation === 1n ? 0 : time });
@@ -115,6 +136,7 @@ export class Inheritance {
     const lastPeriod = Math.floor((time + CLOCK_SKEW_SECONDS) / periodSeconds);
     const pending = {
       office,
+      time,
       lastPeriod,
       stop: new AbortController(),
       lookedUp: new BoundedMap<number, true>(LOOKED_UP),
@@ -129,13 +151,27 @@ export class Inheritance {
     retry(() => this.#inherit(pending, before, times), { delayAfter, clock, signal }).catch(() => undefined);
   }
 
+  #readFellows(office: Office, before: Office | undefined): void {
+    const { issued, signingStatus } = this.#options;
+    const common = { ...this.#options, office, signal: (this.#term = new AbortController()).signal };
+    void keepWitnessing({ ...common, isBusy: () => this.isPending });
+    if (!issued.state.isLost) return;
+    const isRecovery = signingStatus.projection.recoveries.has(office.ceremony);
+    this.#rebuilding = new Rebuilding({ ...common, before: isRecovery ? undefined : before });
+    // Rejects only when the term ends.
+    this.#rebuilding.run().catch(() => undefined);
+  }
+
   /**
    * Resolves once this validator knows the serials that earlier committees signed for a device in a period.
    * @throws SwarmkeepError `counters-pending` if they do not answer in time
    */
   async learn({ index, period }: Omit<DeviceSerial, "k">): Promise<void> {
+    if (this.#mayBeLost({ index, period })) throw stillRebuilding();
     const pending = this.#pending;
-    if (pending === undefined || period > pending.lastPeriod) return;
+    if (pending === undefined) return;
+    const { projection } = this.#options.signingStatus;
+    if (period > pending.lastPeriod && !isBegunLongPeriod(projection, { index, period }, pending.time)) return;
     const { office, handover, lookedUp, stop } = pending;
     const isKnown = (): boolean =>
       this.#known === officeName(office) || index < (handover?.reached.claims ?? 0) || lookedUp.get(index) === true;
@@ -155,14 +191,32 @@ export class Inheritance {
     });
   }
 
-  /** Whether records of the previous committee are still being taken over. */
+  /** Returns whether a damaged database can have had claims for this device and period that are not rebuilt yet. */
+  #mayBeLost(serial: Omit<DeviceSerial, "k">): boolean {
+    const { isLost, lostPeriod = Infinity } = this.#options.issued.state;
+    if (!isLost || serial.index < (this.#rebuilding?.reached.claims ?? 0)) return false;
+    const { projection } = this.#options.signingStatus;
+    const start = lostPeriod * crlTimesOf(projection).certificatePeriodSeconds;
+    return serial.period <= lostPeriod || isBegunLongPeriod(projection, serial, start - CLOCK_SKEW_SECONDS);
+  }
+
+  /** Whether records of the previous committee are still being taken over, or lost ones rebuilt. */
   get isPending(): boolean {
-    return this.#pending !== undefined;
+    return this.#pending !== undefined || this.#options.issued.state.isLost === true;
+  }
+
+  /**
+   * A warning for health checks while the database is being rebuilt. The member may already be signing again, once the
+   * period of the loss is over.
+   */
+  get warning(): string | undefined {
+    const { issued, signingStatus } = this.#options;
+    return issued.state.isLost && signingStatus.signer !== undefined ? stillRebuilding().message : undefined;
   }
 
   /** The index below which this validator has taken over the certificates of all devices. */
   get recordReaches(): number {
-    if (this.#options.issued.state.lacksSerials) return 0;
+    if (this.#options.issued.state.lacksSerials || this.#options.issued.state.isLost) return 0;
     return this.isPending ? (this.#pending?.handover?.reached.certificates ?? 0) : END_OF_INDEXES;
   }
 
@@ -185,6 +239,16 @@ export class Inheritance {
     return encodeRecordPage(this.#page(request));
   }
 
+  /**
+   * Reads this validator's own records as one of the reports. If its database is being rebuilt, it waits for that
+   * first.
+   */
+  async #ownPage(request: HandoverRequest, signal: AbortSignal): Promise<RecordPage> {
+    const { issued, clock } = this.#options;
+    while (issued.state.isLost) await clock.sleep(RETRY, signal);
+    return this.#page(request);
+  }
+
   #page({ table, since, ...range }: HandoverRequest): RecordPage {
     const { issued } = this.#options;
     const { known = null, begins } = issued.state;
@@ -194,7 +258,8 @@ export class Inheritance {
 
   /**
    * Answers a validator of a version before 0.3.0, which reads all claims that it can need in one report.
-   * @throws as `answerRange`; SwarmkeepError `report-over` for a page that does not follow the reader's last one
+   * @throws the errors of `answerRange`; SwarmkeepError `report-over` for a page that does not follow the reader's last
+   *   one
    */
   answer(body: Uint8Array, reader: string): Uint8Array {
     const { ceremony, offset } = decodeSerialsRequest(body);
@@ -207,26 +272,34 @@ export class Inheritance {
     const records = entries.map(claimOf);
     const last = records.at(-1);
     this.#readings.delete(reader);
-    // A copy of the entry, which would keep the text of the whole page in memory.
+    // The last entry is encoded anew, because a substring would keep the text of the whole page in memory.
     if (next !== null && last !== undefined)
       this.#readings.set(reader, { ...reading, offset: next, last: claimEntry(last) });
     return encodeSerialsAnswer({ records, next, known: reading.known });
   }
 
-  /** Returns the office that a ceremony began, once this validator signs nothing more for the one before. */
+  /**
+   * Returns the term of office that a ceremony began. Throws unless this validator has stopped signing for the previous
+   * committee, and has complete records.
+   */
   #expectLeft(ceremony: number): Office {
     const { signingStatus } = this.#options;
     const { office } = signingStatus.projection;
     const isFollowed = signingStatus.committee?.epoch === Number(office?.epoch);
-    // The records of an old folder are incomplete.
-    signingStatus.expectPlace();
+    // A process that runs on an outdated copy of the data folder has incomplete records, and must not report them.
+    signingStatus.assertActiveInstance();
     if (office?.ceremony !== BigInt(ceremony) || !isFollowed) throw unknownYet(ceremony);
-    if (this.#isDisputed) throw notWhole();
+    if (this.#options.issued.state.isLost) throw recordsLost();
+    // If a second process signed for this validator, its claims were missing here until the handover copied them from
+    // the other members. After that the report is allowed, since a member that rebuilds its database needs it.
+    const hasTakenOver = [this.#known, this.#options.issued.state.known].every((name) => name === officeName(office));
+    if (this.#isDisputed && !hasTakenOver) throw notWhole();
     return office;
   }
 
   close(): void {
     this.#readings.clear();
+    this.#term.abort(new Error("another committee took office, or the validator stops"));
     this.#pending?.stop.abort(new Error("another committee took office, or the validator stops"));
     this.#pending = undefined;
   }
@@ -238,10 +311,11 @@ export class Inheritance {
   ): Promise<void> {
     const { issued, signingStatus, clock } = this.#options;
     const { office, stop } = pending;
-    // Its own records count as its report, unless another process signed for it, which it may have to find out first.
+    // This validator's own records count as one report, unless another process has signed in its name. Wait until that
+    // is known.
     while (signingStatus.doubts() !== undefined && !signingStatus.isDisputed) await clock.sleep(RETRY, stop.signal);
     const isOwnWhole = !before.isDisputed && !signingStatus.isDisputed;
-    const own = isOwnWhole ? (request: HandoverRequest) => this.#page(request) : undefined;
+    const own = isOwnWhole ? (request: HandoverRequest) => this.#ownPage(request, stop.signal) : undefined;
     const over = new AbortController();
     const signal = AbortSignal.any([stop.signal, over.signal]);
     const handover = new Handover({ ...this.#options, ...times, office, before: before.office, own, signal });
@@ -249,7 +323,8 @@ export class Inheritance {
     pending.handover = handover;
     try {
       const claims = this.#takeClaims(handover, pending, times.patience, signal);
-      // Claims can wait for absent members for whole periods, which must not keep the record from registrars.
+      // The handover of claims may wait for absent members for a long time. After `patience`, the certificates and
+      // refusals, which registrars read, are copied alongside it.
       await Promise.race([claims, clock.sleep(times.patience, signal)]);
       await Promise.all([claims, this.#takeRecord(handover)]);
     } finally {
@@ -261,7 +336,10 @@ export class Inheritance {
     if (this.#pending === pending) this.#pending = undefined;
   }
 
-  /** Resolves when the earlier claims are known, or no longer count: members that never return must not delay every later handover. */
+  /**
+   * Resolves when the previous committee's claims are copied, or their periods are over. Members that never return must
+   * not delay every later handover.
+   */
   async #takeClaims(handover: Handover, pending: Pending, patience: number, signal: AbortSignal): Promise<void> {
     const { issued, clock, log } = this.#options;
     if (this.#known === officeName(pending.office)) return;
@@ -290,7 +368,7 @@ export class Inheritance {
 }
 
 function reportOver(offset: number): SwarmkeepError {
-  return new SwarmkeepError(`no report is being read whose next record is ${offset}`, {
+  return new SwarmkeepError(`no open report continues at record ${offset}`, {
     kind: "refused",
     code: "report-over",
     advice: "Read the report again from its beginning.",
@@ -299,7 +377,7 @@ function reportOver(offset: number): SwarmkeepError {
 }
 
 function notWhole(): SwarmkeepError {
-  return new SwarmkeepError("another process signed in this validator's place, so that its records are incomplete", {
+  return new SwarmkeepError("another process signed as this validator, so its records are incomplete", {
     kind: "refused",
     code: "place-in-doubt",
     advice: "Use the reports of the other members.",

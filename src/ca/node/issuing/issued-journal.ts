@@ -1,5 +1,5 @@
-/** Migration of the journal in which releases recorded their certificates. */
-import { access } from "node:fs/promises";
+/** Migrates the journal in which versions before 0.3.0 recorded their certificates to the database. */
+import { statSync } from "node:fs";
 
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type Journal, openJournal } from "../../../base/runtime/journal.js";
@@ -7,50 +7,56 @@ import { ENTRY_BYTES, type Entry, hexOf } from "../../record/entries.js";
 import { SLICE } from "../record/entry-table.js";
 
 /**
- * The only record of a migrated journal. Its length is that of no other record, so a version before 0.3.0 refuses to start on the
- * folder, where it would otherwise sign used serials again.
+ * The marker that remains as the only record of a migrated journal. No valid record has this length, so a version
+ * before 0.3.0 refuses to start on the folder. With an empty journal it would sign used serials again.
  */
 const MOVED = new TextEncoder().encode("moved to the database");
 
-/** A record is an entry of claims, with one more byte if it was taken over. */
+/**
+ * Claims (entries that mark a serial as used) read from the journal. A journal record has one extra byte if the claim
+ * came from a previous committee.
+ */
 export type JournalSlice = readonly { readonly entry: Entry; readonly isOwn: boolean }[];
 
 /**
  * Opens the database and copies the journal's records to it. The journal is emptied only afterwards, so that the next
  * start repeats an interrupted migration.
- * @param copy stores records durably, and ignores those that it has
+ * @param copy stores records durably, and skips records that are already stored
  * @throws SwarmkeepError `journal-damaged`
  */
-export async function migrateJournal<Book extends { close(): Promise<void> }>(
+export async function migrateJournal<Store extends { close(): Promise<void> }>(
   folder: string,
   database: string,
-  open: () => Promise<Book>,
-  copy: (book: Book, records: JournalSlice) => Promise<void>,
-): Promise<Book> {
-  // With this size the mark begins a segment, and all earlier ones can be removed.
+  open: () => Promise<Store>,
+  copy: (opened: Store, records: JournalSlice) => Promise<void>,
+): Promise<Store> {
+  // This segment size makes the marker start a new segment, so that all earlier segments can be removed.
   const journal = await openJournal(folder, { segmentBytes: 1 });
-  let book: Book | undefined;
+  let opened: Store | undefined;
   try {
-    const isThere = await access(database).then(
-      () => true,
-      () => false,
-    );
+    const isThere = hasContent(database);
     let mark: number | undefined;
     for await (const slice of slicesOf(journal)) {
       mark = slice.mark;
-      if (mark !== undefined && !isThere) throw damaged(`the records were moved to ${database}, which is missing`);
-      book ??= await open();
-      if (slice.records.length > 0) await copy(book, slice.records);
+      if (mark !== undefined && !isThere)
+        throw damaged(`the records were moved to ${database}, which is missing or empty`);
+      opened ??= await open();
+      if (slice.records.length > 0) await copy(opened, slice.records);
     }
-    book ??= await open();
+    opened ??= await open();
     await journal.prune(mark ?? (await journal.append(MOVED)));
-    return book;
+    return opened;
   } catch (error) {
-    await book?.close();
+    await opened?.close();
     throw error;
   } finally {
     await journal.close();
   }
+}
+
+/** Returns whether the file exists and is not empty. SQLite would treat an empty file as a new database. */
+export function hasContent(database: string): boolean {
+  return (statSync(database, { throwIfNoEntry: false })?.size ?? 0) > 0;
 }
 
 async function* slicesOf(journal: Journal): AsyncGenerator<{ records: JournalSlice; mark?: number }> {

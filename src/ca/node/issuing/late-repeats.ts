@@ -1,8 +1,9 @@
 /**
- * Requests that are repeated when their start is more than the clock skew ago (docs/protocol.md, section 7.1). A member
- * that has sent its part cannot know whether the certificate was completed, so it signs nothing else for that serial,
- * and the request can only go on with the same bytes. Their times need no second check if an honest member has checked
- * them: this one, or one of more than f.
+ * Handles requests that are repeated after their start time has left the allowed clock skew
+ * (docs/protocol/certificates.md, section 7.1). A member that has sent its part cannot know whether the certificate was
+ * completed, so it signs nothing else for that serial, and the request can only succeed with the same bytes. The old
+ * start time is accepted if an honest member has checked it in time: either this member has signed those bytes, or more
+ * than f others say that they have.
  */
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../../base/encoding/reader.js";
@@ -11,23 +12,23 @@ import { GatherError, gather } from "../../../committee/core/gather.js";
 import type { CalledRoute, FrostSigning } from "../../../committee/node/published.js";
 import { type DeviceSerial, type IssuanceLedger, oldestPeriod } from "../../core/issuance-rules.js";
 import { CA_PATH } from "../../core/paths.js";
-import { isRefusal } from "./collecting.js";
-import type { IssuedBook } from "./issued-book.js";
+import { isUntimely } from "./collecting.js";
+import type { IssuedStore } from "./issued-store.js";
 
 const LIMITS = { maximumLength: 2 * MAXIMUM_X509_LENGTH + 32, maximumDepth: 3 } as const;
 const readQuestion = tuple({ index: uint(), messages: list(bytes(1, MAXIMUM_X509_LENGTH), 1, 2) });
 
 export interface Judged<Order> {
   readonly order: Order;
-  /** Set if its times have passed: the refusal that holds unless `expectSignedInTime` resolves. */
+  /** Set if the start time or the period has passed. This refusal applies unless `assertSignedInTime` resolves. */
   readonly lateness?: Error;
 }
 
-export function isUntimely(error: unknown): boolean {
-  return isRefusal(error, "clock-skew") || isRefusal(error, "wrong-period");
-}
-
-/** Judges a request, and again as a late repeat if only its times are refused. @throws the errors of `judge` */
+/**
+ * Validates a request with `judge`. If the request is rejected for its timestamps, validates it again as a late retry
+ * of an earlier request.
+ * @throws the errors of `judge`
+ */
 export function judgeAlsoLate<Order>(judge: (ledger: IssuanceLedger) => Order, ledger: IssuanceLedger): Judged<Order> {
   try {
     return { order: judge(ledger) };
@@ -38,20 +39,21 @@ export function judgeAlsoLate<Order>(judge: (ledger: IssuanceLedger) => Order, l
 }
 
 export interface LateRepeat {
-  readonly serial: DeviceSerial;
-  /** The bytes to sign, of one form or both. */
-  readonly messages: readonly Uint8Array[];
+  /** The refusal that applies unless an honest member has signed the same bytes in time. */
   readonly lateness: Error;
   readonly ledger: IssuanceLedger;
+  /** Returns the other members, which are asked whether they have signed. */
+  readonly members: () => Pick<FrostSigning, "committee" | "peers">;
 }
 
-type Book = Pick<IssuedBook, "hasSigned">;
+type Store = Pick<IssuedStore, "hasSigned">;
 
-/** Resolves if this member has signed the messages before, or more than f others say so. @throws `lateness` */
-export async function expectSignedInTime(
-  issued: Book,
-  members: () => Pick<FrostSigning, "committee" | "peers">,
-  { serial: { index, period }, messages, lateness, ledger }: LateRepeat,
+/** Resolves if this member has signed the messages before, or more than f others say that they have. @throws `lateness` */
+export async function assertSignedInTime(
+  issued: Store,
+  { index, period }: DeviceSerial,
+  messages: readonly Uint8Array[],
+  { lateness, ledger, members }: LateRepeat,
 ): Promise<void> {
   if (hasSignedAll(issued, index, messages)) return;
   // Records of a period that is over may be deleted, so this member cannot tell whether the serial is free.
@@ -70,12 +72,12 @@ export async function expectSignedInTime(
   });
 }
 
-function hasSignedAll(issued: Book, index: number, messages: readonly Uint8Array[]): boolean {
+function hasSignedAll(issued: Store, index: number, messages: readonly Uint8Array[]): boolean {
   return messages.every((message) => issued.hasSigned(index, message));
 }
 
 /** Tells another member whether this one has signed some messages. */
-export function signedRoute(issued: Book): CalledRoute {
+export function signedRoute(issued: Store): CalledRoute {
   return {
     method: "POST",
     path: CA_PATH.signed,

@@ -33,14 +33,15 @@ import { isScope } from "../../../base/statements/scope.js";
 import { MEMBER_CERTIFICATE } from "../../../base/statements/x509.js";
 import { type KnownAuthority, knownAuthority, namedHosts, neededAuthority } from "./authority.js";
 import {
-  type FrostOrder,
+  type FrostTopicRequest,
   type FrostSigning,
   type FrostTopic,
   type SigningStatus,
   signByCommittee,
 } from "../../../committee/node/published.js";
-import { type IssuedBook, MEMBER_SERIALS, claimCertificate } from "./issued-book.js";
+import { type IssuedStore, MEMBER_SERIALS, claimCertificate } from "./issued-store.js";
 import type { Inheritance } from "./inheritance.js";
+import type { RootStore } from "./root-store.js";
 
 /** Returns the P-256 key in a SubjectPublicKeyInfo. @throws SwarmkeepError `not-a-member` */
 function keyOf(spki: Uint8Array): DeviceKey {
@@ -76,11 +77,11 @@ function registeredFields(
 export function memberTopic(options: {
   readonly signingStatus: SigningStatus;
   readonly meshId: Uint8Array;
-  readonly issued: IssuedBook;
+  readonly issued: IssuedStore;
   readonly inheritance: Pick<Inheritance, "learn">;
   readonly nowSeconds: () => number;
 }): FrostTopic {
-  return async ({ seat, tlsKey, request }: FrostOrder) => {
+  return async ({ seat, tlsKey, request }: FrostTopicRequest) => {
     const { signingStatus, meshId, issued, inheritance } = options;
     const { projection, committee, finalised } = signingStatus.inOffice();
     const terms = decodeMemberRequest(request ?? new Uint8Array());
@@ -122,6 +123,7 @@ export interface MemberCertificatesOptions {
   readonly meshId: Uint8Array;
   /** The registered TLS key. */
   readonly identity: TlsIdentity;
+  readonly roots?: RootStore;
   readonly path: string;
   readonly nowSeconds: () => number;
   readonly log: Logger;
@@ -145,7 +147,7 @@ export class MemberCertificates {
    */
   #shown: { readonly credentials: ClientCredentials; readonly until: number; readonly generation: number } | undefined;
   readonly #bare: ClientCredentials;
-  /** Renewal time of the current certificate, for these inputs. */
+  /** Caches the renewal time of the current certificate, together with the inputs from which it was computed. */
   #judged:
     | {
         readonly current: Uint8Array;
@@ -177,13 +179,16 @@ export class MemberCertificates {
   }
 
   /**
-   * Credentials that this validator presents: its certificate, or a self-issued one while it has none that is valid.
+   * The TLS credentials that this validator presents. A self-issued certificate is used while no valid committee-issued
+   * certificate is available.
    */
   get credentials(): ClientCredentials {
     return this.#shown === undefined || this.#isOver(this.#shown) ? this.#bare : this.#shown.credentials;
   }
 
-  /** Returns whether others no longer accept it: it has expired, or was signed with replaced keys. */
+  /**
+   * Returns whether other members would reject a certificate, because it has expired or was signed with replaced keys.
+   */
   #isOver({ until, generation }: { readonly until: number; readonly generation: number }): boolean {
     const now = this.#options.nowSeconds();
     const trust = this.#options.trust();
@@ -201,12 +206,13 @@ export class MemberCertificates {
       this.#shown = undefined;
       onShown(this.#bare);
     }
-    const generation = signingStatus.committee?.generation;
-    const known = generation === undefined ? undefined : knownAuthority(signingStatus.projection, generation);
+    // A validator that cannot reach its ledger node takes the generation from its stored state.
+    const generation = signingStatus.committee?.generation ?? Number(signingStatus.projection.office?.generation ?? 0n);
+    const known = knownAuthority(signingStatus.projection, generation);
     if (known === undefined || this.#working) return;
-    // Also out of office, since TLS software needs the authority's certificate with it.
+    // The chain is updated even while this validator has no seat, because TLS clients need the cross-certificate.
     if (this.#current !== undefined && this.#lasts(known, now)) {
-      return this.#show([this.#current, known.crossCertificate]);
+      return this.#show(this.#chainOf(this.#current, known));
     }
     if (signing === undefined || now < this.#next) return;
     this.#working = true;
@@ -216,6 +222,10 @@ export class MemberCertificates {
         if (!signal.aborted) log.warn({ error }, "this validator has no certificate yet");
       })
       .finally(() => (this.#working = false));
+  }
+
+  #chainOf(certificate: Uint8Array, known: KnownAuthority): [Uint8Array, Uint8Array] {
+    return [certificate, this.#options.roots?.crossFor(certificate, known) ?? known.crossCertificate];
   }
 
   #show(chain: readonly [Uint8Array, ...Uint8Array[]]): void {
@@ -281,7 +291,7 @@ export class MemberCertificates {
       await writeAtomically(path, certificate, PUBLIC_FILE);
       this.#current = certificate;
       log.info({ expires }, "this validator has a certificate");
-      this.#show([certificate, known.crossCertificate]);
+      this.#show(this.#chainOf(certificate, known));
     } catch (error) {
       // Each attempt uses another serial: a member that signed the last certificate signs no other for its serial.
       const taken = error instanceof SwarmkeepError ? [error] : error instanceof GatherError ? failuresOf(error) : [];

@@ -1,4 +1,7 @@
-/** The members of an earlier committee as sources of records, also those that run a version before 0.3.0 (docs/protocol.md, section 13.5). */
+/**
+ * Reads the used serials and certificates that a member of an earlier committee has recorded, even if it runs a version
+ * before 0.3.0 (docs/protocol/committee.md, section 13.5).
+ */
 import { malformed } from "../../../base/encoding/refusal.js";
 import { RemoteError } from "../../../base/net/error-body.js";
 import { type Clock, untilAborted } from "../../../base/runtime/clock.js";
@@ -27,14 +30,14 @@ import { EntryTable, inSlices } from "../record/entry-table.js";
 const DELAYS = { firstMilliseconds: 100, longestMilliseconds: 1_000 } as const;
 const SPOOL = "report_";
 
-/** Numbers the tables of reports, so that one that is being deleted is not used again. */
+/** A counter for the names of temporary report tables, so that a table that is being deleted is never reused. */
 let spools = 0;
 
 export interface PreviousMemberOptions {
   readonly account: string;
   readonly seat: number;
   readonly peers: Peers;
-  /** Name of its committee's term. */
+  /** The name of the term of office in which the member served. */
   readonly term: string;
   readonly store: SqliteStore;
   readonly clock: Clock;
@@ -57,7 +60,10 @@ export class PreviousMember {
     return this.#isOutdated;
   }
 
-  /** A member is unavailable, or still in office according to the blocks that it has read, until it answers. */
+  /**
+   * Returns a source that retries until the member answers. The member may be down, or may not have seen the change of
+   * committee yet.
+   */
   source(request: Omit<HandoverRequest, "from" | "to">): RecordSource {
     const { account, clock } = this.#options;
     const delayAfter = (_: unknown, failed: number): number => backoff(failed - 1, DELAYS);
@@ -71,7 +77,7 @@ export class PreviousMember {
     const { peers, seat, term, signal } = this.#options;
     if (!this.#isOutdated) {
       try {
-        // Not aborted when the page is no longer wanted, which would close the connection.
+        // The request is not aborted when the page is no longer wanted, because that would close the connection.
         const limits = { maximumAnswerBytes: MAXIMUM_PAGE_BYTES };
         const body = await peers.post(seat, CA_PATH.records, encodeHandoverRequest(request), signal, limits);
         wanted.throwIfAborted();
@@ -83,7 +89,7 @@ export class PreviousMember {
     }
     if (request.table !== "claims") return { entries: [], end: request.to, known: term, begins: null };
     this.#report ??= this.#copy(request).catch((error: unknown) => {
-      // It may be upgraded meanwhile.
+      // The member may have been upgraded, so the next attempt tries the current route again.
       [this.#report, this.#isOutdated] = [undefined, false];
       throw error;
     });
@@ -109,7 +115,7 @@ export class PreviousMember {
       signal.throwIfAborted();
       if (offset === 0) {
         await store.write(() => store.statement(create).run());
-        // Failed attempts must not add up beyond the limit.
+        // Discard the rows of failed attempts, which could otherwise add up to more than the limit.
         await table.removeAll();
       }
       const records = answer.records.filter(({ period }) => period < 2 ** 48);
@@ -120,7 +126,7 @@ export class PreviousMember {
   }
 }
 
-/** Deletes the reports that exist now, also those that a killed process has left. */
+/** Deletes all temporary report tables, including those that a killed process has left behind. */
 export async function removeReports(store: SqliteStore): Promise<void> {
   const sql = `SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '${SPOOL}*'`;
   const names = (store.statement(sql).all() as { name: string }[]).map(({ name }) => name);

@@ -1,4 +1,4 @@
-/** Routes by which a registrar learns which channel keys a validator has, and sends the others. */
+/** Routes by which a registrar learns how many pre-shared keys a validator has, and sends the missing keys. */
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import type { CalledRoute, MemberHost, SigningStatus } from "../../../committee/node/published.js";
 import { encodeKeyCounts } from "../../core/messages.js";
@@ -7,7 +7,7 @@ import type { PskStore } from "./psk-store.js";
 
 export interface PskRouteOptions extends Pick<MemberHost, "limited"> {
   readonly psk: PskStore;
-  /** Of this validator. */
+  /** This validator's account. */
   readonly account: string;
   readonly signingStatus: SigningStatus;
   readonly nowSeconds: () => number;

@@ -1,7 +1,7 @@
 /**
- * Pre-shared keys of devices, for the channel to this validator (docs/protocol.md, section 7). The fleet's registrar
- * sends them. They are sealed on disk, and in memory while the validator runs, since a TLS handshake cannot wait for
- * them.
+ * Pre-shared keys of devices, for the channel to this validator (docs/protocol/certificates.md, section 7). The fleet's
+ * registrar sends them. They are sealed on disk, and in memory while the validator runs, since a TLS handshake cannot
+ * wait for them.
  */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -38,14 +38,14 @@ const PURPOSE = "pre-shared keys";
 const ADDRESSED = "addressed";
 
 /**
- * Keys of one message. If two messages have a key for a device, one that names this validator applies before one that
- * does not, and then the one that expires later, whichever arrived first.
+ * The pre-shared keys from one upload. If two uploads contain a key for the same device, an upload addressed to this
+ * validator takes precedence, then the later expiry. The order of arrival does not matter.
  */
 interface KeyFile {
   readonly path: string;
   readonly isAddressed: boolean;
   readonly expiry: number;
-  /** Hex; decides between two with the same expiry. */
+  /** The hash of the keys, in hex. It breaks the tie between two messages with the same expiry. */
   readonly hash: string;
 }
 
@@ -55,9 +55,15 @@ interface KeptKey {
 }
 
 export class PskStore {
-  /** By the registrar that sent them, then by device: those of a former registrar neither count nor displace others. */
+  /**
+   * The keys, by the registrar that sent them and then by device. A former registrar's keys are thus never used, and
+   * replace no current key.
+   */
   readonly #keys = new Map<string, Map<number, KeptKey>>();
-  /** By registrar, then by word of the revocation list. No two batches share a word, and a start has not read them yet. */
+  /**
+   * The number of keys, by registrar and then by block of 256 device indexes. Batches are not known yet at startup, but
+   * no two batches share such a block.
+   */
   readonly #counts = new Map<string, Map<number, { all: number; addressed: number }>>();
   readonly #files = new FileUses();
   readonly #folder: string;
@@ -132,10 +138,10 @@ export class PskStore {
     expectOfRegistrar(signingStatus.projection, { fleetId, digest, signature, devices: keys }, "keys");
     const signer = recover(digest, signature);
     const folder = recipient === undefined ? this.#folder : join(this.#folder, ADDRESSED);
-    // A new registrar may send the same keys as the previous one.
+    // The file name includes the signer, because a new registrar may send the same keys as the previous one.
     const path = join(folder, `${fleetId}-${bytesToHex(keysHash.subarray(0, 16))}-${signer.slice(2)}.sealed`);
     const from = { path, isAddressed: recipient !== undefined, expiry, hash: bytesToHex(keysHash) };
-    // Also prevents an old message that is sent again from replacing a newer one on disk.
+    // Skip a message whose keys are all superseded. This also keeps a replayed message from replacing a newer file.
     if (keys.every(({ index }) => isNewerThan(this.#keys.get(signer)?.get(index)?.from, from))) return keys.length;
     await makeFolder(folder);
     await this.#sealer.write(path, PURPOSE, encodePreSharedKeys(message));

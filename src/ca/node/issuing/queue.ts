@@ -1,10 +1,11 @@
 /**
- * The queue that each request for a certificate passes, by whichever way it came (docs/protocol.md, section 7.1).
- * Fleets take turns. A request enters only after its proof was verified, so nobody can wait in the name of another's
- * fleet, and before anything is recorded for it, so a refusal uses neither code nor quota.
+ * The queue that every client's certificate request passes, whatever its protocol (docs/protocol/certificates.md,
+ * section 7.1). Fleets take turns. A request enters after its proof was verified, so nobody can use another fleet's
+ * turn. It enters before anything is recorded, so a full queue uses up neither a one-time code nor quota.
  *
- * Requests of other members do not pass it: they have passed the queue of their sender, and two members that waited for
- * each other would block. So votes, heads, revocations and ceremonies share the process with only a few certificates.
+ * Requests that other members forward bypass the queue: they have passed the sender's queue, and two members that
+ * waited for each other would deadlock. Since few certificates are in progress at a time, votes, revocations and
+ * ceremonies are not starved.
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { HttpError } from "../../../base/net/error-body.js";
@@ -12,24 +13,33 @@ import { RetrySpread, type RetrySpreadOptions } from "../../../base/net/retry-sp
 import { overloaded } from "../../../base/net/server-errors.js";
 import { FairQueue } from "../../../base/runtime/work-queue.js";
 
-/** Certificates in progress. */
+/** Limit for the certificates in progress. */
 const AT_ONCE = 8;
 /**
- * A certificate that takes longer waits for a member that hangs. A fleet can arrange that for its own requests, so such
- * a certificate then delays only that fleet.
+ * A certificate that takes longer than this is probably waiting for an unresponsive member. A fleet could provoke that,
+ * so the certificate then stops counting against the limit that all fleets share.
  */
 const PATIENCE_MILLISECONDS = 2_000;
 /**
- * Waiting requests: as many as are served in this time, well within the time limits of clients. The most leave half of
- * a server's slots to other requests.
+ * The queue holds as many requests as are served in `milliseconds`, which is well within clients' timeouts. The upper
+ * bound leaves half of the server's request slots to other routes.
  */
 const WAITING = { milliseconds: 4_000, least: 24, most: 120 } as const;
-/** Duration of one certificate: assumed at first, the most that counts, and the weight of the latest. */
+/**
+ * Parameters of the moving average of a certificate's duration: its initial value, the cap on a sample, and a sample's
+ * weight.
+ */
 const DURATION = { first: 100, longest: 2_000, weight: 1 / 16 } as const;
-/** Clients are called back faster than they are served, since many add a delay of their own. */
+/**
+ * Retry-After values are spaced so that refused clients would return this many times as fast as the queue serves them.
+ * The factor exceeds 1 because many clients add a delay of their own.
+ */
 const OVERBOOKING = 1.25;
 const RETRY_SECONDS = { least: 2, longest: 300 } as const;
-/** Requests for a certificate that was signed before. Anybody who saw one can send it, so they take no fleet's turn. */
+/**
+ * The lane for repeats of requests that were already signed. Anyone who saw a request can replay it, so repeats take no
+ * fleet's turn.
+ */
 const REPEATS = "repeats";
 /** Number of refused devices that are remembered. */
 const PUT_OFF = 32_768;
@@ -41,12 +51,12 @@ export interface IssuanceQueueOptions extends Omit<RetrySpreadOptions, "longestS
 }
 
 export interface QueuedRequest {
-  /** The device whose request it was proven to be. */
+  /** The index of the device that is proven to have made the request. */
   readonly index: number;
   readonly isRepeat?: boolean;
   /** Aborted if the client no longer waits. */
   readonly signal?: AbortSignal | undefined;
-  /** Waits also in a full queue. For callers that bring only a few requests at a time. */
+  /** Whether the request waits even if the queue is full. Only for callers that limit their own concurrency. */
   readonly stays?: boolean;
 }
 
@@ -75,7 +85,10 @@ export class IssuanceQueue {
     return `fleet ${this.#options.fleetOf(index)}`;
   }
 
-  /** @throws HttpError `overloaded`, also after a wait; the signal's reason; the errors of `work` */
+  /**
+   * Runs `work` when it is the turn of the device's fleet.
+   * @throws HttpError `overloaded`, also after a wait; the signal's reason; the errors of `work`
+   */
   run<T>({ index, isRepeat = false, signal, stays = false }: QueuedRequest, work: () => Promise<T>): Promise<T> {
     const timed = async (): Promise<T> => {
       signal?.throwIfAborted();

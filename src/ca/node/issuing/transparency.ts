@@ -1,7 +1,7 @@
 /**
  * Transparency log of this validator's signatures: for each period, the Merkle root over the digests of the
  * certificates that it helped to sign, in a statement signed with its registered TLS key. A certificate can be traced
- * to its signers, and one without signers is detected (docs/protocol.md, section 9).
+ * to its signers, and one without signers is detected (docs/protocol/http.md, section 9).
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { MerkleStream } from "../../../base/crypto/merkle.js";
@@ -16,15 +16,18 @@ import { FairQueue } from "../../../base/runtime/work-queue.js";
 import { COSE_ALG, COSE_TYP } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { bytesOf } from "../../record/entries.js";
-import type { DigestPage, IssuedBook } from "./issued-book.js";
+import type { DigestPage, IssuedStore } from "./issued-store.js";
 
 const KIND = { typ: COSE_TYP.healthStatement, algorithm: COSE_ALG.es256 } as const;
 
 /** Least number of seconds for which a statement is reused, since any client may request it. */
 const KEPT_SECONDS = 30;
-/** Signatures for which it is reused a second longer: hashing then takes some 3 % of a processor at any size. */
+/**
+ * A statement is cached for (number of signatures / this value) seconds, which keeps hashing at about 3 % of a
+ * processor.
+ */
 const SIGNATURES_PER_SECOND = 5_000;
-/** Most signatures that are hashed while the client waits. */
+/** A period with up to this many signatures is hashed while the client waits. */
 const AWAITED = 200_000;
 /** Signatures that are hashed in a second of background work. */
 const HASHED_PER_SECOND = 50_000;
@@ -32,12 +35,12 @@ const HASHED_PER_SECOND = 50_000;
 const KEPT_STATEMENTS = 64;
 /** Maximum number of digests in one answer. */
 export const MAXIMUM_DIGESTS = 32_768;
-/** Pages of records, each of at most 32,768 rows, that are read for one request before its first digest. */
+/** Limit for the database pages, of up to 32,768 rows each, that one request may skip to reach its offset. */
 const PAGES_SKIPPED = 64;
-/** Requests for digests that wait for the one in progress. */
+/** Limit for the requests for digests that wait while another is being served. */
 const WAITING = 8;
 
-type Signatures = Pick<IssuedBook, "countOf" | "digests">;
+type Signatures = Pick<IssuedStore, "countOf" | "digests">;
 
 interface Tree {
   readonly count: number;
@@ -46,13 +49,16 @@ interface Tree {
   readonly time: number;
 }
 
-/** A place from which the digests of a statement can be read on: the number of those before a device. */
+/** A position at which reading can resume: `passed` digests belong to the devices before the index `device`. */
 interface Mark {
   readonly passed: number;
   readonly device: number;
 }
 
-/** Ascending marks, about one for each answer, and the one at which a reader has stopped. */
+/**
+ * Cached positions in a period's list of digests. `regular` has about one for each full response, ascending, and `last`
+ * is where a reader last stopped.
+ */
 interface Marks {
   readonly regular: Mark[];
   last: Mark;
@@ -67,15 +73,18 @@ export class HealthStatements {
   readonly #identity: TlsIdentity;
   readonly #externalAad: Uint8Array;
   readonly #kept = new BoundedMap<number, Tree & { readonly statement: Uint8Array }>(KEPT_STATEMENTS);
-  /** By period. Only stored periods have signatures. */
+  /** The statements that are being computed, by period. Only stored periods have signatures, which bounds this map. */
   readonly #hashing = new Map<number, Promise<Uint8Array>>();
 
-  /** By period and count. Requests with other counts cannot displace the marks of statements. */
+  /**
+   * Reading positions, by period and count. Those of published statements are kept apart, so that requests with
+   * arbitrary counts cannot evict them.
+   */
   readonly #marks = {
     stated: new BoundedMap<string, Marks>(KEPT_STATEMENTS),
     others: new BoundedMap<string, Marks>(KEPT_STATEMENTS),
   };
-  /** Anyone may request digests, so all requests together are one piece of background work. */
+  /** Anyone may request digests, so requests are served one at a time, at the pace of background work. */
   readonly #readers = new FairQueue(
     1,
     () => overloaded(5),
@@ -99,7 +108,7 @@ export class HealthStatements {
     const seconds = Math.max(KEPT_SECONDS, (known?.count ?? 0) / SIGNATURES_PER_SECOND);
     if (known !== undefined && Math.abs(now - known.time) < seconds) return known.statement;
     const count = this.#issued.countOf(period);
-    // Not stored: requests for other periods would displace the statements that took time.
+    // Statements of empty periods are not cached, since they would evict the statements that were costly to compute.
     if (count === 0) return this.#sign(period, { count, root: new Uint8Array(32), time: now });
     if (count === known?.count) return this.#keep(period, { ...known, time: now });
     let hashing = this.#hashing.get(period);
@@ -114,9 +123,9 @@ export class HealthStatements {
   }
 
   /**
-   * Returns the digests of a period in the order of the tree: CBOR array of 32-byte strings. Pages are selected by position,
-   * since anyone may ask, and a range of devices would show when each device of any fleet gets a certificate.
-   * @param count that of a statement, to leave out later signatures
+   * Returns the digests of a period in the order of the tree: CBOR array of 32-byte strings. Pages are selected by
+   * position, since anyone may ask, and a range of devices would show when each device of any fleet gets a certificate.
+   * @param count the number of signatures in a published statement; later signatures are left out
    * @param offset number of digests before the page; undefined for all
    * @param client `addressKey` of the client. Clients take turns, so that one cannot keep the others out
    * @throws SwarmkeepError `too-many-digests`; HttpError `overloaded`, also if the page was not reached yet

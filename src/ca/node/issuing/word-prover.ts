@@ -1,16 +1,17 @@
 /**
  * Proves that a device is registered and not revoked from the ledger's state, not only from logs: before a certificate
- * is signed, the relevant words are proven under the state root of a finalised block (docs/protocol.md, section 10).
+ * is signed, the relevant words are proven under the state root of a finalised block (docs/protocol/ledger.md, section
+ * 10).
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
-import { isPassing } from "../../../base/ledger/errors.js";
+import { isTransientLedgerError } from "../../../base/ledger/errors.js";
 import type { MeshReader } from "../../../base/ledger/mesh-reader.js";
 import type { VerifiedHeader } from "../../../base/ledger/state-proof.js";
 import { loadWasmKeccak } from "../../../base/runtime/wasm-keccak.js";
 import { deviceRevoked } from "../../../base/statements/errors.js";
 import type { SigningStatus } from "../../../committee/node/published.js";
 
-/** Blocks for which a proven word is reused: many devices share a few words. */
+/** A proven word (the revocation bits of 256 devices) is reused for this many blocks. */
 const FRESH_BLOCKS = 4;
 /** Maximum number of stored words. */
 const CAPACITY = 4_096;
@@ -40,9 +41,12 @@ export class WordProver {
     this.#nowSeconds = nowSeconds;
   }
 
-  /** @throws SwarmkeepError `revoked`; LedgerError `bad-proof` if logs and state differ, and errors of reading */
+  /**
+   * Verifies with state proofs that a device is registered, and neither revoked nor held.
+   * @throws SwarmkeepError `revoked`; LedgerError `bad-proof` if logs and state differ, and errors of reading
+   */
   async prove(index: number, header: VerifiedHeader): Promise<void> {
-    // Paths in the manifest and in the trie take some 25 hashes for each certificate.
+    // Load the faster Keccak in the background: the manifest and trie proofs need about 25 hashes for each certificate.
     void loadWasmKeccak();
     await this.#proveBatch(index, header);
     const effective = await this.#word(Math.floor(index / 256), header);
@@ -73,8 +77,9 @@ export class WordProver {
       .revocationWords([word], header)
       .then(([found]) => (found?.revoked ?? 0n) | (found?.held ?? 0n))
       .catch((error: unknown) => {
-        if (known === undefined || !this.#mayStand(known) || !isPassing(error)) throw error;
-        // During the next few blocks, other requests need not wait for the same error.
+        if (known === undefined || !this.#mayStand(known) || !isTransientLedgerError(error)) throw error;
+        // Treat the older word as fresh for the next few blocks, so that other requests do not each wait for the ledger
+        // to fail.
         this.#words.set(word, { ...known, block });
         return known.effective;
       });
@@ -84,8 +89,8 @@ export class WordProver {
   }
 
   /**
-   * Returns whether a word may be reused while the ledger is unavailable: within a head's lifetime, no revocation is
-   * missed that a verifier would already know.
+   * Returns whether a cached word may be used while the ledger is unavailable. It may for the lifetime of a revocation
+   * head, since verifiers accept revocation data of that age too.
    */
   #mayStand({ timestamp }: Known): boolean {
     const lifetime = Number(this.#signingStatus.projection.genesis?.parameters.headLifetimeSeconds ?? 0n);

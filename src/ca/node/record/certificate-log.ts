@@ -1,8 +1,10 @@
-/** The certificates that a member helped to sign or took over, for registrars (docs/protocol.md, section 13.7). */
-import { createHash } from "node:crypto";
-
+/**
+ * The certificates that a member helped to sign or took over, for registrars (docs/protocol/committee.md, section
+ * 13.7).
+ */
 import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
+import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import type { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import {
   type Entry,
@@ -10,15 +12,18 @@ import {
   type Way,
   byDevice,
   certificateEntry,
+  deviceOf,
   expiryOf,
+  hearsayOf,
   hexOf,
+  isMark,
   lastOf,
   timeOf,
 } from "../../record/entries.js";
 import { type DeviceRange, LAST_SHOWN, PAGE_BYTES } from "../../record/pages.js";
 import { ALL_DEVICES, EntryTable, type Slice, inSlices, keyOf, timeFrom } from "./entry-table.js";
 
-/** Seconds for which entries are also in a small table, so that following them does not take a pass over all. */
+/** Seconds for which entries are also stored in the small table `recent`, so that polling needs no full scan. */
 const RECENT_SECONDS = 600;
 
 /** The fields of a certificate that the record keeps. */
@@ -32,7 +37,7 @@ export interface CertificateFacts {
 }
 
 export function entryOfFacts(index: number, { way, serial, key, notBefore, expires }: CertificateFacts): Entry {
-  const fingerprint = hexOf(createHash("sha256").update(subjectPublicKeyInfo(key)).digest());
+  const fingerprint = hexOf(nativeSha256(subjectPublicKeyInfo(key)));
   return certificateEntry({
     index,
     notBefore,
@@ -61,8 +66,28 @@ export class CertificateLog {
     this.#recentFrom = recentFrom;
   }
 
-  /** Only within a write. */
+  /** Adds entries for which this member vouches. Must be called within a database write. */
   add(entries: readonly Entry[]): void {
+    this.#insert(entries);
+    const doubts = entries.filter((entry) => !isMark(entry)).map(hearsayOf);
+    this.#all.remove(doubts);
+    this.#recent.remove(doubts.filter((entry) => timeOf(entry) >= this.#recentFrom));
+  }
+
+  /**
+   * Stores entries copied from other members. Unconfirmed entries are marked as hearsay, so that this member does not
+   * vouch for them. Otherwise copying could make a certificate look issued although too few members signed it.
+   */
+  takeOver(entries: readonly Entry[], isSigned: (entry: Entry) => boolean): Promise<void> {
+    return inSlices(this.#store, entries, (slice) => {
+      const isSure = (entry: Entry): boolean => isMark(entry) || isSigned(entry);
+      const doubtful = slice.filter((entry) => !isSure(entry) && !this.ofDevice(deviceOf(entry)).includes(entry));
+      this.#insert([...doubtful, ...doubtful.map(hearsayOf)]);
+      this.add(slice.filter(isSure));
+    });
+  }
+
+  #insert(entries: readonly Entry[]): void {
     this.#all.add(entries);
     this.#recent.add(entries.filter((entry) => timeOf(entry) >= this.#recentFrom));
   }
@@ -71,9 +96,14 @@ export class CertificateLog {
     return inSlices(this.#store, entries, (slice) => this.add(slice));
   }
 
-  /** Notes that a certificate got a twin, or went to a CoAP gateway. A failure loses only the mark. */
+  /**
+   * Adds a "mark", an extra entry which notes that a certificate got a twin or went to a CoAP gateway. Write errors are
+   * ignored, since the certificate's own entry is not affected.
+   */
   mark(index: number, facts: CertificateFacts & { readonly way: "coap" | "twin" }): void {
-    this.store([entryOfFacts(index, facts)]).catch(() => undefined);
+    const entry = entryOfFacts(index, facts);
+    // A mark is only a hint, so it shares the disk synchronisation of the next certificate.
+    this.#store.writeUnsynced(() => this.add([entry])).catch(() => undefined);
   }
 
   ofDevice(index: number): readonly Entry[] {
@@ -89,7 +119,10 @@ export class CertificateLog {
     return this.#all.page(range, { where: "substr(entry, 17, 16) = ?", values: [serial] });
   }
 
-  /** Returns the newest certificates of each device. More than one, since the newest may have found too few signers. */
+  /**
+   * Returns the newest few certificates of each device. One would not be enough: too few members may have signed the
+   * newest, so that it was never issued.
+   */
   last(range: DeviceRange): Slice {
     const { entries, end } = this.#all.page(range, undefined, 8 * PAGE_BYTES);
     return { entries: byDevice(entries).flatMap((own) => lastOf(own, LAST_SHOWN)), end };
@@ -106,7 +139,7 @@ export class CertificateLog {
     }
   }
 
-  /** @param remember stores the new beginning of the small table, before its older rows are deleted */
+  /** Trims the table `recent`. @param remember persists the table's new start time before older rows are deleted */
   async forgetRecent(now: number, remember: (from: number) => Promise<void>): Promise<void> {
     const from = now - RECENT_SECONDS;
     if (from < this.#recentFrom + RECENT_SECONDS) return;

@@ -1,4 +1,7 @@
-/** A table of entries in a member's database, read and changed a few thousand rows at a time. */
+/**
+ * A table of fixed-length entries (used serials, certificates or refusals) in a member's database, sorted by device. It
+ * is read and changed a few thousand rows at a time.
+ */
 import { Pace } from "../../../base/runtime/pace.js";
 import type { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import type { Value } from "../../../base/runtime/sqlite.js";
@@ -14,9 +17,9 @@ import {
 } from "../../record/entries.js";
 import { type DeviceRange, MAXIMUM_PAGE_BYTES, PAGE_BYTES, type RecordPage } from "../../record/pages.js";
 
-/** Rows that one query examines, in some 10 ms. */
+/** Maximum number of rows that one query scans, which takes about 10 ms. */
 const SCANNED = 32_768;
-/** Rows of one write. */
+/** Maximum number of rows in one write. */
 export const SLICE = 2_048;
 
 export const ALL_DEVICES: DeviceRange = { from: 0, to: END_OF_INDEXES };
@@ -46,7 +49,9 @@ export class EntryTable {
     [this.#store, this.#name, this.#table] = [store, name, table];
   }
 
-  /** Returns the matching entries of the first devices of a range: about `bytes` of them, and at least one whole device. */
+  /**
+   * Returns the matching entries of the first devices of a range: about `bytes` of them, and at least one whole device.
+   */
   page({ from, to }: DeviceRange, filter = ANY, bytes = PAGE_BYTES): Slice {
     const length = ENTRY_BYTES[this.#table];
     const limit = Math.ceil(bytes / length);
@@ -61,7 +66,7 @@ export class EntryTable {
     const end = deviceOf(last);
     const complete = entries.findIndex((entry) => entry.startsWith(last.slice(0, 12)));
     if (complete > 0) return { entries: entries.slice(0, complete), end };
-    // Of a device with more than fit into an answer, the newest.
+    // If one device has more entries than fit into a response, return its newest entries.
     const most = Math.floor((MAXIMUM_PAGE_BYTES - 256) / length);
     return { entries: this.#select(end, end + 1, filter, `DESC LIMIT ${most}`).reverse(), end: end + 1 };
   }
@@ -86,7 +91,7 @@ export class EntryTable {
     return this.#select(index, index + 1, ANY, "");
   }
 
-  /** Adds entries that are not there yet. Only within a write, as is `remove`. */
+  /** Inserts entries, ignoring duplicates. Like `remove`, it must be called within a database write. */
   add(entries: readonly Entry[]): void {
     this.#each(entries, `INSERT OR IGNORE INTO ${this.#name} (entry) SELECT one FROM given`);
   }
@@ -107,12 +112,14 @@ export class EntryTable {
     }
   }
 
-  /** Runs a statement on the table `given`, which has the entries in the column `one`. One call costs less than one for each. */
+  /**
+   * Runs one statement for all entries, which is cheaper than one each. The SQL finds them in column `one` of `given`.
+   */
   #each(entries: readonly Entry[], sql: string): void {
     if (entries.length > 0) this.#store.statement(`${given(this.#table)} ${sql}`).run(bytesOf(entries.join("")));
   }
 
-  /** Returns the end of the first devices of a range that have about `rows` rows. */
+  /** Returns the device index about `rows` rows into a range, advancing by at least one device. */
   #deviceAfter({ from, to }: DeviceRange, rows: number): number {
     const sql = `SELECT hex(entry) AS entry FROM ${this.#name} AS t WHERE t.entry >= ? AND t.entry < ? ORDER BY t.entry LIMIT 1 OFFSET ?`;
     const row = this.#store.statement(sql).get(keyOf(from), keyOf(to), rows) as { entry: string } | undefined;
@@ -124,7 +131,7 @@ export class EntryTable {
     return this.#entries(condition, [keyOf(from), keyOf(to), ...values]);
   }
 
-  /** One text for all rows takes a tenth of the time of an object for each. */
+  /** Fetches the rows as one concatenated string, which is ten times faster than an object per row. */
   #entries(condition: string, values: readonly Value[]): Entry[] {
     const rows = `SELECT entry FROM ${this.#name} WHERE ${condition}`;
     const sql = `SELECT lower(group_concat(hex(entry), '')) AS digits FROM (${rows})`;

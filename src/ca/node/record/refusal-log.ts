@@ -1,6 +1,7 @@
 /**
- * The last refusals of each device, for its registrar (docs/protocol.md, section 13.7). Requests that only name a device,
- * and refusals taken over from other members, have places of their own, so that they displace no other refusal.
+ * Stores each device's latest refusals for its registrar (docs/protocol/committee.md, section 13.7). Refusals of
+ * unauthenticated requests and refusals copied from other members have separate limits, so that they cannot evict the
+ * others.
  */
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import type { SqliteStore } from "../../../base/runtime/sqlite-store.js";
@@ -10,17 +11,18 @@ import type { DeviceRange } from "../../record/pages.js";
 import { EntryTable, type Slice, keyOf, timeFrom } from "./entry-table.js";
 
 /** Errors that clients overcome by themselves, or that say nothing about the device. */
-const PASSING = new Set([
+const TRANSIENT_ERRORS = new Set([
   "serial-taken",
+  "wrong-period",
   "too-many-requests",
   "overloaded",
   "not-in-office",
   "session-unknown",
   "order-not-ready",
 ]);
-/** Writes for one reason of one device. */
+/** Rate limit for recording authenticated refusals, per device and reason. */
 const PROVEN = { perSecond: 0.1, burst: 4 } as const;
-/** Writes that strangers can cause for one fleet: at most 60 MB within the retention. */
+/** Rate limit for recording unauthenticated refusals, per fleet: at most 60 MB within the retention period. */
 const UNPROVEN = { perSecond: 0.2, burst: 100 } as const;
 
 /** The device that sent a request, or the one that a request names. */
@@ -47,7 +49,11 @@ export class RefusalLog {
    * @param requester not called for other errors
    */
   note(error: unknown, way: Way, time: number, requester: () => Requester | undefined): void {
-    if (!(error instanceof SwarmkeepError) || !["refused", "usage"].includes(error.kind) || PASSING.has(error.code))
+    if (
+      !(error instanceof SwarmkeepError) ||
+      !["refused", "usage"].includes(error.kind) ||
+      TRANSIENT_ERRORS.has(error.code)
+    )
       return;
     void this.#note(error, way, time, requester);
   }
@@ -60,7 +66,7 @@ export class RefusalLog {
       const wait = who.isProven ? this.#proven.take(`${who.index} ${code}`) : this.#unproven.take(String(who.fleetId));
       if (wait === 0) await this.add({ ...who, time, isRelayed: false, way, code, message, advice });
     } catch {
-      // The member has left office, or its disk fails, which its claims report.
+      // Ignored: the member has left office, or its disk is failing, which issuance reports anyway.
     }
   }
 

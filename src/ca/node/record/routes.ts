@@ -1,4 +1,7 @@
-/** The route on which a registrar reads the certificates and refusals of its fleets (docs/protocol.md, section 13.7). */
+/**
+ * The route on which a registrar reads the certificates and refusals of its fleets (docs/protocol/committee.md, section
+ * 13.7).
+ */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import type { Fleet } from "../../../base/ledger/projection.js";
@@ -22,10 +25,10 @@ import {
   encodeRecordPage,
 } from "../../record/pages.js";
 import type { Inheritance } from "../issuing/inheritance.js";
-import type { IssuedBook } from "../issuing/issued-book.js";
+import type { IssuedStore } from "../issuing/issued-store.js";
 import type { Slice } from "./entry-table.js";
 
-/** Pages for one registrar; a page takes up to some 15 ms. */
+/** Rate limit for one registrar's page requests; a page takes up to about 15 ms. */
 const PAGES = { perSecond: 20, burst: 200 } as const;
 /** Number of verified statements that are remembered. */
 const VERIFIED = 1_024;
@@ -33,7 +36,7 @@ const VERIFIED = 1_024;
 const DEVICES_TOGETHER = 1_024;
 
 export interface RecordRouteOptions {
-  readonly issued: IssuedBook;
+  readonly issued: IssuedStore;
   readonly inheritance: Pick<Inheritance, "recordReaches">;
   readonly signingStatus: SigningStatus;
   /** Account of this member. */
@@ -48,7 +51,7 @@ export function recordRoute(options: RecordRouteOptions): CalledRoute {
   const member = fromHex0x(options.account);
   const pages = new TokenBuckets(PAGES);
   const signers = new BoundedMap<string, string>(VERIFIED);
-  /** New statements of one address, each of which costs the recovery of a key. */
+  /** Per-address rate limit for uncached access statements, each of which costs an ECDSA key recovery. */
   const attempts = new TokenBuckets({ perSecond: 10, burst: 100 });
 
   function fleetOf({ fleetId, expiry, signature }: RecordAccess, exchange: Exchange): Fleet {
@@ -91,7 +94,7 @@ export function recordRoute(options: RecordRouteOptions): CalledRoute {
     handle(exchange) {
       const query = decodeRecordQuery(exchange.body);
       const fleet = fleetOf(query, exchange);
-      // A former member lacks the newest certificates.
+      // Answer only while in office, since a former member misses the newest certificates.
       signingStatus.inOffice();
       const ranges = rangesOf(fleet, query);
       if (ranges.length === 0 && query.to === query.from + 1) throw notOfFleet(query.from, query.fleetId);
@@ -144,6 +147,6 @@ function recordPending(): SwarmkeepError {
   return new SwarmkeepError("this validator is still taking over the record of certificates", {
     kind: "network",
     code: "record-pending",
-    advice: "Try again in a few seconds; for a million devices, in some minutes.",
+    advice: "Try again in a few seconds; for a million devices, in a few minutes.",
   });
 }

@@ -1,7 +1,8 @@
 /**
- * Keeps the records of a validator's folder that `restore --replace` sets aside. If a whole mesh is restored, no other
- * validator has them. The old folder may be damaged or tampered with, and the ledger may be restored too, so its records
- * are only copied at first. The validator checks them like those of another validator, once it has read the ledger.
+ * Preserves the replicated records of the data folder that `restore --replace` sets aside. If a whole mesh is restored,
+ * no other validator has the records made since the backup. The restore only copies them to a staging folder, because
+ * the old folder may be damaged or tampered with, and the ledger may have been restored too. Once the validator has
+ * read the ledger, it verifies and merges them like another validator's records.
  */
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -10,10 +11,11 @@ import { basename, dirname, join } from "node:path";
 
 import { makeFolder, readLimited, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { inParallel } from "../../../base/runtime/in-parallel.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { MAXIMUM_REVOKED_LENGTH } from "../../core/revoked-certificates.js";
 import type { RecordStore } from "./record-store.js";
 
-/** Has one folder for each restore since the validator last ran. */
+/** This folder contains one subfolder for each restore since the validator last ran. */
 const CARRIED = "carried-records";
 const FILES_AT_ONCE = 16;
 
@@ -23,11 +25,14 @@ export const RECORD_PATHS = {
   rules: "host-names",
   fleetIssuers: "fleet-issuers.cbor",
   revokedCertificates: "revoked-certificates.cbor",
+  rootHistory: "root-history.cbor",
   issuerChain: "issuer-chain.cbor",
   rootCrl: "root-crl.der",
 } as const;
 
-/** Copies the records of one validator's folder into another, durably. Skips what a damaged folder does not let it read. */
+/**
+ * Copies the records of one validator's folder into another, durably. Skips what a damaged folder does not let it read.
+ */
 export async function carryRecords(from: string, to: string): Promise<void> {
   for (const source of [from, ...(await carriedIn(from).catch(() => []))]) {
     const target = join(to, CARRIED, randomUUID());
@@ -65,10 +70,21 @@ export async function mergeCarried(
         );
       }
     }
-    rejected += (await store.merge(records.flat(), now)).invalid;
+    const present = records.flat().filter((encoded) => !isFromFuture(store, encoded, now));
+    rejected += records.flat().length - present.length + (await store.merge(present, now)).invalid;
   }
   await rm(join(folder, CARRIED), { recursive: true, force: true });
   return rejected;
+}
+
+/** Detects records dated in the future. They are dropped, since a restore is how a mesh recovers from a fast clock. */
+function isFromFuture({ kind }: RecordStore<unknown>, encoded: Uint8Array, now: number): boolean {
+  try {
+    return (kind.beginsAt?.(kind.decode(encoded)) ?? 0) > now + CLOCK_SKEW_SECONDS;
+  } catch {
+    // Leave an undecodable record to the merge, which counts it as invalid.
+    return false;
+  }
 }
 
 export const hasCarried = (folder: string): boolean => existsSync(join(folder, CARRIED));

@@ -1,12 +1,13 @@
 /**
- * Decides when a new or restored member has every record that was acknowledged without it, and how long it waits for
- * that (docs/protocol/replication.md, section 30.4).
+ * Decides when a new or restored member has every replicated record that a quorum has acknowledged, and how long it
+ * waits for that (docs/protocol/replication.md, section 30.4). To "read" a member is to fetch its records. A member is
+ * "ready" for a term once it has the records of all earlier terms.
  */
 import { type Clock, pause } from "../../../base/runtime/clock.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import type { Source } from "./source.js";
 
-/** For the remaining members of the previous committee, once enough have been read. */
+/** Extra wait for the remaining members of the previous committee, once enough have been read. */
 const GRACE_MILLISECONDS = 1_000;
 /** The shortest wait, and the time without a new record after which a late member stops waiting. */
 const QUIET_MILLISECONDS = 10_000;
@@ -15,7 +16,7 @@ export interface TermMembers {
   /** The number of the term. */
   readonly number: number;
   readonly seats: number;
-  /** In lower case; an empty seat has no account. */
+  /** The members' accounts in lower case, without empty seats. */
   readonly accounts: readonly string[];
 }
 
@@ -25,7 +26,9 @@ export interface CatchUpOptions {
   /** The other members of these terms, by account. */
   readonly sources: ReadonlyMap<string, Pick<Source, "summary" | "firstFetched" | "isFailing">>;
   readonly account: string;
-  /** The last term for which this validator was ready; undefined if its folder may lack records that it acknowledged. */
+  /**
+   * The last term for which this validator was ready; undefined if its folder may lack records that it acknowledged.
+   */
   readonly readyTerm: number | undefined;
   readonly isRestored: boolean;
   readonly clock: Clock;
@@ -48,13 +51,13 @@ export class CatchUp {
   /** Whether more than f members of the current or the previous committee have not been read in this term. */
   get lacksAnswers(): boolean {
     const { terms, sources, isRestored } = this.#options;
-    // This validator is no source: it counts as unread if it was restored.
+    // This validator is not among the sources. It is treated as unread only if it was restored from a backup.
     const isUnread = (account: string): boolean =>
       sources.has(account) ? sources.get(account)?.summary === undefined : isRestored;
     return terms.slice(0, 2).some(({ seats, accounts }) => accounts.filter(isUnread).length > quorumOf(seats).f);
   }
 
-  /** Called after each reading. */
+  /** Ends the wait if enough members have been read. Called after each attempt to read a member. */
   update(): void {
     if (!this.#hasRecords()) return;
     this.#enough.abort();
@@ -63,14 +66,14 @@ export class CatchUp {
     if (previous.every(({ summary, isFailing }) => summary !== undefined || isFailing)) this.#all.abort();
   }
 
-  /** Resolves when the records are complete, or after this time. */
+  /** Resolves when enough members have been read, or after `milliseconds` (at least `QUIET_MILLISECONDS`). */
   async wait(milliseconds: number): Promise<void> {
     const { clock, signal } = this.#options;
     await pause(Math.max(QUIET_MILLISECONDS, milliseconds), AbortSignal.any([signal, this.#enough.signal]), clock);
     if (this.isComplete) await pause(GRACE_MILLISECONDS, AbortSignal.any([signal, this.#all.signal]), clock);
   }
 
-  /** As `wait`, and longer for as long as a first reading still brings records. */
+  /** Waits like `wait`, and keeps waiting while the initial sync with any member is still storing records. */
   async waitForQuiet(milliseconds: number): Promise<void> {
     const { sources, signal } = this.#options;
     const count = (): number => [...sources.values()].reduce((sum, { firstFetched }) => sum + firstFetched, 0);
@@ -88,18 +91,21 @@ export class CatchUp {
       // Any n - f members include an honest one of the t that acknowledged a record in this term.
       const needsTerm = age > 0 || (isRestored && accounts.includes(account));
       if (needsTerm && read.length < n - f) return false;
-      // More than f ready members include an honest one, which has the records of all terms before this one.
+      // At most f members are faulty, so more than f ready members include an honest member, which holds the records of
+      // all earlier terms.
       if (read.filter((term) => term >= number).length > f) return true;
     }
     return true;
   }
 
-  /** Returns undefined for a validator that has not been read, or does not count. */
+  /**
+   * Returns the last term for which a validator was ready; undefined if it has not been read or cannot be relied on.
+   */
   #readyTermOf(other: string): number | undefined {
     const { sources, account, readyTerm, isRestored } = this.#options;
     if (other === account) return readyTerm;
     const summary = sources.get(other)?.summary;
-    // The members of a mesh that was restored as a whole would otherwise wait for one another.
+    // Disregard a restored member, unless this one was restored too: a wholly restored mesh would otherwise deadlock.
     return summary?.isRestored && !isRestored ? undefined : summary?.readyTerm;
   }
 }

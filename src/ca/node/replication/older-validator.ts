@@ -1,12 +1,12 @@
 /**
- * Reads records from a validator that runs Swarmkeep 0.3.0 or earlier. Such a validator has a route for each kind
- * instead of the routes of `serving.ts`, and none for one-time codes.
+ * Reads replicated records from a validator that runs Swarmkeep 0.3.0 or earlier. Such a validator has a route for each
+ * kind instead of the routes of `serving.ts`, and none for one-time codes.
  */
 import type { Projection } from "../../../base/ledger/projection.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { CHAIN_PATH } from "../../core/issuer/chain.js";
 import { FLEET_ISSUER_PATH } from "../../core/issuer/fleet-issuer.js";
-import { pageOf } from "../../core/names/serial-page.js";
+import { pageOf } from "../../core/names/device-page.js";
 import { CA_PATH } from "../../core/paths.js";
 import { MAXIMUM_REVOKED_LENGTH } from "../../core/revoked-certificates.js";
 import type { Ask, Intake } from "./reading.js";
@@ -14,13 +14,15 @@ import { splitRecordList } from "./record-files.js";
 
 /** The longest answer is the list of revoked certificates. */
 export const OLDER_ANSWER_BYTES = MAXIMUM_REVOKED_LENGTH;
-/** Rules can only be requested one by one, so each reading asks for this many of a kind, and the next one continues. */
+/**
+ * Number of rules of one kind requested per sync. Each takes its own request, so the next sync continues with the rest.
+ */
 const RULES_PER_READING = 64;
 const ABSENT = new Set(["not-found", "no-host-names", "no-serials", "no-root-document"]);
 
 type Fleets = Pick<Projection, "fleets">;
 
-/** By the name of the kind. */
+/** The older versions' routes, by record kind. */
 const LISTS: Readonly<Record<string, string>> = {
   "revoked-certificates": CA_PATH.revokedCertificates,
   "fleet-issuers": FLEET_ISSUER_PATH.choices,
@@ -43,14 +45,18 @@ const RULES: Readonly<Record<string, (projection: Fleets) => string[]>> = {
 
 export class OlderValidator {
   readonly #projection: Fleets;
-  /** The number of readings that have succeeded. */
+  /** The number of successful syncs, which selects the rules to request next. */
   #readings = 0;
 
   constructor(projection: Fleets) {
     this.#projection = projection;
   }
 
-  /** @returns whether every rule has been requested by now @throws errors of requests, and of `Intake` */
+  /**
+   * Runs one sync with the older validator.
+   * @returns whether every rule has been requested by now
+   * @throws errors of requests, and of `Intake`
+   */
   async read(ask: Ask, intakes: readonly Intake[]): Promise<boolean> {
     const askIfPresent = (path: string, body?: Uint8Array): Promise<Uint8Array[]> =>
       ask(path, body).then(
@@ -64,7 +70,8 @@ export class OlderValidator {
       if (list !== undefined) {
         await intake.take((await askIfPresent(list)).flatMap((all) => splitRecordList(all, OLDER_ANSWER_BYTES)));
       }
-      // An older validator never asks for its first root document, so it is sent this validator's version.
+      // An older validator that has no issuer chain or root CRL yet never asks for one, so the request carries this
+      // validator's version.
       if (document !== undefined) await intake.take(await askIfPresent(document, intake.store.all()[0]?.encoded));
       const parts = Math.max(1, Math.ceil(rules.length / RULES_PER_READING));
       const first = (this.#readings % parts) * RULES_PER_READING;

@@ -1,4 +1,6 @@
-/** Reads from one other validator all records that this validator lacks. The other validator is not trusted. */
+/**
+ * Reads from one other validator all replicated records that this validator lacks. The other validator is not trusted.
+ */
 import { randomInt } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -20,12 +22,12 @@ import {
 import type { RecordStore } from "./record-store.js";
 
 /**
- * An honest validator can have many records that this one declines, so useless records must not end a reading. Instead
- * the reader rests, so that a dishonest validator can waste only a twentieth of its time.
+ * Useless records must not abort a sync, since an honest validator can have many that are declined here. Instead the
+ * reader pauses for this multiple of the wasted time, so a dishonest validator can waste only a twentieth of its time.
  */
 const REST_FACTOR = 19;
 const RECORDS_AT_ONCE = 256;
-/** The limit for reading one kind. The next reading continues, since stored records are not fetched again. */
+/** Timeout for syncing one kind. The next sync resumes, since stored records are not fetched again. */
 const KIND_MILLISECONDS = 120_000;
 
 /** Sends a request to the other validator: GET, or POST with a body. */
@@ -53,7 +55,10 @@ export class Intake {
     this.#rest = rest;
   }
 
-  /** @throws errors of the disk and of `rest` */
+  /**
+   * Merges fetched records into the store, and pauses if useless ones have cost too much time.
+   * @throws errors of the disk and of `rest`
+   */
   async take(records: FetchedRecords): Promise<void> {
     for (let first = 0; first < records.length; first += RECORDS_AT_ONCE) {
       const part = records.slice(first, first + RECORDS_AT_ONCE);
@@ -91,7 +96,7 @@ async function readKind(ask: Ask, intake: Intake): Promise<void> {
   do {
     const request = encodeListingRequest({ kind: store.kind.name, digests: store.groupDigests(), after });
     const page = decodeRecordListing(await ask(CA_PATH.replicationListing, request));
-    // Without this order, a dishonest validator could list the same records for ever.
+    // Require ascending IDs, or a dishonest validator could list the same records for ever.
     const ids = [after ?? new Uint8Array(), ...page.map(({ id }) => id)];
     expectAscending(
       ids.map((id) => bytesToHex(id)),
@@ -105,7 +110,7 @@ async function readKind(ask: Ask, intake: Intake): Promise<void> {
 async function fetchWanted(ask: Ask, intake: Intake, page: readonly ListingEntry[]): Promise<void> {
   const { store } = intake;
   const pace = new Pace("urgent");
-  // A new validator reads all members at once. Different starting points spread the records over them.
+  // A new validator syncs with all members at once. Random starting points spread the downloads across them.
   const start = page.length > REPLICATION_LIMITS.idsPerFetch ? randomInt(page.length) : 0;
   const ids: Uint8Array[] = [];
   async function fetch(): Promise<void> {

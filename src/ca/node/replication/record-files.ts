@@ -19,9 +19,12 @@ export interface RecordFiles {
   readonly path: string;
   /** Returns the files that exist at `path`, or at a copy of it. */
   list(path: string): Promise<string[]>;
-  /** Returns the records in one of those files. */
+  /** Returns the records in a file that `list` has returned. */
   read(file: string): Promise<Uint8Array[]>;
-  /** @param all returns every record that the store has after the changes */
+  /**
+   * Applies the changes to the files.
+   * @param all returns every record that the store has after the changes
+   */
   write(changes: Changes, all: () => Uint8Array[]): Promise<void>;
 }
 
@@ -51,7 +54,7 @@ export function filePerRecord(folder: string, suffix: string): RecordFiles {
 /** Splits a CBOR array of flat records. @throws Refusal `malformed` */
 export function splitRecordList(encoded: Uint8Array, maximumLength: number): Uint8Array[] {
   const value = decodeCbor(encoded, "records", { maximumLength, maximumDepth: 3 });
-  // A record has at least its signature of 64 bytes.
+  // Bound the count by the size: each record contains at least a 64-byte signature.
   return list((item) => encodeCbor(item), 0, Math.ceil(maximumLength / 64))(value, "records");
 }
 
@@ -68,7 +71,7 @@ export function listFile(path: string, maximumLength: number): RecordFiles {
   };
 }
 
-/** One public file, for a kind that has a single key. */
+/** Stores the record in one publicly readable file, for a kind that has at most one record. */
 export function singleFile(path: string): RecordFiles {
   return {
     path,

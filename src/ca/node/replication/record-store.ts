@@ -1,6 +1,6 @@
 /**
- * The records of one kind in a validator (docs/protocol/replication.md). Every record carries its own proof, so it may
- * come from any source. The store has all records in memory, and shows a record only once it is on disk.
+ * The replicated records of one kind in a validator (docs/protocol/replication.md). Every record carries its own proof,
+ * so it may come from any source. The store has all records in memory, and shows a record only once it is on disk.
  */
 import { createHash } from "node:crypto";
 
@@ -17,7 +17,10 @@ import type { RecordFiles } from "./record-files.js";
 export interface RecordKind<T> {
   /** Names the kind between validators. */
   readonly name: string;
-  /** @throws Refusal */
+  /**
+   * Decodes a record.
+   * @throws Refusal
+   */
   decode(encoded: Uint8Array): T;
   /** A store has one record for each key. The key must be a safe file name. */
   keyOf(record: T): string;
@@ -29,11 +32,15 @@ export interface RecordKind<T> {
    * @throws SwarmkeepError
    */
   check(record: T, tolerance: number): void;
-  /** Whether the signer of a stored record still has authority. A record without it is ignored, and any valid one replaces it. */
+  /** Whether a record's signer still has authority. If not, the record is ignored, and any valid record replaces it. */
   isInForce?(record: T): boolean;
-  /** Whether a record can never count again after this time, in seconds since 1970. It is then deleted. */
+  /** Whether a record has permanently expired at this time, in seconds since 1970. It is then deleted. */
   hasEnded?(record: T, time: number): boolean;
-  /** Returns those of some records with new keys that are within the kind's limits. */
+  /**
+   * Returns a record's start time, for kinds whose `check` does not limit it. A restore drops records from the future.
+   */
+  beginsAt?(record: T): number;
+  /** Filters records with new keys down to those that fit within the kind's storage limits. */
   withRoom?(records: readonly T[]): readonly T[];
 }
 
@@ -67,7 +74,7 @@ const EMPTY_GROUP = { entries: [], digest: shortHash("") };
 
 export const groupOf = (id: string): number => Number.parseInt(id.slice(0, 2), 16);
 
-/** Returns a part of a rank by which the lower number wins. */
+/** Inverts a rank component, so that the lower value wins. */
 export const lowestFirst = (value: number): number => Number.MAX_SAFE_INTEGER - value;
 
 export const isDamaged = (error: unknown): boolean =>
@@ -110,22 +117,22 @@ export class RecordStore<T> {
     }
   }
 
-  /** The number of stored records, in force or not. */
+  /** The number of stored records, including those whose signer has lost its authority. */
   get size(): number {
     return this.#byKey.size;
   }
 
-  /** Returns all stored records, in force or not. */
+  /** Returns all stored records, including those whose signer has lost its authority. */
   all(): Stored<T>[] {
     return [...this.#byKey.values()];
   }
 
-  /** Returns the record of a key, if it is in force. */
+  /** Returns the record with a key, unless its signer has lost its authority. */
   find(key: string): Stored<T> | undefined {
     return this.#ifInForce(this.#byKey.get(key));
   }
 
-  /** As `find`, by id. */
+  /** Returns the record with an ID, unless its signer has lost its authority. */
   findId(id: string): Stored<T> | undefined {
     return this.#ifInForce(this.#group(groupOf(id)).byId.get(id));
   }
@@ -136,7 +143,7 @@ export class RecordStore<T> {
     return own === undefined || outranks(rank, own.rank);
   }
 
-  /** Calls `changed` after each change is on disk. @returns a function that ends this */
+  /** Calls `changed` after each change is on disk. @returns a function that unsubscribes */
   onChange(changed: (added: T | undefined, removed: T | undefined) => void): () => void {
     const listener = { changed };
     this.#listeners.add(listener);
@@ -162,8 +169,8 @@ export class RecordStore<T> {
   }
 
   /**
-   * Checks records that their author sends, and stores those that win the merge.
-   * @returns for each record the one that its key has on disk afterwards; undefined if there was no room
+   * Verifies records uploaded by their author, and stores those that outrank the stored versions.
+   * @returns for each record, the version now stored under its key; undefined if the store is full
    * @throws the error of the first invalid record, before anything is stored
    */
   async put(records: readonly Uint8Array[]): Promise<(T | undefined)[]> {
@@ -180,7 +187,7 @@ export class RecordStore<T> {
    */
   async merge(records: readonly Uint8Array[], now: number): Promise<Merged> {
     const pace = new Pace("urgent");
-    /** With the milliseconds that each took. */
+    /** The valid records, each with the milliseconds spent on checking it. */
     const valid = new Map<Stored<T>, number>();
     let [invalid, stored, wastedMilliseconds] = [0, 0, 0];
     for (const encoded of records) {
@@ -190,7 +197,8 @@ export class RecordStore<T> {
         const entry = this.#decode(encoded);
         if (this.wants(entry.id, entry.rank) && !this.kind.hasEnded?.(entry.record, now)) {
           this.kind.check(entry.record, CLOCK_SKEW_SECONDS);
-          // Nothing proves the rank of a code's use, so a dishonest validator could have it rewritten for ever.
+          // Count the replacement of a stored record as wasted time. In the record of a used one-time code the rank is
+          // not signed, so a dishonest validator could keep raising it to cause endless disk writes.
           if (this.#byKey.has(entry.key)) wastedMilliseconds += REWRITE_MILLISECONDS;
           valid.set(entry, performance.now() - began);
           continue;

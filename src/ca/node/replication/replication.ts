@@ -1,7 +1,7 @@
 /**
- * Keeps a validator's records equal to those of the committee (docs/protocol/replication.md). Every validator reads the
- * members in office regularly. A member also reads earlier committees, and signs nothing that depends on records until
- * it has theirs.
+ * Keeps a validator's replicated records equal to the committee's (docs/protocol/replication.md). Every validator
+ * regularly fetches them from the members in office. A member also fetches from earlier committees, and until that is
+ * done it signs nothing that depends on these records.
  */
 import { setMaxListeners } from "node:events";
 import { join } from "node:path";
@@ -24,18 +24,20 @@ import { replicationRoutes } from "./serving.js";
 import { Source } from "./source.js";
 
 const MILLISECONDS = {
-  /** Between a member's readings of the current and the previous committee. */
+  /** Interval at which a member syncs with the current and the previous committee. */
   member: 60_000,
-  /** Between the readings of a validator without a seat. */
+  /** Sync interval of a validator without a seat. */
   candidate: 300_000,
-  /** How long a request waits for the handover, or for `refresh`. Its sender waits longer. */
+  /** How long a request waits for the handover or for `refresh`; shorter than the client's timeout. */
   request: 2_000,
   afterDiskError: 5_000,
 } as const;
 const INCOMPLETE = "too few members answer: codes, rules and revoked certificates may be missing until they do";
 const SWEEP_SECONDS = 60;
 const EARLIER_TERMS = 8;
-/** Has the last term for which this validator took over earlier records, and the time of the last restore before that. */
+/**
+ * File with the last term for which this validator fetched all earlier records, and the time of the preceding restore.
+ */
 const READY_FILE = "records-term";
 
 export interface ReplicationOptions {
@@ -59,7 +61,10 @@ export interface TermStart {
 }
 
 /** The interface for the parts that use records. */
-export type Replicating = Pick<Replication, "add" | "term" | "warning" | "refresh" | "whenReady" | "expectReady">;
+export type Replicating = Pick<
+  Replication,
+  "add" | "term" | "warning" | "isPending" | "refresh" | "whenReady" | "expectReady"
+>;
 
 export class Replication {
   readonly #options: ReplicationOptions;
@@ -68,7 +73,7 @@ export class Replication {
   readonly #disk = new WorkQueue();
   #term = 0;
   #readyTerm: number;
-  /** Seconds since 1970; 0 if the folder was never restored. */
+  /** Time of the last restore, in seconds since 1970; 0 if the folder was never restored. */
   readonly #restoredAt: number;
   #isRestored: boolean;
   #sources: readonly Source[] = [];
@@ -94,7 +99,9 @@ export class Replication {
     return new Replication(options, Buffer.from(stored ?? []).toString(), (await restoredAt(options.folder)) ?? 0);
   }
 
-  /** Adds stores, before the first term. They are read in this order, so a record may refer to one of an earlier store. */
+  /**
+   * Adds stores, before the first term. They are read in this order, so a record may refer to one of an earlier store.
+   */
   add(...stores: readonly RecordStore<unknown>[]): void {
     this.#stores.push(...stores);
   }
@@ -104,9 +111,14 @@ export class Replication {
     return this.#term;
   }
 
-  /** For health checks; undefined unless this validator serves although it may lack records. */
+  /** A warning for health checks while this validator serves with possibly incomplete records; otherwise undefined. */
   get warning(): string | undefined {
     return this.#unfinished?.lacksAnswers ? INCOMPLETE : undefined;
+  }
+
+  /** Whether requests that depend on records have to wait for the handover. */
+  get isPending(): boolean {
+    return this.#pending !== undefined;
   }
 
   get routes(): CalledRoute[] {
@@ -163,7 +175,7 @@ export class Replication {
     this.#inOffice = current.accounts.flatMap((account) => sources.get(account) ?? []);
     catchUp.update();
     for (const source of this.#sources) void source.run();
-    // Rejects only when the term ends.
+    // The promise rejects only when the term ends, so the error is ignored.
     if (isBehind) this.#becomeReady(start, catchUp, signal).catch(() => undefined);
   }
 
@@ -187,14 +199,17 @@ export class Replication {
     });
   }
 
-  /** Reads the members in office now, after a sign that a record is missing. Waits only briefly, and never rejects. */
+  /**
+   * Fetches records from the current members immediately. Called when a record seems to be missing. Waits only briefly,
+   * and never rejects.
+   */
   async refresh(): Promise<void> {
     const done = new AbortController();
     void Promise.all(this.#inOffice.map((source) => source.refresh())).then(() => done.abort());
     await pause(MILLISECONDS.request, done.signal, this.#options.clock);
   }
 
-  /** Deletes records that have ended, once a minute. @param blockTime that of the last finalised block, in seconds */
+  /** Deletes expired records, at most once a minute. @param blockTime the last finalised block's time, in seconds */
   sweep(blockTime: number): void {
     const { clock, log } = this.#options;
     // The earlier of two clocks, so that one clock that jumps ahead deletes nothing.
@@ -224,7 +239,10 @@ export class Replication {
     this.#pending = undefined;
   }
 
-  /** Waits for at most a quarter of a revocation list's lifetime, so that no list expires if other members are gone. */
+  /**
+   * Waits for the records of earlier committees. This member signs no CRL meanwhile, so the wait is limited to a
+   * quarter of a CRL's lifetime: the current CRL must not expire just because former members are gone.
+   */
   async #becomeReady({ office, age }: TermStart, catchUp: CatchUp, signal: AbortSignal): Promise<void> {
     const { folder, projection, clock, log } = this.#options;
     const term = this.#term;
@@ -236,9 +254,10 @@ export class Replication {
     const before = projection.takeoverOf(office)?.before;
     const isGone = office.ceremony < (before?.ceremony ?? 0n) || projection.recoveries.has(office.ceremony);
     const patience = isGone ? 0 : (1_000 * Number(projection.genesis?.parameters.headLifetimeSeconds ?? 0n)) / 4;
-    // A further rotation does not begin the wait again.
+    // Subtract the time already waited, so that another rotation does not restart the wait.
     const waited = catchUp.wait(patience - Math.max(0, clock.now() - this.#pendingSince));
-    // A late or restored member may be needed for a quorum, so it serves earlier than it tells others that it is ready.
+    // A late or restored member may be needed for a quorum, so it starts serving requests once no more records arrive.
+    // Only later does it tell other members that its records are complete.
     await Promise.race([waited, catchUp.waitForQuiet(this.#readyTerm === term ? 0 : patience - 1_000 * age)]);
     signal.throwIfAborted();
     if (!catchUp.isComplete) {

@@ -63,7 +63,10 @@ export function replicationRoutes(
   ];
 }
 
-/** Returns one page of the records in force, from the groups in which the reader differs. */
+/**
+ * Returns one page of record ids and ranks. Records are grouped by the first byte of their id, and only groups whose
+ * digest differs from the reader's are listed.
+ */
 async function listingOf(
   store: RecordStore<unknown>,
   { digests, after }: ListingRequest,
@@ -71,7 +74,7 @@ async function listingOf(
 ): Promise<ListingEntry[]> {
   const last = after === null ? "" : bytesToHex(after);
   const page: ListingEntry[] = [];
-  // The first use of a record after a start recovers its signer, which takes milliseconds.
+  // Yield regularly: the first access to a record after a restart recovers its signer, which takes milliseconds.
   const pace = new Pace("urgent");
   for (let number = after === null ? 0 : groupOf(last); number < GROUP_COUNT; number++) {
     const { entries, digest } = store.group(number);

@@ -1,4 +1,7 @@
-/** Another validator as a source of records during one term: when it is read, and what the readings have shown. */
+/**
+ * Schedules the fetching of records from one other validator during a term, and tracks the results. One pass over that
+ * validator's records is called a reading.
+ */
 import type { Projection } from "../../../base/ledger/projection.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
@@ -14,10 +17,10 @@ import type { RecordStore } from "./record-store.js";
 const MILLISECONDS = {
   firstRetry: 100,
   longestRetry: 300_000,
-  /** The longest pause during a handover, and the pause that `refresh` cannot shorten. */
+  /** The longest pause between readings during a handover. `refresh` cannot shorten a pause below this either. */
   urgent: 1_000,
   request: 15_000,
-  /** The time that useless records of a kind may cost without a rest: in the first reading, and in each later one. */
+  /** Time per kind that useless records may waste before throttling starts: in the first reading, and in later ones. */
   firstWaste: 200,
   laterWaste: 5,
 } as const;
@@ -51,7 +54,7 @@ export class Source {
   /** The reading in progress, or the last one. Never rejects. */
   reading: Promise<unknown> = Promise.resolve();
   readonly #options: SourceOptions;
-  /** Those of the last reading that began before any had succeeded. */
+  /** The intakes of the initial sync: the last reading that began before any had succeeded. */
   #firstIntakes: readonly Intake[] | undefined;
   readonly #older: OlderValidator;
   /** Aborted to end the pause before the next reading. */
@@ -81,7 +84,7 @@ export class Source {
       requested?.resolve();
       const longest = isUrgent() ? MILLISECONDS.urgent : Math.min(interval, MILLISECONDS.longestRetry);
       const range = { firstMilliseconds: MILLISECONDS.firstRetry, longestMilliseconds: longest };
-      // During a handover, a validator that was read may still become ready itself.
+      // Keep polling during a handover, since the other validator may yet become ready itself.
       const afterSuccess = isUrgent() ? MILLISECONDS.urgent : interval;
       const delay = failures === 0 ? afterSuccess : backoff(failures - 1, range, 0.5);
       if (delay === Infinity) return;
@@ -103,7 +106,10 @@ export class Source {
     return this.#requested.done;
   }
 
-  /** @returns whether this validator now has all records of the other */
+  /**
+   * Performs one reading.
+   * @returns whether this validator now has all records of the other
+   */
   async #attempt(): Promise<boolean> {
     const { account, log, signal } = this.#options;
     try {

@@ -1,7 +1,7 @@
 /**
  * Keeps the newest committee list and revocation head while this validator is not in office, verified with the group
- * keys. Devices with an older list find the current committee through it, and it knows the current numbers when it is
- * drawn.
+ * keys. A device whose outdated list still names this validator can thus find the current committee. The validator also
+ * knows the newest head and list when it is drawn into office.
  */
 import { decodeBundle } from "../../core/bundle.js";
 import { decodeCommitteeList, verifyCommitteeList } from "../../core/committee-list.js";
@@ -50,7 +50,7 @@ export class Following {
     this.#peers = registeredPeers(options.projection, options.committee.accounts, undefined, options.channel);
   }
 
-  /** Requests once between two scheduled heads. Returns immediately. */
+  /** Fetches the committee list and head in the background, at most once per head interval. */
   advance(finalised: FinalisedBlock): void {
     if (this.#looking || finalised.timestamp < this.#next) return;
     this.#next = finalised.timestamp + Number(this.#options.projection.genesis?.parameters.headSeconds ?? 0n);
@@ -65,7 +65,7 @@ export class Following {
     this.#peers.close();
   }
 
-  /** Asks members in turn, from a random one on to distribute requests, until one has both. */
+  /** Asks members until one returns both committee list and head. Starts at a random member to spread the load. */
   async #look(): Promise<void> {
     const { seats } = this.#peers;
     const first = Math.floor(Math.random() * seats.length);

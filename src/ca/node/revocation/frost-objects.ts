@@ -1,7 +1,7 @@
 /**
  * Objects that a committee signs with the Ed25519 group key at each head: the head itself, the certificate revocation
- * lists, and the mesh certificate if there is none yet. The member whose turn it is collects the signature and sends it
- * to the others; if it does not, the next one does.
+ * lists, and the mesh certificate and the root history if they have changed. The member whose turn it is collects the
+ * signature and sends it to the others; if it does not, the next one does.
  */
 import { type DrlHead, type HeadTrust, drlHeadToSign } from "../../core/drl.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
@@ -31,10 +31,11 @@ import {
 import { refusalsIn } from "../issuing/collecting.js";
 import type { Replicating } from "../replication/replication.js";
 import { ListAgreement, type Listed } from "./list-agreement.js";
-import type { RevokedBook } from "./revoked-book.js";
+import type { RevokedStore } from "./revoked-store.js";
 import type { HeadStore } from "./head-store.js";
 import type { ListKind, RevocationFiles } from "./revocation-files.js";
 import type { FileName, X509Files } from "./x509-files.js";
+import type { RootStore } from "../issuing/root-store.js";
 
 type ResultKind = FrostResult["kind"];
 
@@ -42,14 +43,16 @@ const FILE: Readonly<Partial<Record<ResultKind, FileName>>> = {
   [FROST_KIND.crl]: "crl",
   [FROST_KIND.deltaCrl]: "deltaCrl",
   [FROST_KIND.authority]: "authority",
+  [FROST_KIND.firstAuthority]: "firstAuthority",
 };
 
 export interface FrostObjectsOptions extends Omit<FrostSigning, "topics"> {
   readonly signingStatus: SigningStatus;
   readonly heads: HeadStore;
   readonly files: X509Files;
+  readonly roots?: RootStore;
   readonly lists: RevocationFiles;
-  readonly revoked: RevokedBook;
+  readonly revoked: RevokedStore;
   readonly replication: Pick<Replicating, "whenReady" | "refresh">;
   readonly trust: HeadTrust;
   readonly checks: SignatureChecks;
@@ -67,6 +70,8 @@ export class FrostObjects {
   /** Messages that this member signs on others' request. */
   readonly topics: FrostTopics;
   readonly agreement: ListAgreement;
+  /** The last head for which this member had to collect a signature. Its further objects wait for no turn. */
+  #leading: number | undefined;
   readonly #downloads = new WorkQueue(1, () => overloaded(1));
 
   constructor(options: FrostObjectsOptions) {
@@ -87,6 +92,8 @@ export class FrostObjects {
       ...list(FROST_KIND.crl),
       ...list(FROST_KIND.deltaCrl),
       [FROST_KIND.authority]: ({ number }) => ({ message: this.#authority(number) }),
+      [FROST_KIND.rootHistory]: () => ofRoot(options.roots?.toSign(options.committee.generation)),
+      [FROST_KIND.firstAuthority]: () => ofRoot(options.roots?.firstAuthority(options.committee.generation)),
     };
   }
 
@@ -101,7 +108,8 @@ export class FrostObjects {
     await Promise.all([
       this.#signList(FROST_KIND.crl, head, signal, isNewer),
       this.#signList(FROST_KIND.deltaCrl, head, signal, isNewer),
-      this.#signAuthority(number, signal),
+      // Sign the mesh certificate first, since a device that learns of a new root requests it.
+      this.#signAuthority(number, signal).then(() => this.#signRoots(number, signal)),
     ]).catch((error: unknown) => {
       if (!signal.aborted) log.warn({ head: number, error }, "a revocation list was not signed");
     });
@@ -112,13 +120,14 @@ export class FrostObjects {
    */
   async take({ kind, number, signature }: FrostResult): Promise<void> {
     const { heads, files, trust, checks } = this.#options;
+    if (kind === FROST_KIND.rootHistory) return this.#options.roots?.take(number, signature);
     const name = FILE[kind];
     if (name === undefined) return heads.putSignature(number, signature, trust, checks);
     if (kind === FROST_KIND.crl || kind === FROST_KIND.deltaCrl) return this.#takeList(kind, number, signature);
     const own = { kind, number, seat: 0, tlsKey: new Uint8Array(), request: undefined };
     const { message } = await topicOf(this.topics, kind)(own);
     if (!checks.device.verifyEd25519(trust.keys.ed25519, message, signature)) throw badSignature(name, number);
-    if (!this.#hasAuthority()) await files.put(name, signedBySwarm(message, signature));
+    if (!this.#has(name, message)) await files.put(name, signedBySwarm(message, signature));
   }
 
   async #takeList(kind: ListKind, number: number, signature: Uint8Array): Promise<void> {
@@ -138,7 +147,7 @@ export class FrostObjects {
     if (isMissing()) throw badSignature(name, number);
   }
 
-  /** Fetches a list that t others have signed with other records than this member has. */
+  /** Downloads a CRL that t other members signed with a set of revoked certificates that differs from this member's. */
   async #download(kind: ListKind, number: number): Promise<void> {
     const { files, peers, trust, checks, replication, log } = this.#options;
     const name = kind === FROST_KIND.crl ? "crl" : "deltaCrl";
@@ -158,7 +167,7 @@ export class FrostObjects {
   async #signList(kind: ListKind, head: DrlHead, signal: AbortSignal, isNewer: () => boolean): Promise<void> {
     const { files } = this.#options;
     await this.#options.replication.whenReady();
-    // Built before the first request, and skipped if there is none.
+    // Build the CRL before the first signing request. Skip it if there is none, as for an early delta CRL.
     if ((await this.#list(kind, head.number, this.agreement.propose(head))) === undefined) return;
     const name = FILE[kind] as FileName;
     await this.#inTurn(
@@ -170,7 +179,7 @@ export class FrostObjects {
     );
   }
 
-  /** Signs once for a generation: a new committee uses the certificate that others have. */
+  /** Obtains the mesh certificate. It is signed once per generation, so first try to fetch it from other members. */
   async #signAuthority(turn: number, signal: AbortSignal): Promise<void> {
     const { peers, committee, log } = this.#options;
     const { generation } = committee;
@@ -188,17 +197,44 @@ export class FrostObjects {
     await this.#inTurn(kind, generation, turn, signal, () => this.#hasAuthority());
   }
 
-  #inTurn(kind: ResultKind, number: number, turn: number, signal: AbortSignal, done: () => boolean): Promise<void> {
-    return this.#options.inTurn(turn, signal, done, async () => {
+  async #signRoots(turn: number, signal: AbortSignal): Promise<void> {
+    const { roots, committee } = this.#options;
+    const { generation } = committee;
+    if (roots === undefined) return;
+    const hasFirst = (): boolean => {
+      const wanted = roots.firstAuthority(generation);
+      return wanted === undefined || this.#has("firstAuthority", wanted);
+    };
+    const hasHistory = (): boolean => roots.isSigned(generation);
+    if (!hasFirst()) await this.#inTurn(FROST_KIND.firstAuthority, generation, turn, signal, hasFirst);
+    if (!hasHistory()) await this.#inTurn(FROST_KIND.rootHistory, generation, turn, signal, hasHistory);
+  }
+
+  async #inTurn(
+    kind: ResultKind,
+    number: number,
+    turn: number,
+    signal: AbortSignal,
+    done: () => boolean,
+  ): Promise<void> {
+    const work = async (): Promise<void> => {
+      this.#leading = turn;
       const { peers } = this.#options;
       const signature = await this.#collect(kind, number, signal);
       await this.take({ kind, number, signature });
       const body = encodeFrostResult({ kind, number, signature });
-      await Promise.allSettled(peers.seats.map((seat) => peers.post(seat, CA_PATH.frostResult, body, signal)));
-    });
+      const sent = Promise.allSettled(peers.seats.map((seat) => peers.post(seat, CA_PATH.frostResult, body, signal)));
+      // The lists follow the head, and must not wait for the timeout of a silent member.
+      if (kind !== FROST_KIND.head) await sent;
+    };
+    if (this.#leading !== turn) await this.#options.inTurn(turn, signal, done, work);
+    else if (!done()) await work();
   }
 
-  /** Repeats the proposal of a list once, with the records that signers have missed in it. */
+  /**
+   * Collects a signature. If signers find a proposed CRL incomplete, retries once with the revoked certificates that
+   * were missing.
+   */
   async #collect(kind: ResultKind, number: number, signal: AbortSignal): Promise<Uint8Array> {
     const isList = kind === FROST_KIND.crl || kind === FROST_KIND.deltaCrl;
     const sign = async (): Promise<Uint8Array> => {
@@ -234,10 +270,18 @@ export class FrostObjects {
   }
 
   #hasAuthority(): boolean {
-    const { files, committee, signingStatus } = this.#options;
-    const tbs = files.get("authority")?.tbs;
-    return tbs !== undefined && equalBytes(tbs, neededAuthority(signingStatus.projection, committee.generation).toSign);
+    return this.#has("authority", this.#authority(this.#options.committee.generation));
   }
+
+  #has(name: FileName, wanted: Uint8Array): boolean {
+    const tbs = this.#options.files.get(name)?.tbs;
+    return tbs !== undefined && equalBytes(tbs, wanted);
+  }
+}
+
+function ofRoot(message: Uint8Array | undefined): { readonly message: Uint8Array } {
+  if (message !== undefined) return { message };
+  throw unknown("this member has not seen that change of the root");
 }
 
 function badSignature(name: FileName, number: number): SwarmkeepError {

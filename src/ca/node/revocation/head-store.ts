@@ -47,13 +47,13 @@ function wordBytes(word: bigint): Uint8Array {
   return hexToBytes(word.toString(16).padStart(64, "0"));
 }
 
-/** A head for which proofs are created, and its list. */
+/** A signed head, with the Merkle tree from which revocation proofs under it are built. */
 class Proving {
   readonly signed: SignedDrlHead;
   readonly #tree: ListTree;
   #list: DrlTree | undefined;
 
-  /** @param previous has the same list unless a device was revoked or added */
+  /** @param previous the previous head, whose tree is reused if the revocation list is unchanged */
   constructor(signed: SignedDrlHead, projection: Projection, previous: Proving | undefined) {
     this.signed = signed;
     const list = previous === undefined ? undefined : previous.#list;
@@ -61,7 +61,10 @@ class Proving {
     this.#tree = new ListTree(projection);
   }
 
-  /** @throws SwarmkeepError `no-head` if this member's list does not have the head's root (yet) */
+  /**
+   * Returns the revocation list's tree at the head's block.
+   * @throws SwarmkeepError `no-head` if this member's list does not have the head's root (yet)
+   */
   list(): DrlTree {
     if (this.#list !== undefined) return this.#list;
     const { head } = this.signed;
@@ -82,9 +85,7 @@ export class HeadStore {
   readonly #path: string;
   readonly #projection: Projection;
   #newest: Proving | undefined;
-  /**
-   * The newest head with an Ed25519 signature. That follows the BLS signature, so until then it is the previous head.
-   */
+  /** The newest head with an Ed25519 signature. It can lag, since that signature is made after the BLS signature. */
   #newestEd25519: Proving | undefined;
 
   private constructor(path: string, projection: Projection) {

@@ -1,8 +1,8 @@
 /**
- * Creates objects due at ticks: heads of the revocation list, checkpoints, the committee list (docs/protocol.md,
- * sections 3.7 and 5). Each is a function of the finalised chain, so members agree without communication; they vote,
- * and the member whose turn it is collects the Ed25519 signature and posts to the ledger. If it does not, the next one
- * does.
+ * Creates objects due at ticks: heads of the revocation list, checkpoints, the committee list (docs/protocol/ledger.md,
+ * section 3.7; docs/protocol/certificates.md, section 5). Each is a function of the finalised chain, so members agree
+ * without communication; they vote, and the member whose turn it is collects the Ed25519 signature and posts to the
+ * ledger. If it does not, the next one does.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import {
@@ -23,7 +23,7 @@ import type { Projection } from "../../../base/ledger/projection.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
 import type { LedgerSource } from "../../../base/ledger/source.js";
 import { type DueHead, TickClock, type TickParameters, headTimes } from "../../../base/ledger/ticks.js";
-import { POSTING_TURN, type PostEvery } from "../../../committee/client/mesh/running-costs.js";
+import { POSTING_TURN, type PostEvery } from "../../../committee/client/running-costs.js";
 import { VOTE_KIND } from "../../../committee/core/member-messages.js";
 import { placeInTurn } from "../../../committee/core/turns.js";
 import type { Clock } from "../../../base/runtime/clock.js";
@@ -50,7 +50,7 @@ import type { X509Files } from "./x509-files.js";
 /** Minimum milliseconds between the turns of two members. */
 const TURN_MILLISECONDS = 1_000 * POSTING_TURN.seconds;
 
-export interface HeadMakerOptions extends Pick<FrostObjectsOptions, "revoked" | "replication"> {
+export interface HeadMakerOptions extends Pick<FrostObjectsOptions, "revoked" | "replication" | "roots"> {
   readonly context: MeshContext;
   readonly projection: Projection;
   readonly signingStatus: SigningStatus;
@@ -68,7 +68,7 @@ export interface HeadMakerOptions extends Pick<FrostObjectsOptions, "revoked" | 
   readonly clock: Clock;
   readonly log: Logger;
   readonly postEvery: PostEvery;
-  /** Timestamp of the genesis block, the zero of all ticks. */
+  /** Timestamp of the block in which the anchor accepted the mesh's genesis. Ticks are counted from this time. */
   readonly start: number;
 }
 
@@ -131,10 +131,12 @@ export class HeadMaker {
       projection.listDiffers(from, to) || projection.officeAt(from) !== projection.officeAt(to);
     const due = await this.#ticks.newestDueHead(this.#done, finalised, changed);
     if (due === undefined) return;
-    // Read before the first vote, so that all votes of a tick share one write to the disk and one request.
+    // Fetch the block's hash before casting any vote, so that the votes of a tick are cast together and share one disk
+    // write and one request.
     const { hash } = await source.knownBlock(due.blockNumber);
     this.#done = due.number;
-    // A newer head replaces one that is not decided yet: members that were unavailable join at the newest.
+    // Abandon a head that still lacks a quorum of votes once a newer one is due, since members that return after an
+    // outage vote only on the newest.
     this.#deciding?.abort(new Error(`head ${due.number} is due`));
     this.#deciding = new AbortController();
     const signal = AbortSignal.any([this.#deciding.signal, this.#stop.signal]);
@@ -175,13 +177,16 @@ export class HeadMaker {
     await Promise.all([this.frost.sign(head, signal), post()]);
   }
 
-  /** An endpoint that fails or lies can only make this member post a head more, or leave one to the others. */
+  /**
+   * Whether to post a head in `auto` mode. A failing or lying RPC endpoint can only cause one extra post, or leave the
+   * post to other members.
+   */
   async #isNeeded(head: DrlHead): Promise<boolean> {
     const { postEvery, context, source, projection, committee, clock, start } = this.#options;
-    const [parameters, endpoint] = [projection.genesis?.parameters, source.endpoints[0]];
-    if (postEvery !== "auto" || parameters === undefined || endpoint === undefined) return false;
+    const parameters = projection.genesis?.parameters;
+    if (postEvery !== "auto" || parameters === undefined) return false;
     const age = clock.now() / 1_000 - head.issued;
-    const found = await contractsAt(context.addresses, endpoint.provider)
+    const found = await contractsAt(context.addresses, source.endpoint.provider)
       .revocations.latestHead()
       .catch(() => undefined);
     if (found === undefined) return true;
@@ -231,7 +236,7 @@ export class HeadMaker {
     await this.#inTurn(number, signal, isPosted, post, await this.#postingTurn(blockNumber));
   }
 
-  /** Computed from the mean time between blocks since the genesis. */
+  /** Returns the delay between members' turns to post, from the mean block interval since the genesis. */
   async #postingTurn(blockNumber: number): Promise<number> {
     const { source, projection, start } = this.#options;
     const { timestamp } = await source.knownBlock(blockNumber);
@@ -255,15 +260,15 @@ export class HeadMaker {
       });
       log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
     } catch (error) {
-      // The newest block has it, but not yet the finalised one, by which members decide.
+      // NotNewer means that another member's post is in the newest block, but is not final yet.
       const isKnown = error instanceof LedgerError && error.details["error"] === "NotNewer";
       log[isKnown ? "debug" : "info"]({ action, error }, isKnown ? "posted by another member" : "not sent");
     }
   }
 
   /**
-   * Creates the committee list with every head, so that a device sees the age of its list. Skips a block at which
-   * another committee was in office: that one lists it, and no member signs two lists for a tick.
+   * Signs the committee list with every head, so that devices can tell its age. Skips blocks at which another committee
+   * was in office: that committee signs the list, and no member may sign two lists for one tick.
    */
   async #makeList(tick: number, blockNumber: number, signal: AbortSignal): Promise<void> {
     const { voting, context, projection, committee, listPath, log } = this.#options;
@@ -308,9 +313,10 @@ function listedMembers(projection: Projection, committee: Committee, block: numb
 }
 
 /**
- * Returns whether a head is posted to the ledger.
- * @param postEvery interval of posted scheduled heads; 0 for none. During a probation, every head from the required
- * number on is posted, scheduled or urgent, since one of them ends it, and urgent heads may replace each scheduled one
+ * Returns whether a head is posted to the ledger. A probation ends only when a head with at least a required number is
+ * posted. So during a probation every such head is posted, including urgent ones, which may displace all scheduled
+ * heads.
+ * @param postEvery otherwise every n-th scheduled head is posted; 0 for none
  */
 export function goesToLedger(
   { number, scheduled }: Pick<DueHead, "number" | "scheduled">,

@@ -1,8 +1,9 @@
 /**
- * Agreement on the revoked certificates in the lists of a head (docs/protocol.md, section 8.3). The collecting member
- * names its records by their digest. A signer accepts them if the swarm has signed each, and none is missing that it had
- * when it learned of the head. So records that arrive later, or that a dishonest member shows only to some, stop no list.
- * A head can have several signed lists, which differ only in such records.
+ * Agrees on the individually revoked certificates in a head's CRLs (docs/protocol/certificates.md, section 8.3). Each
+ * such revocation is a record signed by the committee. The coordinator proposes a set of records by its digest. A
+ * signer accepts the set if the committee has signed each record, and it includes all records that the signer knew when
+ * it learned of the head. Records that arrive later, or that a dishonest member shows only to some, therefore cannot
+ * block a CRL. A head can have several signed CRLs, which differ only in such records.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -18,18 +19,18 @@ import {
   encodeRevokedCertificates,
   revokedDigest,
 } from "../../core/revoked-certificates.js";
-import { type RevokedBook, serialName } from "./revoked-book.js";
+import { type RevokedStore, serialName } from "./revoked-store.js";
 
 /**
- * Sets of records that are kept for one head: this member's, and those of each other one. Prevents: a member whose
- * proposals displace the set that is being signed.
+ * Number of record sets cached per head, for this member and for each other seat. The limits are separate so that one
+ * member's proposals cannot evict the set being signed.
  */
 const SETS = { own: 8, ofSeat: 2 } as const;
 
 /** The records of a list, ascending by serial. */
 export interface Listed {
   readonly records: readonly RevokedCertificate[];
-  /** Undefined without records: members of the releases sign such lists too. */
+  /** Undefined if there are no records, so that members on older versions can sign the CRL too. */
   readonly digest: Uint8Array | undefined;
 }
 
@@ -38,14 +39,14 @@ type Head = Pick<DrlHead, "number" | "issued">;
 interface HeadState {
   readonly number: number;
   readonly required: Listed;
-  /** By digest. */
+  /** This member's proposals, by digest. */
   readonly own: BoundedMap<string, Listed>;
-  /** By seat and digest. */
+  /** Other members' accepted proposals, by seat and digest. */
   readonly accepted: Map<number, BoundedMap<string, Listed>>;
 }
 
 export interface ListAgreementOptions {
-  readonly book: Pick<RevokedBook, "current" | "verify" | "take">;
+  readonly book: Pick<RevokedStore, "current" | "verify" | "take">;
   readonly peers: Pick<Peers, "get">;
 }
 
@@ -132,7 +133,7 @@ export class ListAgreement {
     const all = decodeRevokedCertificates(await peers.get(seat, `${CA_PATH.revokedCertificates}/${digest}`, limits));
     const records = all.filter(({ revoked, until }) => revoked <= issued && issued < until);
     await book.take(records);
-    // Costs nothing for those that the book has by now.
+    // Records that are already stored skip the signature check.
     for (const record of records) book.verify(record);
     return records;
   }

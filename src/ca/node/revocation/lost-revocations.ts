@@ -1,6 +1,7 @@
 /**
- * The remedy for a chain that has lost final blocks (docs/protocol.md, section 8.4). While it lacks a revocation or a hold that
- * this validator has seen as final, the validator signs nothing but revocations, and has the members repeat those that are lost.
+ * Recovers from a chain that has lost finalised blocks (docs/protocol/certificates.md, section 8.4). While the chain is
+ * missing a revocation or hold that this validator saw finalised, the validator signs nothing but revocations, and asks
+ * the members to resubmit the lost ones.
  */
 import { toBytes } from "../../../base/crypto/bytes.js";
 import { assembleSignature } from "../../../base/crypto/threshold-bls.js";
@@ -28,10 +29,10 @@ import { type Lacking, SEEN_REVOCATIONS_FILE, SeenRevocations, devicesOf } from 
 /** CRLReason `unspecified`. */
 const REASON = 0;
 const LIFETIME_SECONDS = 1_800;
-/** Seconds between the turns of two members, and between two attempts of one. */
+/** The delay in seconds between two members' turns, and between a member's retries. */
 const TURN_SECONDS = 4;
 const REQUEST_BYTES = 32_768;
-/** Devices of each kind that are named in a refusal, and in the log and in health. */
+/** Maximum number of devices listed per category: `briefly` in a refusal, `fully` in the log and the health report. */
 const NAMED = { briefly: 8, fully: 10_000 } as const;
 
 const readRequest = tuple({
@@ -39,13 +40,13 @@ const readRequest = tuple({
   expiry: uint(),
 });
 
-/** Indexes of the devices that the chain lacked at any time since this validator started. */
+/** The devices whose revocation or hold was missing from the chain at any time since this validator started. */
 export interface LossReport {
   readonly revoked: readonly number[];
   readonly held: readonly number[];
   /** Former indexes of devices whose batch is lost too. They are revoked or held again if it is registered again. */
   readonly withBatch: readonly number[];
-  /** Whether the chain has all of `revoked` and `held` again. */
+  /** Whether all of `revoked` and `held` have been restored on the chain. */
   readonly repeated: boolean;
 }
 
@@ -62,13 +63,16 @@ export type LostRevocationsHost = Pick<DaemonHost, "projection" | "log"> &
     readonly peersOf: (committee: Committee, own: number) => Pick<Peers, "seats" | "post" | "close">;
   };
 
-/** @throws SwarmkeepError `revocations-file-damaged` */
+/**
+ * Loads the revocations that this validator has seen, and returns the module that compares them with the chain.
+ * @throws SwarmkeepError `revocations-file-damaged`
+ */
 export async function openLostRevocations(host: LostRevocationsHost): Promise<LostRevocationsModule> {
   const { projection, signingStatus, source, log } = host;
   const path = host.folder.file(SEEN_REVOCATIONS_FILE);
   const seen = await SeenRevocations.open(path, projection);
   let known: { readonly block: number; readonly lacking: Lacking } | undefined;
-  // Computed on demand: a request can arrive between the events of a block and its step.
+  // Computed on demand, since a request can arrive after a block's events are applied but before this module's step.
   const lacking = (): Lacking => {
     const block = signingStatus.finalised?.number ?? 0;
     if (known?.block !== block) known = { block, lacking: seen.lacking(block) };
@@ -92,11 +96,12 @@ export async function openLostRevocations(host: LostRevocationsHost): Promise<Lo
     async onFinalised(finalised) {
       await seen
         .advance(finalised, async (number) => (await source.knownBlock(number)).hash)
-        .catch((error: unknown) => log.warn({ error }, "the revocations were not compared and stored"));
+        .catch((error: unknown) => log.warn({ error }, "the check for lost revocations failed"));
       known = undefined;
       const next = reportOf(lacking(), report);
       if (JSON.stringify(next) !== JSON.stringify(report ?? reportOf({ words: [], withBatch: [] }, null))) {
-        if (next.repeated) log.warn(next, "the chain had lost revocations; none of its devices lacks one now");
+        if (next.repeated)
+          log.warn(next, "the chain had lost revocations; all have been restored for the devices that it still has");
         else log.error(next, `signing nothing: ${signingStatus.loss()}`);
       }
       report = next;
@@ -110,7 +115,7 @@ class Repeater {
   readonly #host: LostRevocationsHost;
   readonly #lacking: () => Lacking;
   readonly #turns = new Turns(TURN_SECONDS);
-  /** The final block and its time from which another attempt may begin. */
+  /** The earliest finalised block number and time for the next attempt. */
   #next = { number: 0, timestamp: 0 };
 
   constructor(host: LostRevocationsHost, lacking: () => Lacking) {
@@ -118,7 +123,9 @@ class Repeater {
     this.#lacking = lacking;
   }
 
-  /** Signs only bits that this validator has seen as final itself, so that no member can revoke a device by a claim. */
+  /**
+   * Signs only revocations that this validator saw finalised itself, so that no member can invent a lost revocation.
+   */
   part(body: Uint8Array): PartialAnswer {
     const { context, signingStatus, nowSeconds } = this.#host;
     const limits = { maximumLength: REQUEST_BYTES, maximumDepth: 4 };
@@ -148,11 +155,14 @@ class Repeater {
     const entries = words.slice(0, MAXIMUM_WORDS).map(({ word, revoked }) => ({ word, mask: toBytes(revoked, 32) }));
     this.#next = { number: Infinity, timestamp: finalised.timestamp + TURN_SECONDS };
     void this.#repeat(committee, signer.seat, entries)
-      .catch((error: unknown) => (this.#host.log.warn({ error }, "the lost revocations were not repeated"), 0))
+      .catch((error: unknown) => (this.#host.log.warn({ error }, "the lost revocations could not be resubmitted"), 0))
       .then((number) => (this.#next = { ...this.#next, number }));
   }
 
-  /** @returns the block of the transaction */
+  /**
+   * Collects the committee's signature on lost revocations, and submits them.
+   * @returns the block of the transaction
+   */
   async #repeat(committee: Committee, own: number, entries: readonly Entry[]): Promise<number> {
     const { context, bls, sender, nowSeconds, peersOf } = this.#host;
     const expiry = nowSeconds() + LIFETIME_SECONDS;

@@ -1,13 +1,14 @@
 /** Decides which heads and checkpoints a member with `postEvery: "auto"` posts to the ledger. */
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { type RunningMesh, postingDelay } from "../../../committee/client/mesh/running-costs.js";
+import { type RunningMesh, postingDelay } from "../../../committee/client/running-costs.js";
 import type { DrlHead } from "../../core/drl.js";
 
 const CHECKPOINT_SECONDS = 86_400;
 
 /**
  * Returns whether the ledger needs a head: if the list has changed, or if the head there would expire before the next
- * scheduled one arrives. The comparison with the ledger also makes up for a head that was replaced before it was posted.
+ * scheduled one arrives. The comparison with the ledger also makes up for a head that was replaced before it was
+ * posted.
  * @param posted the head in the newest block, final or not: by final blocks, each change would be posted several times
  * @param age seconds from the head's tick until it was signed, which exceed the usual delay while finality is slow
  */

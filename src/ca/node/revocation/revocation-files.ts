@@ -1,7 +1,8 @@
 /**
- * Certificate revocation lists for TLS software, created with every head (docs/protocol.md, section 8.1) from the
- * ledger at the head's block and the agreed records of single certificates, so that all members build the same bytes. The complete list has the head's number and
- * times; the delta CRL has the changes since an earlier scheduled head.
+ * Certificate revocation lists for TLS software, created with every head (docs/protocol/certificates.md, section 8.1)
+ * from the ledger at the head's block and the agreed set of individually revoked certificates, so that all members
+ * build the same bytes. The complete list has the head's number and times; the delta CRL has the changes since an
+ * earlier scheduled head.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -13,18 +14,22 @@ import { type CrlEntry, crlEntryPieces, crlOfPieces } from "../../core/x509/x509
 import type { ListedBit } from "../../../base/ledger/bitmap.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import type { TickClock } from "../../../base/ledger/ticks.js";
-import { type CrlTimes, type ListedDevice, crlEntries, isX509Offered, listChanges } from "../../core/crl.js";
+import { type ListedDevice, crlEntries, datedEntries, isX509Offered, listChanges } from "../../core/crl.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import { neededAuthority } from "../issuing/authority.js";
 import { registeredDevice } from "../issuing/issuing.js";
 import type { FinalisedBlock } from "../../../committee/node/published.js";
 import type { Listed } from "./list-agreement.js";
+import { crlTimesOf } from "../issuing/fleet-periods.js";
 
 export type ListKind = typeof FROST_KIND.crl | typeof FROST_KIND.deltaCrl;
 
-/** Age of the base of a delta CRL, in scheduled heads at least. */
+/** Minimum age of a delta CRL's base, in scheduled heads. */
 const DELTA_HEADS = 6;
-/** Seconds by which a record may be older than the first list that has it: clock skew, and its delivery. */
+/**
+ * Seconds by which the revocation time of a single certificate may predate the first CRL that lists it, to allow for
+ * clock skew and replication.
+ */
 const LATE_SECONDS = 300;
 const NONE: Listed = { records: [], digest: undefined };
 
@@ -39,7 +44,7 @@ export interface RevocationFilesOptions {
 
 export class RevocationFiles {
   readonly #options: RevocationFilesOptions;
-  /** The last requested lists: members request each several times. */
+  /** Caches the latest CRLs, since members request each several times. */
   readonly #made = new BoundedMap<string, Promise<Uint8Array | undefined>>(4);
 
   constructor(options: RevocationFilesOptions) {
@@ -54,7 +59,7 @@ export class RevocationFiles {
     const name = `${kind} ${head.number} ${bytesToHex(single.digest ?? new Uint8Array())}`;
     return this.#made.remember(name, () => {
       const list = this.#make(kind, head, finalised, single);
-      // Failed attempts are repeated.
+      // Do not cache failures.
       list.catch(() => this.#made.delete(name));
       return list;
     });
@@ -69,12 +74,12 @@ export class RevocationFiles {
     const { projection, generation, meshId, ticks } = this.#options;
     const { authority } = neededAuthority(projection, generation);
     const { number, issued: thisUpdate, expires: nextUpdate } = head;
-    const times = this.#crlTimes();
+    const times = crlTimesOf(projection);
     const after = await this.#listed(head.blockNumber);
     const entriesOf = (devices: readonly ListedDevice[], reason?: "removeFromCRL"): Iterable<CrlEntry> =>
       crlEntries(meshId, devices, thisUpdate, times, reason, nativeSha256);
     const encode = async (base: number | undefined, entries: Iterable<CrlEntry>): Promise<Uint8Array> => {
-      const pieces = await new Pace("urgent").collect(crlEntryPieces(entries));
+      const pieces = await new Pace("urgent").collect(crlEntryPieces(datedEntries(entries, thisUpdate, times)));
       return crlOfPieces({ number, thisUpdate, nextUpdate, base }, pieces, authority);
     };
     if (kind === FROST_KIND.crl) return encode(undefined, withSingle([entriesOf(after)], single, 0));
@@ -94,14 +99,6 @@ export class RevocationFiles {
     return (Math.floor(number / each) - DELTA_HEADS) * each;
   }
 
-  #crlTimes(): CrlTimes {
-    const parameters = this.#options.projection.genesis?.parameters;
-    return {
-      certificatePeriodSeconds: Number(parameters?.certificatePeriodSeconds ?? 1n),
-      headLifetimeSeconds: Number(parameters?.headLifetimeSeconds ?? 0n),
-    };
-  }
-
   /** Returns devices that are revoked or held at the end of `block`. */
   #listed(block: number): Promise<ListedDevice[]> {
     return this.#devices((word) => this.#options.projection.bitmap.listedSince(word, block));
@@ -116,14 +113,14 @@ export class RevocationFiles {
   /** Returns the devices of these bits that can have X.509 certificates, ascending. */
   async #devices(bitsOf: (word: number) => readonly ListedBit[]): Promise<ListedDevice[]> {
     const { projection } = this.#options;
-    const times = this.#crlTimes();
+    const times = crlTimesOf(projection);
     const [devices, pace] = [[] as ListedDevice[], new Pace("urgent")];
     for (const word of projection.bitmap.touchedWords()) {
       await pace.step();
       for (const { bit, since, held } of bitsOf(word)) {
         const index = 256 * word + bit;
         const policy = registeredDevice(projection, index)?.policy;
-        // A bit without a device: the rest of a batch's last word.
+        // Skip fleets without X.509, and bits without a device at the end of a batch's last word.
         if (policy === undefined || !isX509Offered(policy, times)) continue;
         const { maximumLifetime, quota } = policy;
         devices.push({ index, since: await this.#options.timeOf(since), held, maximumLifetime, quota });
@@ -134,8 +131,8 @@ export class RevocationFiles {
 }
 
 /**
- * Appends the single certificates that were revoked from a time on. Their serials leave the entries of devices: each may
- * appear once, and the end of a hold must not release them.
+ * Appends the certificates that were individually revoked from `since` on. Their serials are removed from the device
+ * entries, since a serial may appear only once, and releasing a hold must not unrevoke it.
  */
 function* withSingle(
   ofDevices: readonly Iterable<CrlEntry>[],
@@ -146,6 +143,6 @@ function* withSingle(
   for (const entries of ofDevices) {
     for (const entry of entries) if (serials.size === 0 || !serials.has(bytesToHex(entry.serial))) yield entry;
   }
-  // No reason: the verifiers of the releases refuse a list with any other than those of holds.
+  // Omit the reason code: verifiers of older versions accept only the reasons for holds.
   for (const { serial, revoked } of records) if (revoked >= since) yield { serial, revoked, reason: undefined };
 }

@@ -1,6 +1,6 @@
 /**
  * Revocation: signs for the fleet's registrar or the device itself, and submits revocations by devices, which have no
- * account on the ledger (docs/protocol.md, sections 3.6 and 8).
+ * account on the ledger (docs/protocol/ledger.md, section 3.6; docs/protocol/certificates.md, section 8).
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
@@ -20,40 +20,59 @@ import { MAXIMUM_WORDS, revocationDigest, revocationEntries } from "../../core/r
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import { type ServerTrust, expectServerRevocation } from "../acme/server-revocation.js";
 import { registeredDevice } from "../issuing/issuing.js";
-import { type MeshContext, type SigningStatus, formerKeys, recover } from "../../../committee/node/published.js";
+import {
+  type MeshContext,
+  type SigningStatus,
+  committeeTrust,
+  recover,
+  type CommitteeTrust,
+} from "../../../committee/node/published.js";
+import type { RevocationReason } from "../../../base/statements/cose.js";
 
 /**
- * Minimum seconds for which a transaction counts as pending; at least a phase of the mesh, which is longer than the
- * chain's finality (`mesh-times.ts`).
+ * Minimum seconds for which a revocation transaction counts as pending. If the mesh's ceremony phase is longer, that is
+ * used instead, since a phase always exceeds the chain's time to finality (`mesh-times.ts`).
  */
 const LEAST_UNDER_WAY_SECONDS = 900;
-/** Maximum seconds until the expiry of a device's request: enough to submit it, but not to store it. */
+/**
+ * The maximum lifetime of a device's revocation request in seconds: long enough to submit the request, but too short to
+ * save it for later use.
+ */
 const MAXIMUM_EXPIRY_SECONDS = 3_600;
 
-export interface RevokingOptions extends Pick<ServerTrust, "signerOf"> {
+export interface RevokingOptions {
+  /** Verifies an ACME client's signed revocation request. `endsDevice` is true if it revokes the whole device. */
+  readonly judgeAcmeRevocation: (
+    request: Uint8Array,
+    trust: ReturnType<typeof trustOf>,
+  ) => { readonly index: number; readonly reason: RevocationReason; readonly endsDevice: boolean };
   readonly context: MeshContext;
   readonly signingStatus: SigningStatus;
   readonly checks: SignatureChecks;
   readonly sender: Pick<TransactionSender, "send">;
-  /** Words submitted by this validator, so that they are not paid for again before the finalised ledger has them. */
-  readonly submitted: Map<number, Submission>;
+  /** This validator's transactions by statement, so that it pays for no device twice before its revocation is final. */
+  readonly submitted: Map<string, Submission>;
   readonly nowSeconds: () => number;
 }
 
 export interface Submission {
-  readonly mask: bigint;
-  /** Seconds; a transaction that a reorganisation dropped may be sent again later. */
+  /** The devices, by word. */
+  readonly masks: ReadonlyMap<number, bigint>;
+  /** Resolves when a block has the statement: with the transaction's hash, or undefined if another one was first. */
+  readonly mined: Promise<string | undefined>;
+  /**
+   * When the transaction was sent, in seconds since 1970. Entries expire, so that a transaction that a reorganisation
+   * has dropped can be sent again.
+   */
   readonly time: number;
 }
 
-function alreadyRevoked(cause?: unknown): SwarmkeepError {
+function alreadyRevoked(): SwarmkeepError {
   return new SwarmkeepError("all of these devices are revoked, or their revocation is pending", {
     kind: "refused",
     code: "already-revoked",
     advice: "No action is needed.",
-    cause,
   });
 }
 
@@ -78,7 +97,10 @@ function tooManyWords(words: number): SwarmkeepError {
   );
 }
 
-/** @throws SwarmkeepError `wrong-channel` */
+/**
+ * Checks that a request was signed for the TLS connection on which it arrived.
+ * @throws SwarmkeepError `wrong-channel`
+ */
 export function expectSameChannel(signed: Uint8Array, binding: Uint8Array): void {
   if (equalBytes(signed, binding)) return;
   throw refused(
@@ -94,7 +116,11 @@ interface Asked {
   readonly expiry: number;
 }
 
-/** @param what the device's request, for errors @throws SwarmkeepError `bad-expiry` */
+/**
+ * Checks that an expiry is in the future, and at most `MAXIMUM_EXPIRY_SECONDS` away.
+ * @param what the device's request, for errors
+ * @throws SwarmkeepError `bad-expiry`
+ */
 export function expectExpiry(what: string, expiry: number, now: number): void {
   if (expiry <= now || expiry > now + MAXIMUM_EXPIRY_SECONDS) {
     throw refused(
@@ -108,11 +134,7 @@ export function expectExpiry(what: string, expiry: number, now: number): void {
 function askedBy(options: RevokingOptions, projection: Projection, request: RevokeRequest, binding: Uint8Array): Asked {
   if (request.by === "registrar") return byRegistrar(options, projection, request);
   if (request.by === "device") return byDevice(options, request.request, binding);
-  const { index, reason, endsDevice } = expectServerRevocation(
-    request.request,
-    trustOf(options),
-    options.checks.device,
-  );
+  const { index, reason, endsDevice } = options.judgeAcmeRevocation(request.request, trustOf(options));
   if (endsDevice) return { indexes: [index], reason, expiry: request.expiry };
   throw refused(
     "only-certificate",
@@ -121,19 +143,10 @@ function askedBy(options: RevokingOptions, projection: Projection, request: Revo
   );
 }
 
-/** Trust in certificates of the committee in office, and of the previous generation in its handover period. */
-export function trustOf({ context, signingStatus, signerOf, nowSeconds }: RevokingOptions): ServerTrust {
-  const { committee, projection } = signingStatus.inOffice();
-  const { generation, keys } = committee;
+/** Returns the keys that verify certificates: the current group keys and, shortly after a re-key, the previous ones. */
+export function trustOf({ context, signingStatus, nowSeconds }: RevokingOptions): CommitteeTrust & { now: number } {
   const now = nowSeconds();
-  return {
-    externalAad: context.separators.anchor,
-    generation,
-    keys,
-    former: formerKeys(projection, generation, now),
-    now,
-    signerOf,
-  };
+  return { ...committeeTrust(context, signingStatus.inOffice(), now), now };
 }
 
 function byRegistrar(
@@ -182,10 +195,10 @@ function byDevice(options: RevokingOptions, encoded: Uint8Array, binding: Uint8A
 }
 
 /**
- * Submits a revocation signed by the swarm to the ledger.
+ * Submits a revocation signed by the committee to the ledger.
  * @returns the transaction's hash
  * @throws SwarmkeepError, `already-revoked` if it would change nothing, also because another transaction was first;
- * LedgerError
+ *   LedgerError
  */
 export async function submitRevocation(options: RevokingOptions, body: Uint8Array): Promise<string> {
   const { context, signingStatus, checks, sender } = options;
@@ -196,41 +209,47 @@ export async function submitRevocation(options: RevokingOptions, body: Uint8Arra
     throw refused(
       "bad-signature",
       "the revocation is not signed by the committee",
-      "Collect the members' parts again.",
+      "Collect the members' partial signatures again.",
     );
   }
   const { words, masks, reason, expiry, signature } = revocation;
   const { submitted, nowSeconds } = options;
   const now = nowSeconds();
   const underWay = Math.max(LEAST_UNDER_WAY_SECONDS, Number(projection.genesis?.parameters.phaseSeconds ?? 0n));
-  for (const [word, { time }] of submitted) if (time + underWay < now) submitted.delete(word);
+  for (const [name, { time }] of submitted) if (time + underWay < now) submitted.delete(name);
   const wanted = words.map((word, i) => [word, BigInt(toHex0x(masks[i] as Uint8Array))] as const);
+  const earlier = new Set<Submission["mined"]>();
   const isNew = wanted.some(([word, mask]) => {
-    const known = projection.bitmap.at(word, finalised.number).revoked | (submitted.get(word)?.mask ?? 0n);
-    return (mask & ~known) !== 0n;
+    let missing = mask & ~projection.bitmap.at(word, finalised.number).revoked;
+    for (const submission of submitted.values()) {
+      const covered = missing & (submission.masks.get(word) ?? 0n);
+      if (covered !== 0n) earlier.add(submission.mined);
+      missing &= ~covered;
+    }
+    return missing !== 0n;
   });
   if (!isNew) {
+    // Wait until the earlier transactions are mined. Callers take `already-revoked` as a confirmation, and a pending
+    // transaction can still be lost.
+    await Promise.all(earlier);
     throw alreadyRevoked();
-  }
-  const before = wanted.map(([word]) => [word, submitted.get(word)] as const);
-  for (const [word, mask] of wanted) {
-    submitted.set(word, { mask: mask | (submitted.get(word)?.mask ?? 0n), time: now });
   }
   const values = [words, masks.map((mask) => toHex0x(mask)), reason, expiry, signatureStruct(signature)];
   const data = INTERFACES.revocations.encodeFunctionData("revoke", values);
   // Batches begin at multiples of 256, so a word belongs to one fleet.
   const fleetId = projection.batchOf(256n * BigInt(wanted.find(([, mask]) => mask !== 0n)?.[0] ?? 0))?.fleetId;
   const ration = { registrar: projection.fleets.get(fleetId ?? 0n)?.registrar ?? "no registrar" };
-  try {
-    const receipt = await sender.send({ to: context.addresses.revocations, data, action: "revoke devices", ration });
-    return receipt.transactionHash;
-  } catch (error) {
-    for (const [word, submission] of before) {
-      if (submission === undefined) submitted.delete(word);
-      else submitted.set(word, submission);
-    }
-    // Another validator's transaction was first: the ledger accepts a statement once.
-    if (error instanceof LedgerError && error.details["error"] === "StatementUsed") throw alreadyRevoked(error);
-    throw error;
-  }
+  const mined = sender.send({ to: context.addresses.revocations, data, action: "revoke devices", ration }).then(
+    ({ transactionHash }) => transactionHash,
+    (error: unknown) => {
+      submitted.delete(toHex0x(digest));
+      // Another validator's transaction was first: the ledger accepts a statement once.
+      if (error instanceof LedgerError && error.details["error"] === "StatementUsed") return undefined;
+      throw error;
+    },
+  );
+  submitted.set(toHex0x(digest), { masks: new Map(wanted), mined, time: now });
+  const hash = await mined;
+  if (hash === undefined) throw alreadyRevoked();
+  return hash;
 }

@@ -1,7 +1,7 @@
 /**
- * The revocations and holds that this validator has seen as final, on disk, so that it knows which ones a chain has lost
- * (docs/protocol.md, section 8.4). Words are recorded with their batch: a chain that lost a batch gives its indexes to other
- * devices, and the batch may be registered again at another place.
+ * Stores the revocations and holds that this validator has seen finalised, to detect a chain that loses them
+ * (docs/protocol/certificates.md, section 8.4). Each word is stored with its batch: a chain that has lost a batch
+ * reassigns its indexes, and the batch may be registered again at other indexes.
  */
 import { toBytes } from "../../../base/crypto/bytes.js";
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
@@ -30,7 +30,7 @@ interface SeenWord extends Bits {
   readonly base: number;
 }
 
-/** The list at a final block. */
+/** The revocation list as seen at one finalised block. */
 interface Sighting {
   readonly number: number;
   readonly hash: string;
@@ -38,9 +38,9 @@ interface Sighting {
 }
 
 export interface Lacking {
-  /** Of devices that the chain has, at their present indexes; ascending. */
+  /** Missing bits of devices that are still on the chain, at their current indexes, ascending. */
   readonly words: readonly Bits[];
-  /** Of devices whose batch it has lost too, at their former indexes. */
+  /** Missing bits of devices whose batch was lost too, at their former indexes. */
   readonly withBatch: readonly Bits[];
 }
 
@@ -57,11 +57,11 @@ const readSightings = list(
 export class SeenRevocations {
   readonly #path: string;
   readonly #ledger: Ledger;
-  /** From earlier runs, reduced to the bits that the chain does not have. */
+  /** The lists seen by earlier runs of this validator, reduced to the bits that are missing from the chain. */
   #earlier: readonly Sighting[];
-  /** Hashes of their blocks that the chain is known to lack. */
+  /** Hashes of previously seen blocks that are no longer on the chain. */
   readonly #replaced = new Set<string>();
-  /** The stored words of this run. */
+  /** The words that this process last wrote to the file. */
   #stored: readonly SeenWord[] | undefined;
   #isDirty = false;
 
@@ -69,7 +69,10 @@ export class SeenRevocations {
     [this.#path, this.#ledger, this.#earlier] = [path, ledger, earlier];
   }
 
-  /** @throws SwarmkeepError `revocations-file-damaged` */
+  /**
+   * Loads the file, or starts empty if there is none.
+   * @throws SwarmkeepError `revocations-file-damaged`
+   */
   static async open(path: string, ledger: Ledger): Promise<SeenRevocations> {
     const content = await readIfPresent(path, MAXIMUM.bytes);
     try {
@@ -85,7 +88,7 @@ export class SeenRevocations {
     }
   }
 
-  /** Adds the record at `from` to that at `to`, for a folder that a backup replaces. A damaged record is left behind. */
+  /** Merges the file `from` into the file `to` when a backup replaces a data folder. A damaged file is skipped. */
   static async carry(from: string, to: string): Promise<void> {
     const read = (path: string): Promise<Sighting[]> =>
       readIfPresent(path, MAXIMUM.bytes)
@@ -95,7 +98,7 @@ export class SeenRevocations {
     if (later.length > 0) await writeAtomically(to, encoded([...(await read(to)), ...later].slice(-MAXIMUM.sightings)));
   }
 
-  /** Compares the earlier runs with the projection at `block`. */
+  /** Returns the bits that earlier runs saw, but that are missing from the ledger at `block`. */
   lacking(block: number): Lacking {
     const [words, withBatch] = [new Map<number, Bits>(), new Map<number, Bits>()];
     for (const seen of this.#earlier.flatMap((sighting) => this.#reduced(sighting, block).words)) {
@@ -109,14 +112,15 @@ export class SeenRevocations {
   }
 
   /**
-   * Forgets what the chain has, or has changed by its own rules, and stores the list at `block`.
+   * Drops earlier bits that the chain still has or has legitimately cleared, and stores the list at `block`.
    * @param hashOf returns the hash of a final block
    */
   async advance(block: Block, hashOf: (number: number) => Promise<string>): Promise<void> {
     const earlier: Sighting[] = [];
     for (const sighting of this.#earlier) {
       const rest = this.#reduced(sighting, block.number);
-      // In the same history a missing bit is a hold that was released, or a record that a move did not copy.
+      // If the block is still on the chain, a missing bit is no loss: a hold was released, or a mesh move did not copy
+      // it.
       const isKept = rest.words.length > 0 && !(await this.#isOnChain(sighting, block, hashOf));
       if (isKept) earlier.push(rest);
       this.#isDirty ||= !isKept || !areSame(rest.words, sighting.words);
@@ -124,7 +128,7 @@ export class SeenRevocations {
     this.#earlier = earlier;
     const words = this.#wordsAt(block.number);
     if (!this.#isDirty && areSame(words, this.#stored ?? [])) return;
-    // Encoding the words of a million devices takes as long as the other steps of a block together.
+    // Yield first: encoding the words of a million devices takes as long as all other steps of a block.
     await ownTurn();
     await writeAtomically(this.#path, encoded([...earlier, { ...block, words }]));
     [this.#stored, this.#isDirty] = [words, false];
@@ -135,7 +139,7 @@ export class SeenRevocations {
     const found = await hashOf(number).catch((error: unknown) => {
       if (!isHistoryMissing(error)) throw error;
     });
-    // A block that the node has dropped is older than any loss.
+    // Treat a pruned block as still on the chain, since it is older than any loss.
     if (found === undefined || found === hash) return true;
     this.#replaced.add(hash);
     return false;
@@ -161,7 +165,7 @@ export class SeenRevocations {
     return { ...sighting, words: words.filter(({ revoked, held }) => (revoked | held) !== 0n) };
   }
 
-  /** Returns the word that these devices have now. A batch begins at a word. */
+  /** Returns a word's current position, which changes if its batch was registered again. Batches are word-aligned. */
   #placeOf({ word, root, base }: SeenWord): number | undefined {
     const isIt = (batch: Batch | undefined): boolean => batch?.manifestRoot === root;
     const inPlace = this.#ledger.batchOf(BigInt(base));

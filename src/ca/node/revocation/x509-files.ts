@@ -1,6 +1,6 @@
 /**
  * Files that a validator publishes for TLS software: the mesh certificate and the revocation lists, signed by the
- * swarm, on disk and in memory.
+ * committee, on disk and in memory.
  */
 import { createHash } from "node:crypto";
 
@@ -10,43 +10,53 @@ import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runti
 import type { DataFolder } from "../../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { KeyedQueues } from "../../../base/runtime/work-queue.js";
+import { type ListHistory, historyOf } from "./list-history.js";
 
-export type FileName = "authority" | "crl" | "deltaCrl";
+export type FileName = "authority" | "firstAuthority" | "crl" | "deltaCrl";
 
 export interface PublishedFile {
   /** DER. */
   readonly content: Uint8Array;
   /** The signed bytes. */
   readonly tbs: Uint8Array;
-  /** Number of the head; 0 for the authority. */
+  /** The CRL number; 0 for a CA certificate. */
   readonly number: number;
   /** Seconds since 1970: beginning and end of the validity. */
   readonly modified: number;
   readonly until: number;
   /** Strong validator (RFC 9110, section 8.8.3), with its quotes. */
   readonly etag: string;
+  /** The recent changes of a complete CRL; undefined for delta CRLs and certificates. */
+  readonly history?: ListHistory | undefined;
 }
 
 const NAMES: Readonly<Record<FileName, string>> = {
   authority: "authority.der",
+  firstAuthority: "first-authority.der",
   crl: "crl.der",
   deltaCrl: "crl-delta.der",
 };
+
+const isAuthority = (name: FileName): boolean => name === "authority" || name === "firstAuthority";
 
 /** Returns the `etag` of a file. */
 export function entityTag(content: Uint8Array): string {
   return `"${createHash("sha256").update(content).digest("base64url").slice(0, 22)}"`;
 }
 
-/** @throws Refusal */
-function describe(name: FileName, content: Uint8Array): PublishedFile {
+/**
+ * Parses a certificate or CRL for the metadata with which it is served.
+ * @throws Refusal
+ */
+async function describe(name: FileName, content: Uint8Array, previous?: PublishedFile): Promise<PublishedFile> {
   const etag = entityTag(content);
-  if (name === "authority") {
+  if (isAuthority(name)) {
     const { tbs, notBefore, notAfter } = decodeX509Certificate(content, name);
     return { content, tbs, number: 0, modified: notBefore, until: notAfter, etag };
   }
   const { tbs, number, thisUpdate, nextUpdate } = readCrlFrame(content);
-  return { content, tbs, number, modified: thisUpdate, until: nextUpdate, etag };
+  const history = name === "crl" ? await historyOf(content, previous?.history) : undefined;
+  return { content, tbs, number, modified: thisUpdate, until: nextUpdate, etag, history };
 }
 
 export class X509Files {
@@ -66,7 +76,7 @@ export class X509Files {
       const content = await readIfPresent(path, MAXIMUM_CRL_LENGTH);
       if (content === undefined) continue;
       try {
-        files.#files.set(name, describe(name, content));
+        files.#files.set(name, await describe(name, content));
       } catch (cause) {
         throw new SwarmkeepError(`${path} has invalid content`, {
           kind: "environment",
@@ -91,10 +101,10 @@ export class X509Files {
 
   /** Stores a verified file, unless there is a newer one. */
   async put(name: FileName, content: Uint8Array): Promise<void> {
-    const file = describe(name, content);
     await this.#writes.run(name, async () => {
       const known = this.#files.get(name);
-      if (known !== undefined && name !== "authority" && file.number <= known.number) return;
+      if (known !== undefined && !isAuthority(name) && readCrlFrame(content).number <= known.number) return;
+      const file = await describe(name, content, known);
       await writeAtomically(this.#folder.file(NAMES[name]), content, PUBLIC_FILE);
       this.#files.set(name, file);
       for (const listener of this.#listeners) listener();

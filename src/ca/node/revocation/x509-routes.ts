@@ -1,9 +1,11 @@
 /** Routes of the mesh certificate and the revocation lists, as expected by RFC 5280 (section 4.2.1.13) and caches. */
 import type { FileRequest, FileRoute } from "../../../base/net/plain-server.js";
-import type { Answer, Route } from "../../../base/net/server.js";
+import type { Answer } from "../../../base/net/server.js";
 import { CA_PATH } from "../../core/paths.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import type { FileName, PublishedFile, X509Files } from "./x509-files.js";
+import { SINCE } from "../../core/x509/list-changes.js";
+import { changesSince } from "./list-history.js";
+import { type FileName, type PublishedFile, type X509Files, entityTag } from "./x509-files.js";
 
 const PLACES: readonly { readonly path: string; readonly name: FileName; readonly type: string }[] = [
   { path: CA_PATH.authority, name: "authority", type: "application/pkix-cert" },
@@ -14,18 +16,13 @@ const PLACES: readonly { readonly path: string; readonly name: FileName; readonl
 /** Lifetime in caches in seconds, independent of the file's validity: an urgent head may follow at any tick. */
 const MAXIMUM_AGE = 10;
 
-/** Routes on the TLS port. */
-export function x509Routes(files: X509Files): Route[] {
-  return fileRoutes(files).map((route) => ({ ...route, method: "GET" }));
-}
-
-/** Routes also on the plain port, since the files are signed. */
+/** These routes are also served over plain HTTP, since the files are signed. */
 export function fileRoutes(files: X509Files): FileRoute[] {
   return PLACES.map(({ path, name, type }) => ({
     path,
-    handle: ({ conditions }) => {
+    handle: (request) => {
       const file = files.get(name);
-      if (file !== undefined) return fileAnswer(file, type, conditions);
+      if (file !== undefined) return fileOrChanges(file, type, request);
       throw new SwarmkeepError(`there is no ${path} yet`, {
         kind: "network",
         code: "no-head",
@@ -53,7 +50,29 @@ export function fileAnswer(
   const isKnown =
     ifNoneMatch === undefined
       ? ifModifiedSince !== undefined && Date.parse(ifModifiedSince) >= 1000 * modified
-      : ifNoneMatch.split(",").some((tag) => [etag, "*"].includes(tag.trim().replace(/^W\//, "")));
+      : namesTag(ifNoneMatch, etag);
   if (isKnown) return { status: 304, body: new Uint8Array(), type, headers };
   return { body: content, type, headers };
+}
+
+function namesTag(ifNoneMatch: string, etag: string): boolean {
+  return ifNoneMatch.split(",").some((tag) => [etag, "*"].includes(tag.trim().replace(/^W\//, "")));
+}
+
+/** Returns only the changes of a list if the request names the list that its client has. */
+export function fileOrChanges(file: PublishedFile, type: string, { query, conditions }: FileRequest): Answer {
+  const since = query.get(SINCE);
+  if (since === undefined || file.history === undefined) return fileAnswer(file, type, conditions);
+  return cacheableAnswer(changesSince(file.history, since), conditions);
+}
+
+/** Returns CBOR that clients verify themselves, so that any cache may store and revalidate it. */
+export function cacheableAnswer(
+  body: Uint8Array,
+  { ifNoneMatch = "" }: FileRequest["conditions"],
+  maximumAge = MAXIMUM_AGE,
+): Answer {
+  const headers = { etag: entityTag(body), "cache-control": `public, max-age=${maximumAge}` };
+  if (namesTag(ifNoneMatch, headers.etag)) return { status: 304, body: new Uint8Array(), headers };
+  return { body, type: "application/cbor", headers };
 }

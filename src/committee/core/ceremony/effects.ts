@@ -1,6 +1,7 @@
 /**
- * Actions of a member: calls of the KeyCeremony contract with their arguments, and one signature. All can be repeated:
- * the ledger accepts each once, and a step no longer returns an action that the ledger shows.
+ * The actions that the ceremony engine asks a member to perform: calls of the KeyCeremony contract, and one signature.
+ * All are safe to repeat: the ledger accepts each only once, and the engine stops returning an action once it appears
+ * on the ledger.
  */
 import type { Malformation } from "../../../base/crypto/malformation.js";
 import type { Opening } from "../../../base/crypto/opening.js";

@@ -1,10 +1,10 @@
 /**
- * One member's part in one key ceremony (docs/protocol.md, section 4), without input and output.
+ * The state machine of one member in one key ceremony (docs/protocol/committee.md, section 4). It performs no I/O.
  *
- * The caller passes in the ledger's events and, whenever there are new ones and as time passes, requests a step: the
- * state to write to disk (if it changed), and then the effects to execute. So every commitment is on disk before it is
- * sent, and a member that was stopped at any point continues from its stored state and the ledger's events. Dealers and
- * receivers are two sets, which are the same in a key generation.
+ * The caller feeds in the ledger's events, and calls `step` after new events and as time passes. A step returns the
+ * state to write to disk (if changed), and the effects to execute afterwards. So every commitment is on disk before it
+ * is sent, and a member that was stopped at any point resumes from its stored state and the ledger's events. Dealers
+ * and receivers are the same set in a key generation, and may differ in a resharing.
  */
 import { bytesToNumberBE, equalBytes, type Randomness } from "../../../base/crypto/bytes.js";
 import { makeDealing, type Dealing } from "../../../base/crypto/dealing.js";
@@ -34,7 +34,7 @@ import { CeremonyView, sameCase } from "./view.js";
 
 /** The committee in office, which deals in a resharing. */
 export interface Incumbents {
-  /** By seat, from 1 at index 0. */
+  /** The members' accounts; seat 1 is at index 0. */
   readonly accounts: readonly Account[];
   readonly keys: GroupKeys;
   /** This member's shares, if it is in the committee and has them. */
@@ -64,7 +64,7 @@ export interface CeremonyStep {
 }
 
 interface Outcome {
-  /** Hash of the counted dealers. */
+  /** Hash that identifies the set of dealers whose dealings make up this outcome. */
   readonly qualified: Uint8Array;
   readonly keys: GroupKeys;
   readonly hash: Uint8Array;
@@ -120,7 +120,7 @@ export class CeremonyMember {
     return { state: this.#state, effects: [...effects, ...this.#advance(now)] };
   }
 
-  /** Returns the keys that follow from the counted dealings, once {Closed} was read. */
+  /** Returns the keys derived from the selected dealings; undefined before the `Closed` event. */
   outcome(): GroupKeys | undefined {
     return this.view.counted.length === 0 ? undefined : this.#deriveOutcome()?.keys;
   }
@@ -164,7 +164,7 @@ export class CeremonyMember {
     }
   }
 
-  /** Returns the acceptance with a one-time receiving key, drawn once in an attempt. */
+  /** Returns the effect that accepts a seat. Its one-time receiving key is generated once for each attempt. */
   #accept(): CeremonyEffect[] {
     const { account, random } = this.#setup;
     const seat = this.view.placeOf(account);
@@ -194,8 +194,8 @@ export class CeremonyMember {
   }
 
   /**
-   * Checks every dealing that still counts. Returns complaints about invalid ones, or an acknowledgement of the
-   * outcome.
+   * Verifies every dealing that is not disqualified. Returns complaints about invalid dealings, or else an
+   * acknowledgement of the outcome.
    */
   #complain(): CeremonyEffect[] {
     const { random } = this.#setup;
@@ -218,7 +218,9 @@ export class CeremonyMember {
     return complaints.length > 0 ? complaints : this.#acknowledgeOnce(this.#holdShares());
   }
 
-  /** Returns the acknowledgement of a late member, and the signature that proves that the shares work. */
+  /**
+   * Returns this member's acknowledgement if it is still missing, and the signature that proves that the shares work.
+   */
   #acknowledge(now: number): CeremonyEffect[] {
     const outcome = this.#holdShares();
     const receiver = this.#receiverSeat();
@@ -253,7 +255,7 @@ export class CeremonyMember {
     const { view } = this;
     const turn = this.#turn();
     if (turn === undefined || !["accept", "deal", "complain", "acknowledge"].includes(view.phase)) return [];
-    // Acknowledgements may become void, so that not all members have acted any more.
+    // A disqualified dealing voids earlier acknowledgements, so "everybody has acted" can become false again.
     if (!this.#everybodyActed() || this.#allActed?.deadline !== view.deadline) this.#allActed = undefined;
     if (this.#everybodyActed()) this.#allActed ??= { deadline: view.deadline, since: now };
     const wait = turn * (this.#setup.advanceDelay ?? 10);
@@ -307,7 +309,8 @@ export class CeremonyMember {
     const counted = this.#counted();
     for (const dealer of counted) {
       const judgement = this.#judge(dealer, receiver, secret);
-      // The complaint was missed: without this share, the member does not sign in this committee.
+      // This member missed its chance to complain. Without a valid share from this dealer, it cannot sign in this
+      // committee.
       if (judgement.verdict !== "good") return undefined;
       received.push(judgement.shares);
     }
@@ -315,7 +318,10 @@ export class CeremonyMember {
     return outcome;
   }
 
-  /** @throws CeremonyError `keys-changed` if the shares do not match the seat's verification keys */
+  /**
+   * Checks this member's new shares, and puts them into the state.
+   * @throws CeremonyError `keys-changed` if the shares do not match the seat's verification keys
+   */
   #take(receiver: number, outcome: Outcome, shares: SharePair): void {
     const own = outcome.keys.verificationKeys[receiver - 1];
     const fits =
@@ -332,8 +338,8 @@ export class CeremonyMember {
   }
 
   /**
-   * Returns the dealers that count; before {Closed}, those that would count without further complaints. Empty if there
-   * are too few.
+   * Returns the dealers whose dealings are combined into the keys. Before the `Closed` event, this assumes that no more
+   * complaints arrive. Empty if there are too few valid dealings.
    */
   #counted(): readonly number[] {
     const { view } = this;

@@ -1,13 +1,13 @@
 /**
  * Reasons why a member cannot continue a ceremony. A bad dealing, a false complaint or a late member is not an error:
- * see effects.
+ * the protocol handles those itself.
  */
 export type CeremonyErrorCode =
   /** An event that cannot follow the previous ones: some are missing, or belong to another ceremony. */
   | "order"
   /** Data that does not match its hash on the ledger: the node that returned it is dishonest or faulty. */
   | "ledger-mismatch"
-  /** The ledger's sizes differ from those of docs/protocol.md, section 1. */
+  /** The ledger's threshold or seat count contradicts docs/protocol/statements.md, section 1. */
   | "sizes"
   /** The dealings of a resharing would change the group keys. */
   | "keys-changed"

@@ -27,12 +27,12 @@ export type CeremonyEvent =
       readonly seats: number;
       readonly threshold: number;
     }
-  /** `accounts` by place; `undefined` if there is no candidate. */
+  /** `accounts` is in invitation order, with `undefined` for a position that no candidate fills. */
   | (OpensPhase & { readonly name: "Invited"; readonly accounts: readonly (Account | undefined)[] })
   /** `key` in its 128 bytes (EIP-2537). */
   | (OfAttempt & { readonly name: "Accepted"; readonly account: Account; readonly key: Uint8Array })
   | (OpensPhase & { readonly name: "Seated"; readonly accounts: readonly Account[] })
-  /** `dealing` from the transaction's input; the hashes from the event. */
+  /** `dealing` comes from the transaction's calldata, and the hashes come from the event. */
   | (OfAttempt & {
       readonly name: "Dealt";
       readonly dealer: number;

@@ -5,7 +5,7 @@
 import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import type { SharePair } from "../../../base/crypto/sealing.js";
-import { isJsonObject } from "../../../base/statements/json.js";
+import * as v from "../../../base/encoding/schema.js";
 import { CeremonyError } from "./errors.js";
 
 /** Both combined shares and the outcome that they belong to. */
@@ -68,35 +68,39 @@ export function encodeState(state: CeremonyState): Uint8Array {
   );
 }
 
-/** @throws CeremonyError `state`, without any of the content, which is secret */
+const UINT32 = v.pipe(
+  v.count,
+  v.check((number) => number <= 0xffff_ffff, "a number of 32 bits"),
+);
+const BYTES = v.pipe(
+  v.text("bytes in hexadecimal", /^([0-9a-f]{2})*$/),
+  v.transform((text): Uint8Array => hexToBytes(text)),
+);
+const WORD = v.pipe(
+  BYTES,
+  v.check(({ length }) => length === 32, "32 bytes"),
+);
+const HELD = v.pipe(
+  v.strictObject({ seat: UINT32, outcomeHash: WORD, g1: WORD, ed25519: WORD }),
+  v.transform(({ seat, outcomeHash, ...shares }) => ({ seat, outcomeHash, shares })),
+);
+const STATE = v.strictObject({
+  version: v.literal(VERSION),
+  ceremony: v.text("a number in decimal text", /^(0|[1-9][0-9]{0,19})$/),
+  attempt: UINT32,
+  receivingSecret: v.exactOptional(WORD),
+  dealing: v.exactOptional(BYTES),
+  held: v.exactOptional(HELD),
+});
+
+/**
+ * Decodes the result of `encodeState`.
+ * @throws CeremonyError `state`, without any of the content, which is secret
+ */
 export function decodeState(bytes: Uint8Array): CeremonyState {
   if (bytes.length > MAXIMUM_LENGTH) throw unreadable("it is too long");
-  let value: unknown;
-  try {
-    value = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
-  } catch {
-    throw unreadable("it is not JSON");
-  }
-  const state = asRecord(value, ["version", "ceremony", "attempt", "receivingSecret", "dealing", "held"]);
-  if (state["version"] !== VERSION) throw unreadable(`its version is not ${VERSION}`);
-  const ceremony = state["ceremony"];
-  if (typeof ceremony !== "string" || !/^(0|[1-9][0-9]{0,19})$/.test(ceremony))
-    throw unreadable("ceremony is not a number");
-  const held =
-    state["held"] === undefined ? undefined : asRecord(state["held"], ["seat", "outcomeHash", "g1", "ed25519"]);
-  return {
-    ceremony: BigInt(ceremony),
-    attempt: asInteger(state["attempt"], "attempt"),
-    ...(state["receivingSecret"] !== undefined && { receivingSecret: asBytes(state["receivingSecret"], 32) }),
-    ...(state["dealing"] !== undefined && { dealing: asBytes(state["dealing"]) }),
-    ...(held && {
-      held: {
-        seat: asInteger(held["seat"], "seat"),
-        outcomeHash: asBytes(held["outcomeHash"], 32),
-        shares: { g1: asBytes(held["g1"], 32), ed25519: asBytes(held["ed25519"], 32) },
-      },
-    }),
-  };
+  const { version: _version, ceremony, ...state } = v.readJson(STATE, bytes, unreadable);
+  return { ceremony: BigInt(ceremony), ...state };
 }
 
 function unreadable(why: string): CeremonyError {
@@ -104,26 +108,4 @@ function unreadable(why: string): CeremonyError {
     "state",
     `the stored state of the ceremony cannot be read: ${why}; restore it from a backup`,
   );
-}
-
-function asRecord(value: unknown, keys: readonly string[]): Record<string, unknown> {
-  if (!isJsonObject(value)) throw unreadable("an object is missing");
-  const unknown = Object.keys(value).find((key) => !keys.includes(key));
-  if (unknown !== undefined) throw unreadable("it has an unknown member");
-  return value as Record<string, unknown>;
-}
-
-function asInteger(value: unknown, what: string): number {
-  if (!Number.isSafeInteger(value) || (value as number) < 0 || (value as number) > 0xffffffff) {
-    throw unreadable(`${what} is not a number`);
-  }
-  return value as number;
-}
-
-function asBytes(value: unknown, length?: number): Uint8Array {
-  if (typeof value !== "string" || value.length % 2 !== 0 || !/^[0-9a-f]*$/.test(value))
-    throw unreadable("bytes are not in hexadecimal");
-  const bytes = hexToBytes(value);
-  if (length !== undefined && bytes.length !== length) throw unreadable(`a secret or hash is not ${length} bytes`);
-  return bytes;
 }

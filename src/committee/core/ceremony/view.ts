@@ -25,21 +25,21 @@ export interface Activation {
 export class CeremonyView {
   ceremony = 0n;
   kind: CeremonyKind = "generation";
-  /** Number of seats of receivers, and of coefficients in each dealing. */
+  /** `n` is the number of receiver seats, and `t` the number of polynomial coefficients in each dealing. */
   n = 0;
   t = 0;
   phase: Phase = "none";
   /** Counts from 1; 0 before the first {Invited}. The following fields belong to this attempt. */
   attempt = 0;
   deadline = 0;
-  /** By place, from 1 at index 0. */
+  /** The invited accounts; position 1 is at index 0. */
   invited: readonly (Account | undefined)[] = [];
   readonly keys = new Map<Account, G1Point>();
-  /** Accounts of seats 1.. at index 0... Empty before {Seated}. */
+  /** The seated accounts; seat 1 is at index 0. Empty before the `Seated` event. */
   seated: readonly Account[] = [];
   readonly dealings = new Map<number, Dealing>();
   readonly disqualified = new Set<number>();
-  /** Dealers that count, ascending. Empty before {Closed}. */
+  /** Dealers whose dealings are combined into the keys, ascending. Empty before the `Closed` event. */
   counted: readonly number[] = [];
   qualified: Uint8Array = new Uint8Array();
   /** Outcome hashes by receiver, since the last disqualification of a dealing. */
@@ -47,8 +47,9 @@ export class CeremonyView {
   activation: Activation | undefined;
 
   /**
+   * Updates the state with the next event.
    * @throws CeremonyError `order`, `sizes` or `ledger-mismatch`; the view is then invalid, and the events have to be
-   * read again
+   *   read again
    */
   apply(event: CeremonyEvent): void {
     if (event.name === "CeremonyStarted") return this.#start(event);
@@ -108,7 +109,7 @@ export class CeremonyView {
     return index < 0 ? undefined : index + 1;
   }
 
-  /** Returns the place among the invited, or `undefined`. */
+  /** Returns the account's position in the invitation list, starting at 1, or `undefined`. */
   placeOf(account: Account): number | undefined {
     const index = this.invited.indexOf(sameCase(account));
     return index < 0 ? undefined : index + 1;

@@ -1,22 +1,15 @@
-/** Watches a validator's balance. An empty account misses the next handover, which costs stake. */
+/** Monitors a validator's balance. A validator that cannot pay for gas misses the next handover and can be slashed. */
 import type { Endpoint } from "../../../base/ledger/endpoint.js";
 import type { Projection } from "../../../base/ledger/projection.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { Gauge, Metrics } from "../../../base/runtime/metrics.js";
-import {
-  type Funds,
-  type PostEvery,
-  balanceOf,
-  fundsOf,
-  gasPriceOf,
-  memberGas,
-} from "../../client/mesh/running-costs.js";
+import { type Funds, type PostEvery, balanceOf, fundsOf, gasPriceOf, memberGas } from "../../client/running-costs.js";
 
 const INTERVAL = 30_000;
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
-/** Hours of balances that are kept, and that are needed for a rate. */
+/** Hours of balance history that are kept, and the minimum needed to compute a spending rate. */
 const HOURS = { kept: 72, needed: 6 } as const;
 
 export interface FundsWatchOptions {
@@ -31,7 +24,7 @@ export interface FundsWatchOptions {
 
 export class FundsWatch {
   readonly #options: FundsWatchOptions;
-  /** Created with their first value, since a gauge starts at 0, which means an empty account. */
+  /** Created only once the balance is known, because a new gauge reads 0, which would look like an empty account. */
   #gauges: { readonly balance: Gauge; readonly left: Gauge } | undefined;
   #funds: Funds | undefined;
   #asked = -Infinity;
@@ -69,11 +62,14 @@ export class FundsWatch {
       }
       this.#publish(fundsOf(balance, price, gas, this.#spentPerDay()), now);
     } catch (error) {
-      log.debug({ error }, "the balance was not read");
+      log.debug({ error }, "the account's balance could not be read");
     }
   }
 
-  /** Includes what no estimate has, such as attestation. The largest payment of an hour is left out: it may be a stake. */
+  /**
+   * Returns the observed daily spending, which includes costs that the estimate omits, such as attestation. The largest
+   * hourly drop is ignored, because it may be a stake deposit.
+   */
   #spentPerDay(): bigint {
     const samples = this.#hourly;
     if (samples.length <= HOURS.needed) return 0n;
@@ -90,7 +86,7 @@ export class FundsWatch {
       balance: metrics.gauge("swarmkeep_balance_wei", "Balance of the validator's account"),
       left: metrics.gauge(
         "swarmkeep_funds_left_seconds",
-        "Time for which that balance pays its transactions at the present gas price",
+        "Time until the validator's funds run out at the current gas price",
       ),
     };
     this.#gauges.balance.set(Number(funds.balance));

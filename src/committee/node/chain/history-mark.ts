@@ -1,8 +1,9 @@
 /**
- * The last processed finalised block, on disk, so that a restart cannot accept another history. If history changed, the
- * file keeps the replaced block: the validator starts again once that block is back, or an operator has removed the
- * file.
+ * Stores the last processed final block on disk, so that a chain reorganisation is detected across restarts. After a
+ * reorganisation, the file keeps the replaced block. The validator then refuses to start until that block is back on
+ * the chain, or an operator removes the file.
  */
+import * as v from "../../../base/encoding/schema.js";
 import type { LedgerSource } from "../../../base/ledger/source.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { isHistoryMissing } from "../../../base/ledger/pruning.js";
@@ -22,7 +23,10 @@ export class HistoryMark {
     this.#path = path;
   }
 
-  /** @throws LedgerError `reorganised` if the ledger's history has changed */
+  /**
+   * Checks that the stored block is still on the chain.
+   * @throws LedgerError `reorganised` if the ledger's history has changed
+   */
   async check(source: LedgerSource): Promise<void> {
     const bytes = await readIfPresent(this.#path, 4_096);
     if (bytes === undefined) return;
@@ -44,7 +48,7 @@ export class HistoryMark {
     if (block.number >= this.#marked + INTERVAL) await this.#write(block);
   }
 
-  /** Keeps the block that the ledger has replaced, if `error` reports that. */
+  /** If `error` reports a reorganisation, stores the replaced block so that the next start detects it too. */
   async keepContradicted(error: unknown): Promise<void> {
     if (!(error instanceof LedgerError) || error.code !== "reorganised") return;
     const { number, before } = error.details;
@@ -64,16 +68,12 @@ export class HistoryMark {
 }
 
 function parse(path: string, bytes: Uint8Array): { readonly number: number; readonly hash: string } {
-  try {
-    const { number, hash } = JSON.parse(Buffer.from(bytes).toString("utf8")) as Record<string, unknown>;
-    if (Number.isSafeInteger(number) && typeof hash === "string") return { number: number as number, hash };
-  } catch {
-    // Both cases end with the error below.
-  }
-  throw new SwarmkeepError(`${path} contains no valid block`, {
-    kind: "environment",
-    code: "history-mark-damaged",
-    advice: "Restore it; without a backup, check that the ledger's history has not changed, and remove it.",
-    details: { path },
-  });
+  const damaged: v.Refuse = (problem) =>
+    new SwarmkeepError(`${path} contains no valid block: ${problem}`, {
+      kind: "environment",
+      code: "history-mark-damaged",
+      advice: "Restore it; without a backup, check that the ledger's history has not changed, and remove it.",
+      details: { path },
+    });
+  return v.readJson(v.object({ number: v.safeInteger, hash: v.string() }), bytes, damaged);
 }

@@ -1,7 +1,7 @@
 /**
- * Checks whether this validator's view of the ledger is good enough to sign (docs/protocol.md, section 10): endpoints
- * agree, new blocks arrive, and the clock matches their time. 60 s of clock skew are tolerated; larger differences are
- * reported.
+ * Checks whether this validator's view of the ledger is good enough to sign (docs/protocol/ledger.md, section 10):
+ * endpoints agree, new blocks arrive, and the clock matches their time. 60 s of clock skew are tolerated; larger
+ * differences are reported.
  */
 import type { FollowerHealth } from "../../../base/ledger/follower.js";
 import type { Projection } from "../../../base/ledger/projection.js";
@@ -16,8 +16,11 @@ export class LedgerWatch {
   readonly #clock: Clock;
   /** The newest final block, and the time at which this process first saw it, in milliseconds. */
   #newest = { number: -1, since: -Infinity, timestamp: 0 };
-  /** Seconds that the ledger took to finalise the blocks between the last two final ones. */
+  /** The latest measured delay, in seconds, between a block's creation and its finalisation. */
   #finality: number | undefined;
+  /** Time since which every block was finalised too slowly, in milliseconds. */
+  #slowSince: number | undefined;
+  #failing: { readonly reason: string; readonly count: number } | undefined;
   #lastGoodLook = -Infinity;
   #clockAhead: number | undefined;
   #compared = -Infinity;
@@ -27,31 +30,42 @@ export class LedgerWatch {
     this.#clock = clock;
   }
 
-  /** Seconds from the time of the newest block, final or not, to this clock at the last comparison. */
+  /** Seconds by which the local clock was ahead of the newest block, final or not, at the last comparison. */
   get clockAhead(): number | undefined {
     return this.#clockAhead;
   }
 
-  /** Possible error of the clock: blocks are some seconds old when they arrive, and none is from the future. */
+  /** A warning if the local clock seems wrong, judged by its distance from the newest block's timestamp. */
   get clockWarning(): string | undefined {
     const ahead = this.#clockAhead ?? 0;
     if (ahead < -CLOCK_SKEW_SECONDS) return clockBehind(-ahead);
     return ahead > CLOCK_SKEW_SECONDS ? clockAheadOf("the newest block", ahead) : undefined;
   }
 
-  /** Warning that phases of key ceremonies end before this validator can act in them. */
-  get finalityWarning(): string | undefined {
-    const phase = Number(this.#projection.genesis?.parameters.phaseSeconds ?? Infinity);
-    if (this.#finality === undefined || this.#finality < phase) return undefined;
-    return `the ledger takes ${this.#finality} s to finalise a block, but a phase of this mesh's key ceremonies lasts only ${phase} s: this validator acts too late and is slashed`;
+  /** Why the ledger cannot be read, if a second attempt has failed too. */
+  get failure(): string | undefined {
+    return this.#failing !== undefined && this.#failing.count > 1 ? this.#failing.reason : undefined;
   }
 
-  /** True also if the clock was set since the last comparison, and while it seems wrong. */
+  /**
+   * A warning if finality is so slow that ceremony phases would end before this validator can act. Blocks also look
+   * slow just after a halt or an outage, so the warning appears only once the delay has persisted for a whole phase.
+   */
+  get finalityWarning(): string | undefined {
+    const phase = Number(this.#projection.genesis?.parameters.phaseSeconds ?? Infinity);
+    if (this.#slowSince === undefined || this.#newest.since - this.#slowSince < 1000 * phase) return undefined;
+    return `the ledger takes ${this.#finality} s to finalise a block, but a phase of this mesh's key ceremonies lasts only ${phase} s: this validator would act too late in a ceremony, and be slashed`;
+  }
+
+  /** Whether to compare the clock again: the interval has passed, the clock has jumped, or it still seems wrong. */
   get isComparisonDue(): boolean {
     return this.clockWarning !== undefined || Math.abs(this.#clock.now() - this.#compared) >= COMPARISON_INTERVAL;
   }
 
-  /** @param time of the newest block, seconds since 1970; undefined if it could not be read */
+  /**
+   * Compares the local clock with the chain's time.
+   * @param time of the newest block, seconds since 1970; undefined if it could not be read
+   */
   compare(time: number | undefined): void {
     if (time === undefined) return;
     this.#compared = this.#clock.now();
@@ -64,15 +78,21 @@ export class LedgerWatch {
     if (finalised !== undefined && finalised.number > this.#newest.number) {
       const { number, timestamp } = this.#newest;
       if (number >= 0) this.#finality = Math.round(now / 1000 - (this.#clockAhead ?? 0) - timestamp);
+      const phase = Number(this.#projection.genesis?.parameters.phaseSeconds ?? Infinity);
+      this.#slowSince = (this.#finality ?? 0) < phase ? undefined : (this.#slowSince ?? now);
       this.#newest = { number: finalised.number, since: now, timestamp: finalised.timestamp };
     }
+    this.#failing = error && { reason: error.message, count: (this.#failing?.count ?? 0) + 1 };
     if (ok) this.#lastGoodLook = now;
     // Stop immediately: one of the endpoints is wrong.
-    if (error?.code === "endpoints-disagree" || error?.code === "bad-proof") return error.message;
+    if (error?.code === "endpoints-disagree" || error?.code === "bad-proof" || error?.code === "logs-incomplete")
+      return error.message;
+    // Stop signing: the unreadable blocks may contain revocations.
+    if (error?.code === "history-missing") return error.message;
     const { genesis } = this.#projection;
     // Nothing is signed before the genesis was read.
     if (genesis === undefined || finalised === undefined) return undefined;
-    // Within a head's lifetime no revocation is missed that a verifier would already know.
+    // Tolerate a stale view for one head lifetime, since verifiers accept revocation data of that age too.
     const lifetime = Number(genesis.parameters.headLifetimeSeconds);
     if (now > this.#lastGoodLook + 1000 * lifetime) return error?.message ?? "the ledger does not respond";
     if (now > this.#newest.since + 1000 * lifetime) return "the ledger produces no blocks";

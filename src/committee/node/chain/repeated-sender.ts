@@ -1,6 +1,6 @@
 /**
- * Sends transactions that any of several members may send and that are requested at every block until the finalised
- * ledger shows them. Each is sent once, and again only if it was refused or lost.
+ * Deduplicates transactions that any of several members may send. Callers request a transaction at every block until
+ * the finalised ledger shows its effect. It is sent once, and resent only if it was rejected or lost.
  */
 import { LedgerError } from "../../../base/ledger/errors.js";
 import type { TransactionSender } from "../../../base/ledger/sender.js";
@@ -16,7 +16,7 @@ export interface RepeatedCall {
   readonly data: string;
   /** Description in the infinitive, for messages. */
   readonly action: string;
-  /** Identifies the transaction: by its purpose, since a proof in it may have different bytes each time. */
+  /** Deduplication key. It names the transaction's purpose, because a proof in the calldata may differ each time. */
   readonly name: string;
 }
 
@@ -25,7 +25,7 @@ export type BlockPosition = Pick<VerifiedHeader, "number" | "timestamp">;
 export class RepeatedSender {
   readonly #sender: TransactionSender;
   readonly #log: Logger;
-  /** The finalised block from which on a transaction may be sent again, by name. */
+  /** For each transaction name, the block number or time that must be final before it may be resent. */
   readonly #next = new Map<string, Partial<BlockPosition>>();
   readonly #underWay = new Set<string>();
 
@@ -53,7 +53,7 @@ export class RepeatedSender {
         },
         // Often another member was faster. The transaction is sent again as long as it is requested.
         async (error: unknown) => {
-          // An action that only this member can perform for its seat, and that this process has not sent.
+          // `AlreadyDone` means that this seat has already acted, although this process sent nothing.
           const isTwice = error instanceof LedgerError && error.details["error"] === "AlreadyDone";
           if (!isTwice) return this.#log.info({ action, error }, "not sent");
           this.#log.warn(
@@ -69,8 +69,8 @@ export class RepeatedSender {
 }
 
 /**
- * Members decide by final blocks, and the contract by the newest: a mined transaction is not requested again once its block
- * is final. Blocks are compared by number, since several can have the same time.
+ * Returns whether the finalised chain has reached a position. Callers see only final blocks, so they keep requesting a
+ * mined transaction until its block is final. Blocks are compared by number, since several can share a timestamp.
  */
 function isReached({ number = 0, timestamp = 0 }: Partial<BlockPosition>, finalised: BlockPosition): boolean {
   return finalised.number >= number && finalised.timestamp >= timestamp;

@@ -1,7 +1,7 @@
 /**
- * Has the swarm sign each snapshot, and serves the newest signed one to anybody (docs/protocol.md, section 10.2). A
- * member signs only the snapshot that it has made itself. Votes are fetched instead of sent, so that members of the
- * releases, which have no snapshots, are not disturbed and are not counted as idle.
+ * Collects the committee's signature on each snapshot, and publicly serves the newest signed snapshot
+ * (docs/protocol/ledger.md, section 10.2). A member signs only a snapshot that it has built itself. Votes are pulled
+ * instead of pushed, so that members on older versions without snapshots are neither disturbed nor rated as idle.
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
@@ -29,15 +29,18 @@ import type { Peers } from "../network/peers.js";
 import type { Signer } from "../signing/signer.js";
 import type { InOffice } from "../signing-status.js";
 
-/** The first pause lets the others read the same block. Together the attempts take about three minutes. */
+/** Retry schedule, about three minutes in total. The initial delay lets other members reach the same block. */
 const ATTEMPTS = { count: 9, firstMilliseconds: 1_000, longestMilliseconds: 60_000 } as const;
-/** Downloads for each address. */
+/** Rate limit on snapshot downloads for each client address. */
 const DOWNLOADS = { perSecond: 0.5, burst: 30 } as const;
 
 export interface SnapshotSigningOptions extends Pick<MemberHost, "bls"> {
-  /** Of the mesh's first trust anchor. */
+  /** EIP-712 domain separator of the mesh's first trust anchor. */
   readonly separator: Uint8Array;
-  /** @throws SwarmkeepError while this member may not sign */
+  /**
+   * Returns the committee in office and this member's signer.
+   * @throws SwarmkeepError while this member may not sign
+   */
   readonly inOffice: () => Pick<InOffice, "committee" | "signer">;
   /** Undefined while this member may not sign. */
   readonly peers: () => Pick<Peers, "seats" | "get"> | undefined;
@@ -47,13 +50,13 @@ export interface SnapshotSigningOptions extends Pick<MemberHost, "bls"> {
 
 interface Own {
   readonly statement: Omit<SnapshotHeader, "signature">;
-  /** Each committee has other shares. */
+  /** This member's partial signature, cached by signer because the share changes with each committee. */
   readonly votes: WeakMap<Signer, Uint8Array>;
 }
 
 export class SnapshotSigning {
   readonly #options: SnapshotSigningOptions;
-  /** By block: others may be one behind. */
+  /** This member's last two snapshots by block number, since other members may be one snapshot behind. */
   readonly #own = new BoundedMap<number, Own>(2);
   #newest: EncodedSnapshot | undefined;
   #signed: { readonly header: SnapshotHeader; readonly content: Uint8Array; readonly generation: number } | undefined;
@@ -102,19 +105,25 @@ export class SnapshotSigning {
     this.#collecting?.stop.abort(new Error("there is a newer snapshot or committee, or the validator stops"));
   }
 
-  /** @throws SwarmkeepError `no-snapshot` */
+  /** Returns the header of the signed snapshot. @throws SwarmkeepError `no-snapshot` */
   header(): SnapshotHeader {
     if (this.#signed !== undefined) return this.#signed.header;
     throw noSnapshot(`it has no signed snapshot${this.#failure === "" ? " yet" : `, since ${this.#failure}`}`);
   }
 
-  /** @throws SwarmkeepError `no-snapshot` */
+  /**
+   * Returns the content of the signed snapshot, which must have been taken at `block`.
+   * @throws SwarmkeepError `no-snapshot`
+   */
   content(block: number): Uint8Array {
     if (this.#signed?.header.block === block) return this.#signed.content;
     throw noSnapshot(`it has no signed snapshot of block ${block}`);
   }
 
-  /** @throws SwarmkeepError `no-snapshot`, and those of `inOffice` */
+  /**
+   * Returns this member's partial signature on its own snapshot of `block`.
+   * @throws SwarmkeepError `no-snapshot`, and errors of `inOffice`
+   */
   vote(block: number): SnapshotHeader {
     const { signer } = this.#options.inOffice();
     const own = this.#own.get(block);
@@ -142,7 +151,7 @@ export class SnapshotSigning {
       const same = votes.filter(({ hash }) => equalBytes(hash, own.hash));
       if (votes.length - same.length > f) {
         throw new RangeError(
-          "more than f members have another state: check the mesh file and the node, then restart without snapshot.cbor",
+          "more than f members have a different ledger state: check the mesh file and the node, then restart without snapshot.cbor",
         );
       }
       const partials: PartialSignature[] = [{ seat: signer.seat, signature: own.signature }, ...same];
@@ -203,7 +212,7 @@ export function openSnapshots({ clock, log, atEnd }: DaemonHost, member: MemberH
   atEnd(() => signing.close());
   return {
     routes: snapshotRoutes(signing),
-    // Not awaited: it asks other members.
+    // Not awaited, so that block processing does not wait for other members.
     onFinalised: () => void signing.advance(),
     offer: (snapshot) => signing.offer(snapshot),
   };

@@ -22,15 +22,15 @@ export class Turns {
     return now >= this.#dueSince.time + turn * this.#seconds;
   }
 
-  /** Nothing is due. */
+  /** Resets the waiting time. Called when no transaction is due. */
   rest(): void {
     this.#dueSince = undefined;
   }
 }
 
 /**
- * Returns the turn of this member, undefined for others: members in office first; during a probation the previous
- * committee takes part.
+ * Returns the position of account `own` in the sending order, or undefined if it takes no part. Current members come
+ * first, followed during a probation by the previous committee.
  */
 export function turnOf(projection: Projection, office: Office, own: string, isProbation = false): number | undefined {
   const before = isProbation ? projection.takeoverOf(office)?.before?.committee : undefined;

@@ -1,4 +1,4 @@
-/** Observes duties of other members except votes and probes (docs/protocol.md, section 15.3). */
+/** Observes duties of other members except votes and probes (docs/protocol/committee.md, section 15.3). */
 import { ZeroAddress } from "ethers";
 
 import type { Office, Projection } from "../../../base/ledger/projection.js";
@@ -28,8 +28,8 @@ export function countedPeers(peers: Peers, participation: Participation): Peers 
 }
 
 /**
- * Answers after which a member is asked again: it is a block behind, has signed a certificate in which the asking
- * member took no part, or took no part in one that a client asks for again.
+ * Error codes that lead to a retry and do not count against a member. The member may be a block behind, may have signed
+ * a certificate without the requesting member, or may have missed a certificate that a client requests again.
  */
 const ASKED_AGAIN: readonly string[] = [
   "statement-unknown",
@@ -38,9 +38,17 @@ const ASKED_AGAIN: readonly string[] = [
   "code-used",
   "clock-skew",
   "wrong-period",
+  // A device, or a member that replays its request, can reach the device's rate limit at a signer.
+  "too-many-requests",
+  // A member has not yet learnt a setting of a renewing device, or runs a version that cannot decode renewals.
+  "renew-directly",
+  "common-name-differs",
+  "name-not-allowed",
+  "grace-over",
+  "malformed",
 ];
 
-/** Excludes members whose response was no longer needed, and members that are asked again. */
+/** Returns whether a failed request counts as a missed duty. Cancelled requests and retryable errors do not. */
 function isOwed(error: unknown, signal: AbortSignal | undefined): boolean {
   if (error instanceof SwarmkeepError && ASKED_AGAIN.includes(error.code)) return false;
   const reason: unknown = signal?.aborted === true ? signal.reason : undefined;

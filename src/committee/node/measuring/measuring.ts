@@ -1,8 +1,8 @@
 /**
- * Measures the candidates once an epoch (docs/protocol.md, section 15): in office, this member probes them and reports
- * the results to the ledger in a round of commitments and reports. Members send the transactions that any account may
- * send in turns, during and after the epoch. A report is on disk before its commitment is sent, and revealed also after
- * a restart. Rotations do not wait for measurements: a failed round changes nothing.
+ * Measures the candidates once an epoch (docs/protocol/committee.md, section 15). While in office, this member probes
+ * them and posts its report to the ledger by commit and reveal. Members take turns to send the round's remaining
+ * transactions, during and after the epoch. A report is stored before its commitment is sent, so that it can be
+ * revealed after a restart. Rotations do not wait for measurements, and a failed round changes nothing.
  */
 import { randomBytes, randomInt } from "node:crypto";
 
@@ -57,7 +57,7 @@ export interface MeasuringOptions {
   /** File of this member's report. */
   readonly path: string;
   readonly channel: MemberChannel;
-  /** Parts that run while this member is in office. */
+  /** Returns the services that run while this member is in office. */
   readonly office: () => Pick<InOfficeParts, "participation"> | undefined;
   /** Candidates that are not attested get the lowest classes. */
   readonly isEligible: IsEligible;
@@ -98,7 +98,7 @@ export class MeasuringRunner {
     if (office === undefined || genesis === undefined) return;
     if (genesis.parameters.epochSeconds === 0n || genesis.parameters.probesPerEpoch === 0n) return;
     if (this.#office !== office) await this.#follow(office);
-    // The final block may be minutes old, but deadlines are absolute.
+    // Use the clock as well, because the final block may be minutes old and deadlines do not wait for finality.
     const now = Math.max(finalised.timestamp, seconds(this.#options.clock) - CLOCK_SKEW_SECONDS);
     await this.#doOwn(office, now, finalised);
     this.#doShared(office, now, finalised);
@@ -109,7 +109,7 @@ export class MeasuringRunner {
     this.#term = undefined;
   }
 
-  /** Begins this member's term when another committee takes office, if it is in it. */
+  /** Handles a change of committee, and starts probing if this validator is a member. */
   async #follow(office: Office): Promise<void> {
     const { signingStatus, source, office: parts } = this.#options;
     const { committee, signer, projection } = signingStatus;
@@ -153,7 +153,10 @@ export class MeasuringRunner {
     });
   }
 
-  /** Returns the sample of the epoch's round, or the one that it would have if it began now. */
+  /**
+   * Returns the candidates sampled for the epoch's measurement round. Before the round begins, computes the sample from
+   * the current state.
+   */
   #sample(office: Office): Sample {
     const { projection } = this.#options.signingStatus;
     const round = projection.measurement.rounds.get(office.epoch);
@@ -162,8 +165,8 @@ export class MeasuringRunner {
   }
 
   /**
-   * Returns the stored report. One of another epoch is obsolete. If the file cannot be opened, the report is lost and
-   * this member counts as unavailable.
+   * Returns the stored report if it belongs to `epoch`. If the file is unreadable, the report is lost, and the round
+   * treats this member as unavailable.
    */
   async #storedReport(epoch: number): Promise<Report | undefined> {
     const { sealer, path, log } = this.#options;
@@ -192,7 +195,7 @@ export class MeasuringRunner {
   }
 
   /**
-   * Sends the due transactions, open to any account, of this epoch's round, or of the previous one if it is incomplete.
+   * Sends the due settle, credit or allot transaction for the previous or current round. Any account may send these.
    */
   #doShared(office: Office, now: number, finalised: FinalisedBlock): void {
     const { signingStatus, calls } = this.#options;
@@ -230,8 +233,8 @@ export class MeasuringRunner {
   }
 
   /**
-   * Returns undefined if no candidate of the sample was probed yet, because this member was late, the round began
-   * early, or new candidates changed the sample: then it probes once before it commits.
+   * Builds and stores this member's report. If no sampled candidate has been probed yet, starts a probe and returns
+   * undefined. That happens if this member was late, the round began early, or new candidates changed the sample.
    */
   async #makeReport({ office, seat, probing, participation }: Term): Promise<Report | undefined> {
     const { signingStatus, isEligible, sealer, path, log } = this.#options;

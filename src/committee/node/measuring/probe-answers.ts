@@ -1,6 +1,6 @@
 /**
- * Answers probes (docs/protocol.md, section 15.1) as a candidate, in office or not. Only members in office may probe,
- * within the number in the mesh's parameters; other requests are refused before anything is computed.
+ * Answers probes (docs/protocol/committee.md, section 15.1), whether or not this validator has a seat. Only current
+ * members may probe, up to the limit in the mesh's parameters; other requests are rejected before anything is computed.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { type TlsIdentity, signWithTlsKey } from "../../../base/net/tls-identity.js";
@@ -11,9 +11,9 @@ import type { MeshContext } from "../mesh-context.js";
 import { probeWork } from "./probe-work.js";
 import type { SigningStatus } from "../signing-status.js";
 
-/** Factor for members that restart and start again. */
+/** Multiplier on the probe limit, since a member that restarts begins probing again. */
 const STARTS = 2;
-/** Echoes of one probe: to open the connection, and to measure a round trip. */
+/** Echo requests in each probe: one opens the connection, and one measures the round trip. */
 const ECHOES = 2;
 
 export interface ProbedOptions {
@@ -32,7 +32,7 @@ interface Asked {
 export class Probed {
   readonly #options: ProbedOptions;
   readonly #account: Uint8Array;
-  /** By the requesting account, in `#epoch`. */
+  /** Request counters for `#epoch`, by the probing member's account. */
   readonly #asked = new Map<string, Asked>();
   #epoch = 0;
 
@@ -41,7 +41,10 @@ export class Probed {
     this.#account = fromHex0x(options.account);
   }
 
-  /** @throws Refusal; SwarmkeepError `wrong-epoch`, `too-many-probes` */
+  /**
+   * Returns a probe's challenge unchanged, so that the caller can measure the round trip.
+   * @throws Refusal; SwarmkeepError `wrong-epoch`, `too-many-probes`
+   */
   echo(body: Uint8Array, caller: Caller): Uint8Array {
     const { epoch, challenge } = decodeProbe(body);
     const asked = this.#expectAsker(epoch, caller);
@@ -88,7 +91,7 @@ export class Probed {
         {
           kind: "refused",
           code: "wrong-epoch",
-          advice: "Try again when both have read the same blocks.",
+          advice: "Try again when both validators have read the same blocks.",
           details: { epoch, expected: committee?.epoch ?? 0 },
         },
       );
@@ -103,7 +106,10 @@ export class Probed {
     return asked;
   }
 
-  /** @returns the count including this probe */
+  /**
+   * Throws if a member has used up its probes of this epoch.
+   * @returns the count including this probe
+   */
   #expectBelow(count: number, each: number): number {
     const limit =
       STARTS * each * Number(this.#options.signingStatus.projection.genesis?.parameters.probesPerEpoch ?? 0n);

@@ -1,4 +1,7 @@
-/** The memory-hard part of a probe (docs/protocol.md, section 15.1): scrypt in the thread pool, off the event loop. */
+/**
+ * The memory-hard part of a probe (docs/protocol/committee.md, section 15.1): scrypt in the thread pool, off the event
+ * loop.
+ */
 import { scrypt } from "node:crypto";
 
 import { type ProbeSubject, workInput } from "../../core/probe.js";

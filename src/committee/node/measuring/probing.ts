@@ -1,8 +1,8 @@
 /**
- * Probes the candidates (docs/protocol.md, section 15.1) while this member is in office. All candidates of the sample
- * are probed at the same moment, so that one machine that answers for many is slow for all of them. The times are
- * random and only in memory, so that nobody can predict them; a member that restarts draws new ones for the remaining
- * time.
+ * Probes the candidates (docs/protocol/committee.md, section 15.1) while this member is in office. All candidates of
+ * the sample are probed at the same moment, so that one machine that answers for many is slow for all of them. The
+ * times are random and only in memory, so that nobody can predict them; a member that restarts draws new ones for the
+ * remaining time.
  */
 import { randomBytes, randomInt } from "node:crypto";
 
@@ -86,7 +86,7 @@ interface Probed {
 export class Probing {
   readonly #options: ProbingOptions;
   readonly #stop = new AbortController();
-  /** Whether the immediate probe is complete, by the first candidate of its sample. */
+  /** For each sample passed to `hurry`, whether its probe has finished. The key is the sample's `first`. */
   readonly #hurried = new Map<number, boolean>();
   readonly #measures = new Map<number, { asked: number; answered: number; latencies: number[]; works: number[] }>();
 
@@ -102,7 +102,7 @@ export class Probing {
   /** Probes `count` times at random until `until`, milliseconds since 1970. Returns immediately. */
   start(count: number, until: number): void {
     const begun = this.#options.clock.now();
-    // Candidates that are some blocks behind do not know yet which committee is in office.
+    // Delay the first probe: candidates that are a few blocks behind do not know the new committee yet.
     const now = begun + Math.min(MOST_SETTLING, (until - begun) / 8);
     const span = Math.floor(until - now);
     if (span <= 0) return;
@@ -110,7 +110,7 @@ export class Probing {
     this.#begin(times.sort((a, b) => a - b));
   }
 
-  /** Returns whether a candidate of a sample was probed, or it has none that can be. */
+  /** Returns whether any candidate in the sample was probed, or an attempt found no candidate to probe. */
   hasProbed(sample: Sample): boolean {
     return ranksOf(sample).some((rank) => this.#measures.has(rank)) || this.#hurried.get(sample.first) === true;
   }
@@ -154,7 +154,8 @@ export class Probing {
     const candidates = this.#candidates();
     const outcomes: Record<Outcome, number> = { answered: 0, unanswered: 0, wrong: 0 };
     try {
-      // Step by step for all of them, so that work of one machine for several candidates overlaps.
+      // Run each step for all candidates at once, so that a machine that poses as several must do their work
+      // concurrently.
       let there = await this.#each(candidates, (one) => this.#reach(one));
       there = await this.#each(there, async (one) => {
         one.latency = await this.#echo(one);
@@ -212,6 +213,7 @@ export class Probing {
     const { account, contact } = one.member;
     if (contact === undefined) return;
     one.client = createClient({
+      isDirect: true,
       endpoint: parseEndpoint(contact.endpoint),
       trust: { kind: "pin", pin: fromHex0x(contact.tlsPin), judge: servers.judgeOf(fromHex0x(account)) },
       credentials,
@@ -220,7 +222,10 @@ export class Probing {
     await this.#echo(one);
   }
 
-  /** @returns the round trip in milliseconds */
+  /**
+   * Sends a random challenge that the candidate has to return.
+   * @returns the round trip in milliseconds
+   */
   async #echo(one: Probed): Promise<number> {
     const challenge = Uint8Array.from(randomBytes(PROBE.challenge));
     const { answer, milliseconds } = await this.#ask(one, PATH.probeEcho, challenge);
@@ -228,14 +233,15 @@ export class Probing {
     throw new SwarmkeepError("the response contains another challenge", {
       kind: "network",
       code: "bad-answer",
-      advice: "Report it: the program of an honest validator does not do this.",
+      advice: "Report this to the mesh's operators: a correct validator never does this.",
     });
   }
 
   async #work(one: Probed): Promise<void> {
     const challenge = Uint8Array.from(randomBytes(PROBE.challenge));
     const { answer, milliseconds } = await this.#ask(one, PATH.probeWork, challenge);
-    // The round trip is not subtracted: a candidate could extend it to hide its work.
+    // The round trip is not subtracted: a candidate could delay its echo on purpose to make its computation look
+    // faster.
     one.work = milliseconds;
     const { channelBinding: channel, serverKey } = answer;
     const subject = { account: fromHex0x(one.member.account), challenge, channel };

@@ -1,4 +1,7 @@
-/** State of a round of measurements on the ledger, on which its next step depends (docs/protocol.md, section 15.4). */
+/**
+ * State of a round of measurements on the ledger, on which its next step depends (docs/protocol/committee.md, section
+ * 15.4).
+ */
 import { ZeroAddress } from "ethers";
 
 import type { Round } from "../../../base/ledger/measurement-projection.js";
@@ -9,7 +12,10 @@ import { CLASSES, classAt } from "../../../base/statements/classes.js";
 /** Unit of fractions in RewardPool.sol. */
 const BASIS_POINTS = 10_000n;
 
-/** @param office the committee of the round's epoch */
+/**
+ * Collects the state of a measurement round from the projection.
+ * @param office the committee of the round's epoch
+ */
 export function roundFacts(round: Round, office: Office, projection: Projection): RoundFacts {
   const { measurement, rewards } = projection;
   const { epoch, first, sampled, commitDeadline, revealDeadline, committed, reports, result } = round;

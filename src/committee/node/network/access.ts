@@ -24,7 +24,7 @@ export interface GuardOptions {
  */
 export function guardedRoutes(routes: readonly CalledRoute[], { identify, status, onCall }: GuardOptions): Route[] {
   return routes.map(({ admit, onRefused, ...route }): Route => {
-    const { access } = rowOf("main", route);
+    const { access, authority } = rowOf("main", route);
     const admitCaller = (peer: Peer): void => {
       const caller = identify(peer);
       expectAccess(access, peer, caller, status);
@@ -40,11 +40,18 @@ export function guardedRoutes(routes: readonly CalledRoute[], { identify, status
         try {
           caller = identify(exchange.peer);
         } catch (error) {
+          // Serve public files even while client certificates cannot be verified because the ledger is unreachable.
+          const isPublic = access === "anyone" && route.method === "GET";
+          if (isPublic && error instanceof SwarmkeepError && error.code === "ledger-away")
+            return route.handle(exchange, { kind: "anyone" });
           onRefused?.(error, exchange);
           throw error;
         }
         onCall?.(caller);
         expectAccess(access, exchange.peer, caller, status);
+        // Reject registrars while catching up, because the stale state may contain grants that have since been
+        // cancelled.
+        if (authority === "registrar" && status?.isCatchingUp === true) throw catchingUp();
         return route.handle(exchange, caller);
       },
     };
@@ -55,7 +62,7 @@ function expectAccess(access: Access, peer: Peer, caller: Caller, status: Status
   if (access === "anyone") return;
   if (access === "key") return void expectClientKey(peer.certificate);
   if (access === "device") return void expectCertifiedDevice(caller);
-  // Earlier blocks still have the validators and keys that were removed since.
+  // Reject validators while catching up, because the stale state may contain removed validators and keys.
   if (status === undefined || status.isCatchingUp) throw catchingUp();
   const { account } = expectValidator(caller);
   if (access === "validator") return;
@@ -68,7 +75,7 @@ function expectAccess(access: Access, peer: Peer, caller: Caller, status: Status
 }
 
 function catchingUp(): SwarmkeepError {
-  return new SwarmkeepError("this validator is still reading the ledger, so it cannot identify other validators", {
+  return new SwarmkeepError("this validator is still reading the ledger, so it cannot identify its callers", {
     kind: "network",
     code: "ledger-away",
     advice: "Use another validator, or try again in a moment.",
@@ -91,4 +98,14 @@ function notAMember(account: string): SwarmkeepError {
     "Send the request as a member of the committee in office.",
     { account },
   );
+}
+
+/** Returns a device's rate-limit key; undefined for other clients and for rejected certificates. */
+export function deviceAt({ identify }: GuardOptions, peer: Peer): string | undefined {
+  try {
+    const caller = identify(peer);
+    return caller.kind === "device" ? `device ${caller.index}` : undefined;
+  } catch {
+    return undefined;
+  }
 }

@@ -17,9 +17,11 @@ export type Caller =
   | {
       readonly kind: "validator";
       readonly account: string;
-      /** SubjectPublicKeyInfo of its registered TLS key, DER, 91 bytes. */
+      /** The validator's registered TLS key as a DER SubjectPublicKeyInfo, 91 bytes. */
       readonly tlsKey: Uint8Array;
-      /** With the swarm's certificate for that key, or a self-issued one until it has that. */
+      /**
+       * How the validator authenticated: with a committee-issued certificate or, until it has one, a self-signed one.
+       */
       readonly by: "certificate" | "identity-key";
     };
 
@@ -47,11 +49,11 @@ export interface CalledRoute extends Omit<Route, "handle" | "admit"> {
 type ValidatorCaller = Extract<Caller, { kind: "validator" }>;
 export type CertifiedDevice = Extract<Caller, { kind: "device"; by: "certificate" }>;
 
-/** @throws SwarmkeepError `not-a-validator` */
+/** Returns the caller if it authenticated as a validator. @throws SwarmkeepError `not-a-validator` */
 export function expectValidator(caller: Caller): ValidatorCaller {
   if (caller.kind === "validator") return caller;
   throw new SwarmkeepError(
-    "this request is for validators only, but the client's TLS key is not that of a current one",
+    "this request is for validators only, but the client's TLS key does not belong to a current validator",
     {
       kind: "refused",
       code: "not-a-validator",
@@ -62,7 +64,7 @@ export function expectValidator(caller: Caller): ValidatorCaller {
 
 /**
  * Checks that the seat in a request is that of its caller.
- * @throws SwarmkeepError `not-a-validator`, `not-a-member`, and those of `SigningStatus.inOffice`
+ * @throws SwarmkeepError `not-a-validator`, `not-a-member`, and errors of `SigningStatus.inOffice`
  */
 export function expectMember(caller: Caller, signingStatus: SigningStatus, seat: number): ValidatorCaller {
   const validator = expectValidator(caller);
@@ -76,7 +78,7 @@ export function expectMember(caller: Caller, signingStatus: SigningStatus, seat:
   });
 }
 
-/** @throws SwarmkeepError `certificate-needed` */
+/** Returns the caller if it authenticated with a device certificate. @throws SwarmkeepError `certificate-needed` */
 export function expectCertifiedDevice(caller: Caller): CertifiedDevice {
   if (caller.kind === "device" && caller.by === "certificate") return caller;
   throw new SwarmkeepError("this request requires a device certificate in the TLS handshake", {
@@ -86,10 +88,10 @@ export function expectCertifiedDevice(caller: Caller): CertifiedDevice {
   });
 }
 
-/** @throws SwarmkeepError `client-key-needed` */
+/** Returns the client's TLS certificate, which is required. @throws SwarmkeepError `client-key-needed` */
 export function expectClientKey(certificate: Uint8Array | undefined): Uint8Array {
   if (certificate !== undefined) return certificate;
-  throw new SwarmkeepError("a custodian answers clients that show a key in the handshake", {
+  throw new SwarmkeepError("a custodian requires a client certificate in the TLS handshake", {
     kind: "refused",
     code: "client-key-needed",
     advice: "Connect with a client certificate; a self-signed one will do.",

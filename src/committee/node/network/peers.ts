@@ -1,6 +1,6 @@
 /**
  * Connections to the other members of a committee, at their endpoint in the registry, verified by their registered TLS
- * key and the swarm's certificate for it. This validator presents its own credentials, by which they
+ * key and the committee's certificate for it. This validator presents its own credentials, by which they
  * identify it (`caller.ts`).
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
@@ -11,7 +11,7 @@ import { IdleConnections } from "../../../base/net/idle-connections.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 
 export interface Peers {
-  /** Their seats. */
+  /** The other members' seats. */
   readonly seats: readonly number[];
   /** Posts a CBOR body to a member. @throws SwarmkeepError of kind `network` or `refused` */
   post(
@@ -37,7 +37,10 @@ export interface MemberChannel {
   /** Connections that all parts and terms of this validator share; without them, each `Peers` has its own. */
   readonly connections?: IdleConnections;
   readonly servers: {
-    /** Returns the check of the certificate (DER) that the server of `account` shows, which throws to refuse it. */
+    /**
+     * Returns a function that checks the TLS certificate (DER) presented by the validator `account`. That function
+     * throws if the certificate is not acceptable.
+     */
     judgeOf(account: Uint8Array): (certificate: Uint8Array) => void;
   };
 }
@@ -45,15 +48,16 @@ export interface MemberChannel {
 const TIMEOUT_MILLISECONDS = 5_000;
 
 /**
- * Returns an empty store of connections to members. They are kept for less than the 30 s of a server. A member sends
- * another one three requests at once after a tick, and twice as many when a term begins. Eight certificates
- * can be in progress besides.
+ * Creates the connection pool for requests to members. Idle connections close before the server's 30 s timeout. The
+ * size allows for three concurrent requests to a member after a tick, six when a term begins, and eight certificates in
+ * progress.
  */
 export function memberConnections(): IdleConnections {
   return new IdleConnections({ milliseconds: 25_000, perServer: 10, inTurn: 3 });
 }
 
 /**
+ * Creates the clients for a committee's other members.
  * @param accounts by seat, including this member's own
  * @param own the seat that is not a peer
  */
@@ -69,7 +73,8 @@ export function registeredPeers(
   function clientOf(seat: number): Client {
     const account = accounts.get(seat);
     const member = account === undefined ? undefined : projection.member(account);
-    // A member that has left still hands over its records, but no stake backs its answers once it has withdrawn.
+    // A member that has announced its exit is still contacted, since handovers need its data. Once it has withdrawn its
+    // stake it has nothing to lose by lying, and is no longer contacted.
     const contact = member?.state === "exited" ? undefined : member?.contact;
     if (account === undefined || contact === undefined) {
       throw new SwarmkeepError(`seat ${seat} has no registered validator`, {
@@ -83,6 +88,7 @@ export function registeredPeers(
     const known = clients.get(seat);
     if (known?.name === name) return known.client;
     const client = createClient({
+      isDirect: true,
       endpoint: parseEndpoint(contact.endpoint),
       trust: { kind: "pin", pin: fromHex0x(contact.tlsPin), judge: servers.judgeOf(fromHex0x(account)) },
       credentials,

@@ -17,7 +17,11 @@ export interface PollOptions<Answer> {
   readonly signal: AbortSignal;
 }
 
-/** @returns all answers received in time @throws the signal's reason */
+/**
+ * Asks all `seats`, retrying each one, until enough have answered.
+ * @returns all answers received in time
+ * @throws the signal's reason
+ */
 export async function pollMembers<Answer>(options: PollOptions<Answer>): Promise<readonly Answer[]> {
   const { seats, ask, needed, clock, signal } = options;
   const answers: Answer[] = [];

@@ -10,11 +10,11 @@ import type { Logger } from "../../../base/runtime/log.js";
 import { CLASSES } from "../../../base/statements/classes.js";
 import type { Caller } from "./caller.js";
 
-/** Seconds without a call from any other member while this one is in office. */
+/** Seconds without an incoming request after which a member in office is considered unreachable. */
 const PATIENCE_IN_OFFICE = 120;
 /**
- * Epochs without a probe of a candidate that is not in office: each epoch probes all of up to 64 candidates, in its
- * first part.
+ * Epochs without a probe after which a candidate is considered unreachable. If there are at most 64 candidates, all are
+ * probed in the first part of each epoch.
  */
 const PATIENCE_IN_EPOCHS = 2;
 
@@ -28,11 +28,12 @@ export interface ReachWatchOptions {
 
 export class ReachWatch {
   readonly #options: ReachWatchOptions;
-  /** Time of the last call by another validator, or of the start of waiting for one; seconds since 1970. */
+  /** When another validator last called, or else when monitoring began, in seconds since 1970. */
   #since: number;
   #wasReached = false;
+  #calls = 0;
   #warning: string | undefined;
-  /** Address and committee term for which calls are expected: a change starts the wait again. */
+  /** The endpoint and timeout that are being monitored. The wait restarts when either changes. */
   #place = "";
 
   constructor(options: ReachWatchOptions) {
@@ -40,7 +41,12 @@ export class ReachWatch {
     this.#since = seconds(options.clock);
   }
 
-  /** Null until another validator has called, or should have. */
+  /** Number of requests of other validators. */
+  get calls(): number {
+    return this.#calls;
+  }
+
+  /** Whether other validators reach this validator; null until a request arrives or the wait times out. */
   get isReached(): boolean | null {
     if (this.#warning !== undefined) return false;
     return this.#wasReached ? true : null;
@@ -55,6 +61,7 @@ export class ReachWatch {
   called(caller: Caller): void {
     const { account, clock, log } = this.#options;
     if (caller.kind !== "validator" || caller.account.toLowerCase() === account.toLowerCase()) return;
+    this.#calls++;
     if (this.#warning !== undefined) log.warn("other validators reach this one again");
     [this.#since, this.#wasReached, this.#warning] = [seconds(clock), true, undefined];
   }

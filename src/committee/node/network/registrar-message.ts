@@ -21,8 +21,9 @@ export interface RegistrarMessage {
 }
 
 /**
- * @param what the message's content, for errors @throws SwarmkeepError `not-registrar`, `unknown-device`,
- * `bad-signature`
+ * Checks that the fleet's current registrar has signed a message, and that its devices belong to that fleet.
+ * @param what the message's content, for errors
+ * @throws SwarmkeepError `not-registrar`, `unknown-device`, `bad-signature`
  */
 export function expectOfRegistrar(projection: Projection, message: RegistrarMessage, what: string): void {
   const { fleetId, digest, signature, devices } = message;
@@ -45,12 +46,13 @@ export function expectOfRegistrar(projection: Projection, message: RegistrarMess
   }
 }
 
-/** Returns whether a message that was accepted earlier still counts. */
+/** Returns whether a previously accepted message is still authorised. */
 export type SignerCheck = (projection: Pick<Projection, "fleets">) => boolean;
 
 /**
- * Returns the check for a stored message. It ends when the fleet's grant is cancelled or the fleet gets another
- * registrar: the message may be a thief's. The signer is recovered at the first use, since a start reads many messages.
+ * Returns a check that a stored message's signer is still the fleet's registrar. The check fails once the grant is
+ * cancelled or the fleet is transferred, because the message may have been signed with a stolen key. The signer is
+ * recovered lazily, since many messages are loaded at startup.
  */
 export function signerCheck({ fleetId, digest, signature }: Omit<RegistrarMessage, "devices">): SignerCheck {
   // A copy, since the message may be erased after use.
@@ -75,13 +77,16 @@ export function canonicalSignature(signature: Uint8Array): Uint8Array {
   }
 }
 
-/** Anybody can derive other encodings from a signature: v as 0, 1 or as in EIP-155, the 64 bytes of EIP-2098, and n - s. */
+/**
+ * Returns whether a signature is in its one accepted encoding. Anybody can derive other encodings: v as 0, 1 or as in
+ * EIP-155, the 64 bytes of EIP-2098, and n - s.
+ */
 function isCanonical(signature: Uint8Array): boolean {
   const parsed = Signature.from(toHex0x(signature));
   return parsed.isValid() && parsed.serialized === toHex0x(signature);
 }
 
-/** Recovering takes milliseconds, and an ACME client sends its credential with every request. */
+/** Cache of recovered signers. Recovery takes milliseconds, and ACME clients resend their credential every time. */
 const signers = new BoundedMap<string, string>(4_096);
 
 /**

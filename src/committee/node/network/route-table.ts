@@ -1,6 +1,7 @@
 /**
  * Who may call each route of a validator or a holder. No port serves a route that has no row here, and
- * docs/reference/routes.md is generated from these rows. Paths are spelled out, since the committee imports no other part.
+ * docs/reference/routes.md is generated from these rows. Paths are spelled out, since src/committee must not import the
+ * components that define them.
  */
 
 /** `main` is the port of members, devices and clients; `est` stands for the ports of EST and ACME of both issuers. */
@@ -9,7 +10,9 @@ export type Port = "main" | "est" | "plain" | "monitoring";
 /** The clients that reach a handler, by their credentials in the TLS handshake. `expectAccess` defines each. */
 export type Access = "anyone" | "key" | "device" | "validator" | "voter" | "member";
 
-/** The party whose authority depends on the content of a request, so that the handler verifies it. */
+/**
+ * The party that must have authorised a request. The handler verifies this, since it depends on the request's content.
+ */
 export type Authority =
   | "device"
   | "registrar"
@@ -61,18 +64,24 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "GET /v1/snapshot/vote/:block": MEMBER,
 
   // Certificates.
-  "GET /v1/bundle": ANYONE,
+  "GET /v1/bundle": openOn("main", "est", "plain"),
+  "POST /v1/time": ANYONE,
   "GET /v1/names": ANYONE,
   "GET /v1/abilities": ANYONE,
   "GET /v1/log": ANYONE,
   "GET /v1/log/entries": ANYONE,
   "POST /v1/issue": by("device"),
+  "POST /v1/renew": by("device"),
+  "POST /v1/renew/partial": OWN_SEAT,
   "POST /v1/candidacy": by("device"),
   "POST /v1/psk": by("registrar"),
   "GET /v1/psk/:registrar": ANYONE,
   "POST /v1/codes": by("registrar"),
   "POST /v1/host-names": by("registrar"),
   "POST /v1/serials": by("registrar"),
+  "POST /v1/common-names": by("registrar"),
+  "POST /v1/late-renewals": by("registrar"),
+  "POST /v1/factory-keys": by("registrar"),
   "POST /v1/issued": by("registrar"),
   "GET /v1/host-names/:fleet": ANYONE,
   "GET /v1/serials/:page": VALIDATOR,
@@ -82,7 +91,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "GET /x509/mesh.crt": openOn("main", "plain"),
 
   // Revocations.
-  "GET /v1/drl/head": ANYONE,
+  "GET /v1/drl/head": openOn("main", "plain"),
   "GET /v1/drl/proof/:index": ANYONE,
   "POST /v1/revoke": by("revoker"),
   "POST /v1/revocations": by("swarm"),
@@ -145,6 +154,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/fleet-issuers": by("registrar"),
   "POST /v1/issuer/records": by("swarm"),
   "POST /v1/issuer/step/:epoch": MEMBER,
+  "POST /v1/issuer/batch/:epoch": MEMBER,
   "POST /v1/issuer/list-result": MEMBER,
   "POST /v1/issuer/twin": { access: "anyone", authority: "swarm", ports: ["main", "est"] },
   "GET /crl/mesh-p256.pem": openOn("main", "est", "plain"),
@@ -226,7 +236,10 @@ interface RouteName {
 
 export const portsOf = ({ ports = ["main"] }: RouteRow): readonly Port[] => ports;
 
-/** @throws RangeError if the table does not list the route for this port */
+/**
+ * Returns a route's access rule.
+ * @throws RangeError if the table does not list the route for this port
+ */
 export function rowOf(port: Port, { method = "GET", path }: RouteName): RouteRow {
   const row = ROUTE_TABLE[`${method} ${path}`];
   if (row !== undefined && portsOf(row).includes(port)) return row;

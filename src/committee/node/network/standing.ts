@@ -1,4 +1,4 @@
-/** The standing of an account among the validators, by the finalised ledger (docs/protocol.md, section 9). */
+/** Classifies an account's role among the validators, from the finalised ledger (docs/protocol/http.md, section 9). */
 import type { Projection } from "../../../base/ledger/projection.js";
 
 /**
@@ -9,8 +9,8 @@ import type { Projection } from "../../../base/ledger/projection.js";
 export type Standing = "seated" | "leaving" | "candidate";
 
 /**
- * Returns undefined for an account that does not count as a validator. A seat outlasts a removal, an exit and a jail
- * term, since the committee needs its holder; the seat binds the stake for as long.
+ * Returns an account's role, or undefined if it is not accepted as a validator. A member keeps its seat even if it is
+ * removed, announces its exit or is jailed, because the committee still needs it. Its stake stays locked meanwhile.
  */
 export function standingOf(projection: Projection, account: string): Standing | undefined {
   const member = projection.member(account);

@@ -49,7 +49,9 @@ export class Activating {
   readonly attempt: number;
   readonly voting: Voting;
   readonly #options: ActivatingOptions;
-  /** Empty seats are the last ones, and get no turn: waiting for them could outlast the phase. */
+  /**
+   * Number of occupied seats. Empty seats come last and get no turn, since waiting for them could outlast the phase.
+   */
   readonly #members: number;
   readonly #stop = new AbortController();
   #signature: Uint8Array | undefined;
@@ -111,7 +113,9 @@ export class Activating {
     return { contract: "generations", data: INTERFACES.generations.encodeFunctionData("activateRekey", all) };
   }
 
-  /** Votes last, so that no succession is signed to keys that never take office. */
+  /**
+   * Votes on the succession. This is the last step, so that the old keys never endorse keys that fail to take office.
+   */
   #voteOnSuccession({ digest, voting }: SuccessionVote): void {
     const book = voting();
     if (book === undefined || this.#succeeding) return;
@@ -132,7 +136,9 @@ export class Activating {
   }
 }
 
-/** Attempts of one ceremony have separate votes, so that the next one can activate after a failure. */
+/**
+ * Returns a distinct vote number for each attempt of a ceremony, so that members can vote again after a failed attempt.
+ */
 function activationNumber(ceremony: bigint, attempt: number): number {
   return Number(ceremony) * 2 ** 20 + attempt;
 }

@@ -57,7 +57,7 @@ export class CeremonyArchive {
   }
 
   /**
-   * Returns a ceremony after processing all of its events in the projection. @throws CeremonyError, and those of files
+   * Returns a ceremony after processing all of its events in the projection. @throws CeremonyError, and file errors
    */
   async replayed(id: bigint): Promise<Replayed> {
     const found = this.#open.get(id) ?? (await this.#begin(id));
@@ -79,7 +79,7 @@ export class CeremonyArchive {
     failpoint("ceremony.before-persist");
     const encoded = encodeState(state);
     try {
-      // The previous state may contain secrets that have to be erased after the ceremony.
+      // Overwrite the old file, because it may contain secrets that must not outlive the ceremony.
       await replaceErasing(this.#path(replayed.id), this.#options.sealer.seal(purpose(replayed.id), encoded));
     } finally {
       encoded.fill(0);
@@ -166,7 +166,7 @@ export class CeremonyArchive {
     return {
       accounts,
       keys: outcome,
-      // Shares may be repaired later.
+      // A getter, because a repair may supply the shares later.
       get shares() {
         return running.stored?.held?.shares;
       },

@@ -14,7 +14,7 @@ import { g1Bytes } from "../../../base/ledger/points.js";
 import type { CeremonyEvent } from "../../../base/ledger/projection.js";
 import type { LedgerSource } from "../../../base/ledger/source.js";
 
-/** More than a projection keeps. */
+/** Cache size, chosen to exceed the number of ceremonies that a projection retains. */
 const OPEN_CEREMONIES = 16;
 
 export class CeremonyFeed {
@@ -23,7 +23,7 @@ export class CeremonyFeed {
   readonly #shapes = new BoundedMap<bigint, DealingShape>(OPEN_CEREMONIES);
   readonly #dealings: Map<string, Uint8Array>;
 
-  /** @param dealings `Projection.dealings` */
+  /** @param dealings the dealings that the projection already holds, which need not be fetched */
   constructor(source: LedgerSource, places: Pick<Places, "contractAt">, dealings = new Map<string, Uint8Array>()) {
     this.#dealings = dealings;
     this.#source = source;

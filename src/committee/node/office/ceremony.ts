@@ -117,11 +117,12 @@ export class CeremonyRunner {
       activating.stop("the attempt is over");
       this.#activating = undefined;
     }
-    // An attempt without enough members slashes nobody, and ends with the move.
+    // Declining a seat during a move is safe: an attempt with too few members slashes nobody, and the move ends it.
     const isInvited = effects.some(({ name }) => name === "accept");
     const declines = isInvited && (await declinesSeat(this.#options, finalised, view.kind === "resharing"));
     const due = declines ? effects.filter(({ name }) => name !== "accept") : effects;
-    // A missing dealing costs stake, so members still deal in an attempt that began before attestation was required.
+    // Members refuse to deal to a committee with too many unattested members only if attestation was already required
+    // when the attempt began. In an earlier attempt they still deal, since a missing dealing costs stake.
     const began = projection.ceremonies
       .get(id)
       ?.find((event) => event.name === "Invited" && Number(event.args.attempt) === view.attempt);
@@ -193,11 +194,11 @@ export class CeremonyRunner {
     log.info({ ...names, seat: state.held?.seat }, "a committee is in office");
     const signer = this.#signer(committee, state, () => {
       signingStatus.expectLedger();
-      signingStatus.expectPlace();
+      signingStatus.assertActiveInstance();
     });
     await onOffice(committee, signer, office);
     this.#office = office;
-    // Only now, since a failed step would have lost it.
+    // Clear the repaired shares only now, so that they survive a failure above.
     if (this.#repaired === repaired) this.#repaired = undefined;
   }
 
@@ -227,7 +228,7 @@ export class CeremonyRunner {
     this.calls.send({ to: context.addresses.ceremony, data, action, name: action }, finalised);
   }
 
-  #signer(committee: Committee, state: CeremonyState | undefined, expectSpeaking: () => void): Signer | undefined {
+  #signer(committee: Committee, state: CeremonyState | undefined, assertCanSign: () => void): Signer | undefined {
     const { context, identity, bls, clock } = this.#options;
     if (state?.held === undefined) return undefined;
     const { seat, shares } = state.held;
@@ -239,7 +240,7 @@ export class CeremonyRunner {
       identity,
       bls,
       nowMilliseconds: () => clock.now(),
-      expectSpeaking,
+      assertCanSign,
     });
   }
 
@@ -268,8 +269,8 @@ export class CeremonyRunner {
     if (this.#activating === undefined) {
       if (signingStatus.silence !== undefined) return;
       const committee = committeeOf({ generation: 0, epoch: 0 }, effect.outcome, view.seated);
-      // Also if another process may be the active signer: the signature by the new shares is a function of the ledger,
-      // and the instance lease of the next committee term decides which process signs then.
+      // The instance lease is not checked here. The activation depends only on the ledger, so two instances would sign
+      // the same bytes. The next term's lease decides which instance signs afterwards.
       const signer = this.#signer(committee, running.stored, () => void signingStatus.expectLedger());
       if (signer === undefined) return;
       const { projection } = signingStatus;

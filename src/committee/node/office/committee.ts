@@ -1,4 +1,7 @@
-/** The committee in office, from the outcome of its ceremony: seats, and the keys that verify their parts. */
+/**
+ * Describes the current committee from its key ceremony's outcome: the seats, and the public keys that verify their
+ * partial signatures.
+ */
 import type { SharedBlsKey } from "../../../base/crypto/threshold-bls.js";
 import type { SharedEdKey } from "../../../base/crypto/frost.js";
 import type { GroupKeys } from "../../../base/crypto/outcome.js";

@@ -5,7 +5,7 @@
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { blsPublicKey, signatureBytes } from "../../../base/ledger/points.js";
 import type { Projection } from "../../../base/ledger/projection.js";
-import { type FormerKeys, type Succession, isHandover } from "../../core/succession.js";
+import { type FormerKeys, type Succession, isHandover, type GenerationTrust } from "../../core/succession.js";
 
 /** Returns the successions, oldest first. */
 export function successionsOf({ successions }: Projection): Succession[] {
@@ -20,11 +20,31 @@ export function successionsOf({ successions }: Projection): Succession[] {
 }
 
 /** Returns the keys of the generation before `generation`, while their signatures are valid. */
-export function formerKeys(projection: Projection, generation: number, now: number): FormerKeys | undefined {
+function formerKeys(projection: Projection, generation: number, now: number): FormerKeys | undefined {
   const link = projection.successions.get(BigInt(generation));
   const before = projection.generation(BigInt(generation) - 1n);
   if (link === undefined || before === undefined) return undefined;
   const keys = { bls: blsPublicKey(before.blsKey), ed25519: fromHex0x(before.edKey) };
   const former = { generation: generation - 1, keys, since: Number(link.since) };
   return isHandover(former, now) ? former : undefined;
+}
+
+/** The keys and domain with which a member verifies objects that its own mesh signed. */
+export interface CommitteeTrust extends GenerationTrust {
+  readonly meshId: Uint8Array;
+  readonly externalAad: Uint8Array;
+}
+
+/**
+ * Returns the current committee's keys and, during the handover after a re-key, the previous generation's keys.
+ * @param now seconds since 1970
+ */
+export function committeeTrust(
+  context: { readonly meshId: Uint8Array; readonly separators: { readonly anchor: Uint8Array } },
+  ledger: { readonly committee: Pick<GenerationTrust, "generation" | "keys">; readonly projection: Projection },
+  now: number,
+): CommitteeTrust {
+  const { generation, keys } = ledger.committee;
+  const former = formerKeys(ledger.projection, generation, now);
+  return { externalAad: context.separators.anchor, meshId: context.meshId, generation, keys, former };
 }

@@ -1,6 +1,7 @@
 /**
- * Copies records that reach the former contracts of a mesh after they were copied, during a move and for some time after
- * it (docs/protocol.md, section 3.9). Members take turns, so that one pays.
+ * A move copies the ledger's data to the successor, but the former contracts can still change afterwards, for example
+ * by a revocation. This file copies those late changes, during the move and for some time after it
+ * (docs/protocol/ledger.md, section 3.9). Members take turns, so that one pays.
  */
 import type { Provider } from "ethers";
 
@@ -16,8 +17,9 @@ import type { BlockPosition } from "../chain/repeated-sender.js";
 /** Ledger time between the turns of two members: enough for the first one's transactions. */
 export const COPY_TURN_SECONDS = 60;
 /**
- * Gas after which this process copies no more records of a kind before the move, and as much after it: registrars can
- * cause changes without end. By kind, since one cheap transaction registers any number of devices too late.
+ * Gas budget for copying each kind of record, once before the move and once after it. A limit is needed because
+ * registrars can cause unlimited changes. Each kind has its own budget, since one cheap transaction can register any
+ * number of devices too late.
  */
 const GAS_LIMIT = 50_000_000n;
 const RECORDS: Readonly<Record<LateCall["kind"], string>> = {
@@ -73,7 +75,7 @@ export class LateCopying {
       if (!isAffordable(call)) continue;
       const { to, data, action } = call;
       const receipt = await sender.send({ to, data, action }).catch((error: unknown) => {
-        // The sender reports this. The ration of another kind may have room.
+        // The sender already reports an exhausted fee limit. Continue, since other kinds have their own rations.
         if (!(error instanceof LedgerError) || error.code !== "spending-limit") throw error;
       });
       if (receipt === undefined) continue;

@@ -20,7 +20,7 @@ import type { ValidatorKeys } from "../validator-keys.js";
 export interface EntrySettings {
   /** `host:port` at which others reach it. */
   readonly endpoint: string;
-  /** Its location. */
+  /** The validator's location, as a scope. */
   readonly scope: string;
   /** Wei that it stakes on registration, in decimal digits; it never pays more. For the default see `stakeLimit`. */
   readonly stakeWei?: string;
@@ -77,7 +77,7 @@ export async function ensureRegistered(options: MembershipOptions): Promise<void
 
 /**
  * Creates this validator's entry in a registry that has admitted it, with a stake of `minimum` wei unless its settings
- * specify more. The sender's allowance refuses a minimum above `stakeLimit`.
+ * specify more. The transaction sender refuses to pay more than `stakeLimit`.
  */
 export async function register(
   options: Omit<MembershipOptions, "projection" | "registry">,
@@ -95,7 +95,7 @@ export async function register(
 export class EntryWatch {
   readonly #look: () => string | undefined;
   readonly #log: Logger;
-  /** Whether the entry has matched the settings: this process's own change takes some blocks after a start. */
+  /** Whether the entry has matched the settings yet. After a start, this process's own update takes a few blocks. */
   #wasOwn = false;
   #warning: string | undefined;
 
@@ -135,7 +135,7 @@ export function foreignEntry(
   return contact.tlsPin === tlsPin ? undefined : "the registry has another TLS key";
 }
 
-/** The admission of a member that starts right after it may not be final yet. */
+/** Checks admission at the newest block, because a validator may start before its admission is final. */
 async function isAdmittedNow({ registry, sender }: MembershipOptions): Promise<boolean> {
   return (await registry.validator(sender.address)).state !== 0n;
 }

@@ -1,6 +1,6 @@
 /**
  * Pauses the rotation while the mesh moves, so that the committee in office is the one that continues at the next
- * contracts (docs/protocol.md, section 3.9).
+ * contracts (docs/protocol/ledger.md, section 3.9).
  */
 import { blockTime } from "../../../base/ledger/block-time.js";
 import { contractsAt } from "../../../base/ledger/contracts.js";
@@ -9,8 +9,8 @@ import type { MeshContext } from "../mesh-context.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
 
 /**
- * Length of the pause, from the naming of the successor. A move that nobody completes
- * would otherwise keep the committee in office and its stake bound for ever.
+ * The maximum pause, counted from when the successor is named. Without a limit, an abandoned move would keep the
+ * committee in office and its stake locked for ever.
  */
 export const PAUSE_SECONDS = 7 * 86_400;
 
@@ -20,23 +20,23 @@ export interface PauseOptions {
   readonly source: LedgerSource;
 }
 
-/** Returns whether members end no epoch and accept no seat in a handover. */
+/** Returns whether a move has paused rotation. Members then neither end the epoch nor accept seats in a handover. */
 export async function isPausedByMove(
   { context, signingStatus, source }: PauseOptions,
   { timestamp }: Pick<FinalisedBlock, "timestamp">,
 ): Promise<boolean> {
   if (context.places.next?.isUnderWay !== true) return false;
-  // A renewal has no event, and the successor limits it to the same length.
+  // A renewed naming emits no event to measure from, but the successor contract enforces the same time limit.
   if (context.places.next.isRenewed === true) return true;
   const { successorNamedIn } = signingStatus.projection;
-  // Places are proven at a later block than the events have reached.
+  // `places` can be ahead of the event stream, so the naming event may not have been read yet.
   if (successorNamedIn === undefined) return true;
   return timestamp < (await blockTime(signingStatus.projection, source, successorNamedIn)) + PAUSE_SECONDS;
 }
 
 /**
- * Returns whether this member declines a seat because of a move. New group keys never wait for one: the move waits for
- * their ceremony.
+ * Returns whether this member declines a seat because of a move. A pending move pauses only handovers. A ceremony for
+ * new group keys goes ahead, and the move waits for it.
  */
 export async function declinesSeat(
   options: PauseOptions,
@@ -44,9 +44,10 @@ export async function declinesSeat(
   isHandover: boolean,
 ): Promise<boolean> {
   const next = options.context.places.next?.addresses;
-  const [endpoint] = options.source.endpoints;
-  if (next === undefined || endpoint === undefined) return false;
+  const { endpoint } = options.source;
+  if (next === undefined) return false;
   if (isHandover && (await isPausedByMove(options, finalised))) return true;
-  // The move may be in a block that is not final yet. The member would then miss its dealing, and lose stake.
+  // Check whether the move has completed in a block that is not final yet. A member that accepted a seat then would
+  // miss its dealing and be slashed.
   return (await contractsAt(next, endpoint.provider).groupKeys.epoch()) !== 0n;
 }

@@ -1,7 +1,8 @@
 /**
- * A validator's part in a move to other contracts (docs/protocol.md, section 3.9). It registers there as soon as they
- * have its admission, since the move requires a stake of enough members; keys and their proofs of possession stay the
- * same. It copies late records, and repeats an exit that it announced at the former contracts.
+ * A validator's duties during a move (docs/protocol/ledger.md, section 3.9). The validator registers with the successor
+ * as soon as its admission has been copied, because the move requires enough members to have staked there. Its keys and
+ * proofs of possession stay the same. It also copies late records (changes at the former contracts since their data was
+ * copied), and repeats any exit that it announced at the former contracts.
  */
 import type { Provider } from "ethers";
 
@@ -13,13 +14,13 @@ import type { BlockPosition } from "../chain/repeated-sender.js";
 import { LateCopying } from "./late-copying.js";
 import { type MembershipOptions, register } from "./membership.js";
 
-/** State numbers of the registry. */
+/** Enum values of validator states in the registry contract. */
 const [ADMITTED, ACTIVE] = [1n, 2n];
 /** Ledger time until a failed step is repeated: the account may need funds first. */
 const RETRY_SECONDS = 30;
 /**
- * Ledger time between two steps: a part of the time since the naming or the move, since late records become rare, and a
- * step takes some 15 requests.
+ * Polling backoff: the interval is a fraction of the ledger time since the naming or the move, up to a maximum. Late
+ * records become rare over time, and each step takes about 15 requests.
  */
 const STEP = { part: 1 / 20, mostSeconds: 300 } as const;
 
@@ -31,7 +32,7 @@ export interface MoveWatchOptions extends Omit<MembershipOptions, "registry"> {
 interface Watched {
   readonly former: MeshAddresses;
   readonly next: MeshAddresses;
-  /** Undefined until it is final. */
+  /** The completed move; undefined until its block is final. */
   readonly move: Move | undefined;
 }
 
@@ -48,7 +49,7 @@ export class MoveWatch {
   readonly #options: MoveWatchOptions;
   #isBusy = false;
   #next = 0;
-  /** The contracts in office and the named ones, and the ledger time since which they are these. */
+  /** The current and successor anchor addresses, and the ledger time at which either last changed. */
   #stage = { name: "", since: 0 };
   #progress: Progress | undefined;
 
@@ -86,7 +87,7 @@ export class MoveWatch {
     if (finalised.timestamp > (progress.end ?? Infinity)) return;
     const from = move?.deployedIn ?? this.#options.projection.successorNamedIn;
     if (from !== undefined) progress.copying ??= new LateCopying({ ...this.#options, former, next, from });
-    // An account without funds for a second stake still copies.
+    // Run both steps independently, so that an account that cannot afford a second stake still copies records.
     const steps = await Promise.allSettled([
       move === undefined ? this.#register(next, progress) : this.#repeatExit(next, move),
       progress.copying?.step(finalised),
@@ -103,12 +104,15 @@ export class MoveWatch {
     return former && { former, next: addresses, move };
   }
 
-  /** The last records that can be copied are jail terms for offences before the move, which end by then. */
+  /**
+   * Returns the ledger time at which copying stops. The last records to copy are jail terms for offences before the
+   * move, and these expire within two unbonding periods.
+   */
   async #endOf({ former, next }: Watched): Promise<number> {
     const { provider } = this.#options;
     const { time } = await contractsAt(next, provider).groupKeys.move();
     const { unbondingSeconds } = await contractsAt(former, provider).anchor.parameters();
-    // A node behind the finalised block would end the watch for good.
+    // A lagging node reports time 0, which would stop the copying permanently.
     if (time === 0n) throw new LedgerError("behind", "the node does not show the move", { anchor: next.anchor });
     return Number(time + 2n * unbondingSeconds);
   }
@@ -117,7 +121,7 @@ export class MoveWatch {
     const { projection, sender, provider, log } = this.#options;
     const own = sender.address;
     const isLeaving = ["exiting", "exited"].includes(projection.member(own)?.state ?? "");
-    // A member that leaves is needed there as long as it has a seat.
+    // An exiting validator still registers with the successor while it has a seat, because the move needs it.
     if (progress.isRegistered || (isLeaving && projection.office?.committee.includes(own) !== true)) return;
     const { registry, anchor } = contractsAt(next, provider);
     const { state } = await registry.validator(own);
@@ -130,7 +134,10 @@ export class MoveWatch {
     progress.isRegistered = true;
   }
 
-  /** Successors before release 4 do not end a naming themselves. That of release 1 lasts, since no other can follow. */
+  /**
+   * Returns whether the naming is void, which successors before release 4 do not detect themselves. A naming by release
+   * 1 never expires, because those contracts cannot name another successor.
+   */
   async #hasNamingEnded(): Promise<boolean> {
     const { context, projection, provider } = this.#options;
     const { current, next } = context.places;
@@ -139,7 +146,10 @@ export class MoveWatch {
     return next?.obstacle !== undefined || naming?.generation !== projection.office?.generation;
   }
 
-  /** An exit after the move, `validator exit --former`, only frees the former stake, and is not in the projection. */
+  /**
+   * Repeats at the successor an exit that was announced before the move. A later `validator exit --former` is not
+   * repeated: it only frees the former stake, and does not appear in the projection.
+   */
   async #repeatExit(next: MeshAddresses, { blockNumber }: Move): Promise<void> {
     const { projection, sender, provider, log } = this.#options;
     const before = projection.memberAt(sender.address, blockNumber - 1)?.state;

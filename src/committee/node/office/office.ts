@@ -1,4 +1,4 @@
-/** Parts that run while this validator is in the committee in office. */
+/** The services that run while this validator is a member of the current committee. */
 import type { Participation } from "../../core/participation.js";
 import type { FrostSigning, FrostTopics } from "../signing/frost-signing.js";
 import type { Peers } from "../network/peers.js";
@@ -12,7 +12,7 @@ export interface InOfficeParts {
   readonly voting: Voting;
   /** Observed participation of the other members. */
   readonly participation: Participation;
-  /** Creates Ed25519 signatures of the swarm: `signByCommittee(office.signing, ...)`. */
+  /** Creates Ed25519 signatures of the committee: `signByCommittee(office.signing, ...)`. */
   readonly signing: FrostSigning;
 }
 
@@ -23,7 +23,7 @@ export interface Takeover {
   readonly before: { readonly office: Office; readonly isDisputed: boolean } | undefined;
   /** Time of the block in which it took office, in seconds. */
   readonly time: number;
-  /** Whether this validator is in it and has its share. */
+  /** Whether this validator is a member of the new committee and has its share. */
   readonly holdsSeat: boolean;
 }
 
@@ -31,17 +31,22 @@ export interface Takeover {
 export interface Seat extends Pick<InOfficeParts, "peers" | "voting"> {
   readonly committee: Committee;
   readonly signer: Signer;
-  /** Timestamp of the genesis block, the zero of all ticks. */
+  /** Timestamp of the block with the mesh's genesis, from which ticks are counted. */
   readonly start: number;
 }
 
-/** Steps of another part in each term of office: `prepare`, `leave` for the previous term, then `serve` or `follow`. */
+/**
+ * A module's callbacks when the committee changes: `prepare`, `leave` for the previous term, then `serve` or `follow`.
+ */
 export interface TermHooks {
   /** Called before anything is signed in the term. After an error, the change is repeated with the next block. */
   prepare?(takeover: Takeover): Promise<void>;
-  /** Called in a member with its share. Returns the messages that it signs with the Ed25519 group key on request. */
+  /**
+   * Called if this validator is a member and has its share. Returns the kinds of message that the module signs with the
+   * Ed25519 group key on request.
+   */
   serve?(seat: Seat): FrostTopics;
-  /** Called in all other validators. */
+  /** Called instead of `serve` if this validator has no seat or no share. */
   follow?(committee: Committee): void;
   /** Stops the work of a term; also called when the validator stops. */
   leave?(): void;

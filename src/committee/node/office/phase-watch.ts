@@ -6,7 +6,7 @@ import type { CeremonyEffect } from "../../core/ceremony/effects.js";
 /** Consequence if a required action is not on the ledger at the end of its phase. */
 const OWED: Readonly<Partial<Record<CeremonyEffect["name"], string>>> = {
   accept: "another candidate takes its seat",
-  deal: "it is slashed",
+  deal: "it can be slashed",
   acknowledge: "the ceremony may fail, and this validator is invited last from then on",
 };
 /** Fraction of a phase below which the remaining time is logged as a warning: a transaction may take some blocks. */

@@ -1,6 +1,7 @@
 /**
- * Share repair as a helper (docs/protocol.md, section 4.9): creates parts for another member's share, one for each
- * other helper, and returns the sum of the parts that it received to the late member.
+ * The helper's side of share repair (docs/protocol/committee.md, section 4.9). Each helper splits its contribution to
+ * the missing share into one part for each helper. It then returns the sum of the parts that it received to the member
+ * that lacks its share (the "late" member).
  */
 import { randomBytes } from "node:crypto";
 
@@ -17,12 +18,12 @@ import { expectToken } from "../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { PATH } from "../../core/api.js";
 import {
-  type RepairOrder,
-  decodeRepairOrder,
+  type RepairRequest,
+  decodeRepairRequest,
   decodeSharePair,
   decodeSumRequest,
   encodePartCommitments,
-  encodeRepairOrder,
+  encodeRepairRequest,
   encodeSharePair,
   repairId,
 } from "../../core/repair.js";
@@ -36,16 +37,16 @@ import type { InOffice, SigningStatus } from "../signing-status.js";
 
 /** Milliseconds for which a helper keeps its parts. */
 const KEPT = 60_000;
-/** Timeout for another helper's part in milliseconds, shorter than the late member's for the sum. */
+/** Timeout for fetching another helper's part, in milliseconds. Shorter than the late member's timeout for the sum. */
 const PART_TIMEOUT = 2_000;
 /** Rate limit of repairs for each member. */
 const RATE = { perSecond: 0.5, burst: 8 } as const;
 
-/** State between the calls of one repair, one for each late member. */
+/** The state kept between the requests of a share repair, for each member whose share is being repaired. */
 interface Kept {
   readonly id: string;
   readonly contribution: Contribution;
-  /** The share from which the parts were made, of one committee term. */
+  /** The signer whose share produced the parts. It is valid for one term only. */
   readonly signer: Signer;
   readonly until: number;
 }
@@ -54,9 +55,9 @@ export class RepairHelper {
   readonly #signingStatus: SigningStatus;
   readonly #clock: Clock;
   readonly #begun = new TokenBuckets(RATE);
-  /** A sum requires checking t^2 commitments, and t - 1 requests to others. */
+  /** Rate limit for sums, each of which verifies t^2 commitments and sends t - 1 requests. */
   readonly #summed = new TokenBuckets(RATE);
-  /** By the late member's seat. */
+  /** Repairs in progress, by the late member's seat. */
   readonly #kept = new Map<number, Kept>();
 
   constructor(signingStatus: SigningStatus, clock: Clock) {
@@ -64,10 +65,13 @@ export class RepairHelper {
     this.#clock = clock;
   }
 
-  /** Step 1, for the late member. @throws the errors of `#expectOrder`; CryptoError */
+  /**
+   * Step 1: splits this helper's contribution into parts, and returns their commitments to the late member.
+   * @throws the errors of `#expectRequest`; CryptoError
+   */
   commit(body: Uint8Array, caller: Caller): Uint8Array {
-    const order = decodeRepairOrder(body);
-    const { signer } = this.#expectOrder(order);
+    const order = decodeRepairRequest(body);
+    const { signer } = this.#expectRequest(order);
     expectMember(caller, this.#signingStatus, order.late);
     const id = repairId(order);
     const known = this.#kept.get(order.late);
@@ -80,19 +84,19 @@ export class RepairHelper {
   }
 
   /**
-   * Returns a helper's part to that helper. @throws the errors of `#expectOrder`; SwarmkeepError `not-a-member`,
+   * Returns a helper's part to that helper. @throws the errors of `#expectRequest`; SwarmkeepError `not-a-member`,
    * `session-unknown`
    */
   part(body: Uint8Array, caller: Caller): Uint8Array {
-    const order = decodeRepairOrder(body);
-    const { committee } = this.#expectOrder(order);
+    const order = decodeRepairRequest(body);
+    const { committee } = this.#expectRequest(order);
     const { account } = expectValidator(caller);
     const position = order.helpers.findIndex((seat) => isSame(committee.accounts.get(seat), account));
     if (position < 0) {
       throw new SwarmkeepError(`${account} is not a helper of this repair`, {
         kind: "refused",
         code: "not-a-member",
-        advice: "Request parts only for an order that contains this member's seat.",
+        advice: "Request contributions to a share only for a repair request that contains this member's seat.",
         details: { account },
       });
     }
@@ -105,11 +109,11 @@ export class RepairHelper {
    */
   async sum(body: Uint8Array, caller: Caller, peers: Peers, signal: AbortSignal): Promise<Uint8Array> {
     const { order, commitments } = decodeSumRequest(body);
-    const { committee, signer } = this.#expectOrder(order);
+    const { committee, signer } = this.#expectRequest(order);
     expectMember(caller, this.#signingStatus, order.late);
     const own = this.#contribution(order);
     expectToken(this.#summed.take(String(order.late)), `of repairs for seat ${order.late}`);
-    const asked = encodeRepairOrder(order);
+    const asked = encodeRepairRequest(order);
     checkAll(order, commitments, committee);
     const parts = await Promise.all(
       order.helpers.map(async (seat, position) =>
@@ -131,25 +135,28 @@ export class RepairHelper {
     this.#kept.delete(late);
   }
 
-  #contribution(order: RepairOrder): Contribution {
+  #contribution(order: RepairRequest): Contribution {
     const kept = this.#kept.get(order.late);
     const isOfNow =
       kept?.signer === this.#signingStatus.signer && kept !== undefined && kept.until >= this.#clock.now();
     if (isOfNow && kept.id === repairId(order)) return kept.contribution;
-    throw new SwarmkeepError("this member has no parts for this repair", {
+    throw new SwarmkeepError("this member has no contributions for this share repair", {
       kind: "refused",
       code: "session-unknown",
       advice: "Start the repair again.",
     });
   }
 
-  /** @throws SwarmkeepError `wrong-ceremony`, `bad-request`, and those of `SigningStatus.inOffice` */
-  #expectOrder({ ceremony, late, helpers }: RepairOrder): InOffice {
+  /**
+   * Checks that a repair request is for the committee in office, and names valid seats.
+   * @throws SwarmkeepError `wrong-ceremony`, `bad-request`, and errors of `SigningStatus.inOffice`
+   */
+  #expectRequest({ ceremony, late, helpers }: RepairRequest): InOffice {
     this.forget();
     const inOffice = this.#signingStatus.inOffice();
     const { committee, signer, projection } = inOffice;
     const { office } = this.#signingStatus;
-    // The sum of shares of two committees would reveal more than one share.
+    // All helpers must be in the same term: mixing shares of two committees would reveal more than the repaired share.
     if (office?.ceremony !== BigInt(ceremony) || office !== projection.office) {
       throw new SwarmkeepError(`the committee in office is not that of ceremony ${ceremony}`, {
         kind: "refused",
@@ -174,7 +181,10 @@ export class RepairHelper {
   }
 }
 
-/** @throws CryptoError `proof` naming the helper for any failure, whatever it reports about others */
+/**
+ * Fetches a helper's part.
+ * @throws CryptoError `proof`, which always blames that helper, even if its response accuses others
+ */
 async function partOf(peers: Peers, seat: number, asked: Uint8Array, signal: AbortSignal): Promise<SharePair> {
   const inTime = AbortSignal.any([signal, AbortSignal.timeout(PART_TIMEOUT)]);
   try {
@@ -184,7 +194,10 @@ async function partOf(peers: Peers, seat: number, asked: Uint8Array, signal: Abo
   }
 }
 
-/** @throws CryptoError `proof` naming the helper */
+/**
+ * Verifies each helper's commitments against the public keys of its shares.
+ * @throws CryptoError `proof` naming the helper
+ */
 export function checkAll(plan: RepairPlan, commitments: readonly PartCommitments[], { keys }: Committee): void {
   for (const [i, helper] of plan.helpers.entries()) {
     const key = keys.verificationKeys.find(({ seat }) => seat === helper);

@@ -1,6 +1,6 @@
 /**
- * Share repair as the late member (docs/protocol.md, section 4.9): asks t others, excludes those that fail, and tries
- * again with others.
+ * Recovers this member's missing share (docs/protocol/committee.md, section 4.9). It asks t other members for help, and
+ * retries without any helpers that fail.
  */
 import { randomBytes, randomInt } from "node:crypto";
 
@@ -11,10 +11,10 @@ import type { Office, Projection } from "../../../base/ledger/projection.js";
 import { RemoteError } from "../../../base/net/error-body.js";
 import { PATH } from "../../core/api.js";
 import {
-  type RepairOrder,
+  type RepairRequest,
   decodePartCommitments,
   decodeSharePair,
-  encodeRepairOrder,
+  encodeRepairRequest,
   encodeSumRequest,
 } from "../../core/repair.js";
 import type { Clock } from "../../../base/runtime/clock.js";
@@ -82,7 +82,7 @@ export interface LateOptions {
 /** Repeats attempts until the shares are complete. @throws the signal's reason */
 export async function repairOwnShare(options: LateOptions): Promise<SharePair> {
   const { committee, seat, peers, clock, log, signal } = options;
-  /** Failed helpers, and pairs of which one reported the other: one of the two is lying. */
+  /** Helpers that failed, and pairs in which one helper accused the other, so that one of the two is faulty. */
   let [failed, quarrels]: [Set<number>, Quarrel[]] = [new Set(), []];
   for (;;) {
     signal.throwIfAborted();
@@ -113,7 +113,7 @@ async function attempt(
   { committee, ceremony, seat, peers, signal }: LateOptions,
   helpers: readonly number[],
 ): Promise<Attempted> {
-  const order: RepairOrder = { ceremony, late: seat, helpers, nonce: Uint8Array.from(randomBytes(16)) };
+  const order: RepairRequest = { ceremony, late: seat, helpers, nonce: Uint8Array.from(randomBytes(16)) };
   const [failed, quarrels]: [number[], Quarrel[]] = [[], []];
   let first: unknown;
   const askAll = async <Answer>(path: string, body: Uint8Array, read: (answer: Uint8Array) => Answer) =>
@@ -132,7 +132,7 @@ async function attempt(
         }
       }),
     );
-  const commitments = await askAll(PATH.repairCommit, encodeRepairOrder(order), decodePartCommitments);
+  const commitments = await askAll(PATH.repairCommit, encodeRepairRequest(order), decodePartCommitments);
   if (first !== undefined) return { failed, quarrels, error: first };
   try {
     const all = commitments as PartCommitments[];
@@ -159,7 +159,7 @@ function accusedBy(error: unknown, helper: number, helpers: readonly number[]): 
 
 /**
  * Selects random seats of which none has reported another, ascending; undefined if there are too few. Honest members
- * never report each other, so their number is sufficient whatever dishonest ones report.
+ * never report each other, so a selection exists as long as `count` honest ones remain, whatever dishonest ones report.
  */
 function withoutQuarrel(seats: readonly number[], quarrels: readonly Quarrel[], count: number): number[] | undefined {
   if (seats.length < count) return undefined;
@@ -180,7 +180,7 @@ function withoutQuarrel(seats: readonly number[], quarrels: readonly Quarrel[], 
   );
 }
 
-/** Selects that many of the seats at random, ascending. */
+/** Returns `count` randomly chosen seats, in ascending order. */
 function chosen(seats: readonly number[], count: number): number[] {
   const left = [...seats];
   while (left.length > count) left.splice(randomInt(left.length), 1);

@@ -1,7 +1,7 @@
 /**
- * Changes the committee at the end of its epoch (docs/protocol.md, section 13): members update the weights, freeze
- * them, sign the beacon, start the handover, and end the following probation, or put the previous committee back into
- * office. Any account may send each of these transactions; members take turns, so that only one pays and no single
+ * Changes the committee at the end of its epoch (docs/protocol/committee.md, section 13): members update the weights,
+ * freeze them, sign the beacon, start the handover, and end the following probation, or put the previous committee back
+ * into office. Any account may send each of these transactions; members take turns, so that only one pays and no single
  * member is required.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
@@ -34,7 +34,7 @@ export interface RotationOptions {
   readonly voting: () => Voting | undefined;
   /** Seconds between the turns of members. */
   readonly turnSeconds: number;
-  /** While it is true, this member treats the epoch as endless. Any other account can still end it. */
+  /** While this returns true, this member does not end the epoch. Any other account still can. */
   readonly isEpochHeld: () => boolean;
   readonly log: Logger;
 }
@@ -108,7 +108,8 @@ export class RotationRunner {
         const isTime = now > since + Number(epochSeconds) / 2 && (now >= end || !isMeasuring(projection));
         const weighted = projection.members().filter((_, rank) => rotation.weightOf(rank) > 0).length;
         const canFreeze = weighted >= (rotation.seats ?? Number(committeeSize));
-        // A candidate that keeps changing its own weight cannot keep the committee in office.
+        // Stop refreshing one phase after the epoch's end, so that a candidate cannot delay rotation by changing its
+        // weight.
         const stale = isTime && (!canFreeze || now < end + Number(phaseSeconds)) ? staleRanks(projection) : [];
         if (stale.length > 0) {
           const values = [stale.slice(0, REFRESHED_AT_ONCE)];
@@ -138,7 +139,7 @@ export class RotationRunner {
     }
   }
 
-  /** Votes on the beacon while the freeze is valid and this member is in office. */
+  /** Votes on the beacon while the weights are frozen and this member is in office. */
   #voteOnBeacon(projection: Projection): void {
     const { context, voting, log } = this.#options;
     const turn = rotationPhase(projection) === "frozen" ? projection.rotation.latest : undefined;
@@ -166,7 +167,7 @@ export class RotationRunner {
   }
 }
 
-/** State of the rotation (docs/protocol.md, section 13.1). */
+/** State of the rotation (docs/protocol/committee.md, section 13.1). */
 export type RotationPhase = "none" | "serving" | "frozen" | "drawn" | "resharing" | "probation";
 
 export function rotationPhase(projection: Projection): RotationPhase {
@@ -184,8 +185,8 @@ export function rotationPhase(projection: Projection): RotationPhase {
 const KEY_REPLACEMENT = 2n;
 
 /**
- * Returns the running ceremony, which has neither put a committee into office nor was abandoned: a key replacement has
- * one attempt.
+ * Returns the running ceremony, if any. A ceremony ends when it is activated. A key replacement has only one attempt,
+ * so it also ends when that attempt fails.
  */
 export function ceremonyUnderWay({ ceremonies }: Projection): bigint | undefined {
   const [latest, events = []] = [...ceremonies].at(-1) ?? [];

@@ -13,11 +13,11 @@ export interface StakeLimitOptions {
   readonly provider: Provider;
 }
 
-/** Without a setting, it is the minimum stake of the contracts in the mesh file. A successor can only lower it. */
+/** Returns `stakeWei`, or by default the original contracts' minimum stake. A successor can only lower the default. */
 export async function stakeLimit({ settings, places, projection, provider }: StakeLimitOptions): Promise<bigint> {
   if (settings.stakeWei !== undefined) return BigInt(settings.stakeWei);
   const minimum = await contractsAt(places.first.addresses, provider).anchor.minimumStake();
-  // That is the answer of one node, while all endpoints have agreed on the projection.
+  // Cap `minimum`, which comes from a single node, by the projection's value, on which the endpoints have agreed.
   const inOffice = projection.genesis?.parameters.minimumStake ?? 0n;
   return minimum < inOffice ? minimum : inOffice;
 }

@@ -1,6 +1,7 @@
 /**
- * Starts the parts of this process for a committee that takes office, and stops them when the next one does. A member
- * with its share votes and signs; one without repairs it with the others. Other parts join through `TermHooks`.
+ * Starts this validator's per-term services when a committee takes office, and stops them when the next committee does.
+ * A member that has its share votes and signs; a member without its share starts a repair. Other modules take part
+ * through `TermHooks`.
  */
 import type { Bls } from "../../../base/crypto/bls.js";
 import { blockTime } from "../../../base/ledger/block-time.js";
@@ -18,7 +19,7 @@ import type { InstanceLease } from "../signing/instance-lease.js";
 import type { RepairHelper } from "./repair-helper.js";
 import type { OwnRepair } from "./repair.js";
 import { OneRound } from "../signing/one-round.js";
-import { Rota } from "../signing/rota.js";
+import { SignerScheduler } from "../signing/signer-scheduler.js";
 import type { Signer } from "../signing/signer.js";
 import type { SigningStatus } from "../signing-status.js";
 import { notInOffice } from "./not-in-office.js";
@@ -50,20 +51,20 @@ export class CommitteeTerm {
     this.#options = options;
   }
 
-  /** Parts that run while this validator is in office, whether or not it may sign at the moment. */
+  /** The services that run while this validator is in office, whether or not it may sign at the moment. */
   get office(): InOfficeParts | undefined {
     return this.#office;
   }
 
-  /** Parts that run while this validator is in office and this process may sign. */
+  /** The same services as `office`, but undefined while this process may not sign. */
   get speaking(): InOfficeParts | undefined {
     const { signingStatus } = this.#options;
     return signingStatus.silence === undefined && signingStatus.doubts() === undefined ? this.#office : undefined;
   }
 
   /**
-   * Returns the parts in office for a request. @throws SwarmkeepError `not-in-office`, `ledger-away` or
-   * `place-in-doubt`
+   * Returns the current term's services.
+   * @throws SwarmkeepError `not-in-office`, `ledger-away` or `place-in-doubt`
    */
   expectOffice(): InOfficeParts {
     this.#options.signingStatus.inOffice();
@@ -80,7 +81,7 @@ export class CommitteeTerm {
     const { projection } = signingStatus;
     const takeover = projection.takeoverOf(office);
     const timestamp = await blockTime(projection, source, takeover?.blockNumber ?? 0);
-    // Zero of all ticks. Read before any change, so that a failed read is repeated with the next block.
+    // The time from which ticks are counted. Read before changing any state, so that a failure can be retried cleanly.
     const start = await blockTime(projection, source, projection.genesis?.blockNumber ?? 0);
     const earlier = takeover?.before;
     const before = earlier && { office: earlier, isDisputed: instanceLease.wasDisputed(earlier) };
@@ -99,7 +100,7 @@ export class CommitteeTerm {
     else for (const part of hooks()) part.follow?.(committee);
   }
 
-  /** Stops the running parts, and erases parts of repairs under this committee's share. */
+  /** Stops the term's services, and erases repair data that was derived from this term's share. */
   leave(): void {
     const { ownRepair, repairs, hooks } = this.#options;
     ownRepair.close();
@@ -120,8 +121,9 @@ export class CommitteeTerm {
     const voting = new Voting({ ...members, record, bls, clock, log });
     const topics: FrostTopics = {};
     for (const part of hooks()) Object.assign(topics, part.serve?.({ committee, signer, peers, voting, start }));
-    const combining = { committee, signer, peers, rota: new Rota(others, signer.seat), log };
-    const signing = { ...combining, topics, oneRound: new OneRound(combining), clock };
+    const combining = { committee, signer, peers, scheduler: new SignerScheduler(others, signer.seat), log };
+    const oneRound = new OneRound(combining);
+    const signing = { ...combining, topics, oneRound, clock };
     this.#office = { peers, voting, participation, signing };
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Statements approved by this validator's operator (docs/protocol.md, section 8): one file for each, written by a local
- * command on this machine. No network request creates one.
+ * Statements approved by this validator's operator (docs/protocol/certificates.md, section 8): one file for each,
+ * written by a local command on this machine. No network request creates one.
  */
 import { join } from "node:path";
 
@@ -32,7 +32,7 @@ export async function isApproved(folder: string, digest: Uint8Array): Promise<bo
   return (await readIfPresent(approvalPath(folder, digest), 16_384)) !== undefined;
 }
 
-/** @throws SwarmkeepError `not-approved` */
+/** Checks that this validator's operator has approved the statement. @throws SwarmkeepError `not-approved` */
 export async function expectApproval(folder: string, digest: Uint8Array, statement: StatementRequest): Promise<void> {
   if (await isApproved(folder, digest)) return;
   throw new SwarmkeepError(`this validator's operator has not approved the ${statement.name} ${bytesToHex(digest)}`, {

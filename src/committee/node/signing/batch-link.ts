@@ -1,41 +1,49 @@
 /**
- * Orders for one other member, and the commitments that it has given for them. One batch is under way at a time: orders
- * that arrive meanwhile form the next, so a busy member shares requests and synchronisations, and an idle one does not wait.
+ * Sends signing requests to one other member in batches, and keeps the nonce commitments that it has given in advance.
+ * One batch is in flight at a time, and requests that arrive meanwhile form the next one. So a busy member shares HTTP
+ * requests and disk writes between certificates, and an idle member does not wait.
  */
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type CommitmentAnswer, PATH } from "../../core/api.js";
-import { type BatchOrder, MAXIMUM_BATCH, decodeBatchAnswer, encodeFrostBatch } from "../../core/frost-batch.js";
+import { type BatchTopicRequest, MAXIMUM_BATCH, decodeBatchAnswer, encodeFrostBatch } from "../../core/frost-batch.js";
 import type { Peers } from "../network/peers.js";
 
-/** A member counts as present for this time after a response. Others have to pass a first round, which records nothing. */
+/**
+ * A member is assumed to be reachable for this time after a response. After that, signing falls back to FROST's two
+ * rounds. The first round marks no serial as used, so a device loses none of its quota if too few members turn out to
+ * be reachable.
+ */
 export const PRESENT_MILLISECONDS = 5_000;
-/** The member keeps the nonces for 30 s. */
+/** How long a commitment is used. This leaves a margin, since the other member keeps its nonces for 30 s. */
 const COMMITMENT_MILLISECONDS = 20_000;
 const TIMEOUT_MILLISECONDS = 2_000;
-/** Time without requests for commitments: after a failure, and for a member of a version before 0.3.0, which has no such route. */
+/** Pause before commitments are requested again from a member that has failed, or that runs an older version. */
 const REST_MILLISECONDS = { failed: 5_000, outdated: 60_000 } as const;
+/** Members before 0.3.0 lack the route, and members of 0.3.0 cannot decode a batch that contains a renewal. */
+const OUTDATED: readonly string[] = ["not-found", "malformed"];
 
 export interface BatchLinkOptions {
   readonly peers: Pick<Peers, "post">;
-  /** Of this member, and of the other one. */
+  /** This member's seat. */
   readonly own: number;
+  /** The other member's seat. */
   readonly seat: number;
   /** Milliseconds, from any monotonic clock. */
   readonly now: () => number;
 }
 
-/** The share, or the code with which the member has refused the order. */
+/** The signature share, or the error code with which the member has refused the signing request. */
 export type Outcome = Uint8Array | string;
 
 interface Waiting {
-  readonly order: BatchOrder;
+  readonly order: BatchTopicRequest;
   readonly resolve: (outcome: Outcome) => void;
   readonly reject: (error: unknown) => void;
 }
 
 export class BatchLink {
   readonly #options: BatchLinkOptions;
-  /** The oldest first. */
+  /** Unused commitments of the other member, the oldest first. */
   #stock: { readonly commitment: CommitmentAnswer; readonly until: number }[] = [];
   #waiting: Waiting[] = [];
   #isSending = false;
@@ -53,7 +61,7 @@ export class BatchLink {
     return this.#stock.length > 0 && now < this.#presentUntil;
   }
 
-  /** Removes a commitment, for one order. */
+  /** Removes and returns a commitment, for one signing request. */
   take(): CommitmentAnswer {
     const first = this.#stock.shift();
     if (first === undefined) throw new RangeError("only a link that is ready has commitments");
@@ -71,8 +79,11 @@ export class BatchLink {
     this.#restsUntil = this.#options.now() + milliseconds;
   }
 
-  /** @throws SwarmkeepError if the member has not answered this batch or the one before; it may have signed */
-  ask(order: BatchOrder): Promise<Outcome> {
+  /**
+   * Sends a signing request with the next batch.
+   * @throws SwarmkeepError if the member has not answered this batch or the one before; it may have signed
+   */
+  ask(order: BatchTopicRequest): Promise<Outcome> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ order, resolve, reject });
       void this.#sendAll();
@@ -83,13 +94,13 @@ export class BatchLink {
     if (this.#isSending) return;
     this.#isSending = true;
     do {
-      // Orders of the same turn of the event loop go together.
+      // Wait one turn of the event loop, so that concurrent signing requests share a batch.
       await new Promise(setImmediate);
       const batch = this.#waiting.splice(0, MAXIMUM_BATCH);
       try {
         await this.#send(batch);
       } catch (error) {
-        const isOutdated = error instanceof SwarmkeepError && error.code === "not-found";
+        const isOutdated = error instanceof SwarmkeepError && OUTDATED.includes(error.code);
         this.drop(REST_MILLISECONDS[isOutdated ? "outdated" : "failed"]);
         for (const { reject } of [...batch, ...this.#waiting.splice(0)]) reject(error);
       }
@@ -104,12 +115,15 @@ export class BatchLink {
     const limits = { timeoutMilliseconds: TIMEOUT_MILLISECONDS };
     const { outcomes, next } = decodeBatchAnswer(await peers.post(seat, PATH.frostBatch, body, undefined, limits));
     if (outcomes.length !== batch.length || next.length > wanted || next.some((one) => one.seat !== seat)) {
-      throw new SwarmkeepError(`the response of seat ${seat} does not fit its batch of ${batch.length} orders`, {
-        kind: "network",
-        code: "bad-answer",
-        advice: "Report it: the program of an honest validator does not do this.",
-        details: { seat },
-      });
+      throw new SwarmkeepError(
+        `the response of seat ${seat} does not match its batch of ${batch.length} signing requests`,
+        {
+          kind: "network",
+          code: "bad-answer",
+          advice: "Report this to the mesh's operators: a correct validator never does this.",
+          details: { seat },
+        },
+      );
     }
     // The member has restarted, and has lost the other nonces too.
     if (outcomes.includes("session-unknown")) this.#stock = [];

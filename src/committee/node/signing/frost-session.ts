@@ -13,20 +13,19 @@ import {
 } from "../../core/api.js";
 import { combineFrost } from "../../core/frost-combiner.js";
 import { gather } from "../../core/gather.js";
-import { HttpError } from "../../../base/net/error-body.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { Committee } from "../office/committee.js";
 import type { Peers } from "../network/peers.js";
-import type { Rota } from "./rota.js";
+import type { SignerScheduler } from "./signer-scheduler.js";
 import type { Signer } from "./signer.js";
 
 export interface Combining {
   readonly committee: Committee;
   readonly signer: Signer;
   readonly peers: Peers;
-  readonly rota?: Rota;
+  readonly scheduler?: SignerScheduler;
   readonly log: Logger;
 }
 
@@ -39,7 +38,7 @@ export interface Combined {
   readonly ask: (seat: number, abort: AbortSignal) => Promise<CommitmentAnswer>;
   /** Returns whether an error is final, so that asking other members is pointless. */
   readonly isFinal?: (error: unknown) => boolean;
-  /** Asks no more members than needed, by the rota. */
+  /** Whether to ask only as many members as the threshold requires, in the scheduler's order. */
   readonly inTurns?: boolean;
   /** Whether t others sign, without this member. */
   readonly abstains?: boolean;
@@ -53,23 +52,10 @@ export async function combineShares(
   { message, what, ask, isFinal, inTurns = false, abstains = false }: Combined,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const rota = inTurns ? combining.rota : undefined;
+  const scheduler = inTurns ? combining.scheduler : undefined;
   const needed = committee.edKey.t - (abstains ? 0 : 1);
-  const seats = rota?.next(needed) ?? peers.seats;
-  const timed = <T>(seat: number, request: Promise<T>): Promise<T> => rota?.timed(seat, request) ?? request;
-  async function askCommitment(seat: number, abort: AbortSignal): Promise<CommitmentAnswer> {
-    // Only as many are asked as needed, so a member whose response is no longer needed was overtaken.
-    const overtaken = (): void => rota?.failed(seat);
-    abort.addEventListener("abort", overtaken, { once: true });
-    try {
-      return await timed(seat, ask(seat, abort));
-    } catch (error) {
-      if (isFault(error)) rota?.failed(seat);
-      throw error;
-    } finally {
-      abort.removeEventListener("abort", overtaken);
-    }
-  }
+  const seats = scheduler?.next(needed) ?? peers.seats;
+  const timed = <T>(seat: number, request: Promise<T>): Promise<T> => scheduler?.timed(seat, request) ?? request;
   const { signatures, parts } = await combineFrost({
     key: committee.edKey,
     messages: [message],
@@ -78,12 +64,13 @@ export async function combineShares(
         members: seats.filter((seat) => !exclude.has(seat)).map((seat) => ({ seat })),
         needed,
         signal,
-        ask: ({ seat }, abort) => askCommitment(seat, abort),
-        ...(rota && { spare: 0 }),
+        ask: ({ seat }, abort) => scheduler?.watched(seat, ask(seat, abort), abort) ?? ask(seat, abort),
+        ...(scheduler && { spare: 0 }),
         ...(isFinal === undefined ? {} : { isFinal }),
       });
       if (abstains) return others;
-      // By message, since the number of sessions of one asker is limited, and many messages can be signed at once.
+      // The signer limits open sessions for each owner. A separate owner name for each message keeps this member's
+      // concurrent signatures from evicting each other.
       const { session, commitment } = signer.commit(message, `own ${bytesToHex(nativeSha256(message))}`);
       const own = { member: { seat: signer.seat }, part: { ...commitment, session } };
       return { ...others, parts: [own, ...others.parts] };
@@ -96,18 +83,13 @@ export async function combineShares(
       return decodeShareAnswer(await timed(seat, request)).share;
     },
     leftOut({ seat }, error) {
-      rota?.failed(seat);
+      scheduler?.failed(seat);
       log.warn({ seat, what, error }, "excluded from the Ed25519 signature");
     },
     signal,
   });
-  for (const { member } of parts) rota?.signed(member.seat);
+  for (const { member } of parts) scheduler?.signed(member.seat);
   return signatures[0] as Uint8Array;
-}
-
-/** Returns whether an error is the member's. Refusals and rate limits can be caused by a device. */
-function isFault(error: unknown): boolean {
-  return !(error instanceof HttpError) || error.status >= 500;
 }
 
 /** Timeout of a member's share after its commitment, in milliseconds. */
@@ -126,7 +108,7 @@ export async function postForCommitment(
   throw new SwarmkeepError(`seat ${seat} answered as seat ${answer.seat}`, {
     kind: "network",
     code: "bad-answer",
-    advice: "Report it: the program of an honest validator does not do this.",
+    advice: "Report this to the mesh's operators: a correct validator never does this.",
     details: { seat },
   });
 }

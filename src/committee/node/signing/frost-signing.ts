@@ -3,8 +3,9 @@
  * certificate, and members' certificates.
  *
  * A **topic** is one kind of message: from the fields of a request it builds the bytes to sign with the ledger's state,
- * or refuses, and returns the record that has to be on disk before this member signs. The requesting member uses its
- * own topic as well, so that a signature requires t members that have each built and checked the message.
+ * or refuses, and may return a **claim**: a function that records on disk what is being signed, such as a certificate's
+ * serial, so that this member never signs a conflicting message. The requesting member uses its own topic as well, so
+ * that a signature requires t members that have each built and checked the message.
  */
 import { CryptoError } from "../../../base/crypto/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
@@ -17,9 +18,10 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type Combined, type Combining, combineShares, postForCommitment } from "./frost-session.js";
 import type { OneRound } from "./one-round.js";
 import type { Signer } from "./signer.js";
+import type { PartialSignature } from "../../../base/crypto/threshold-bls.js";
 
 /** A request for a topic, with its sender. */
-export interface FrostOrder extends FrostCommitRequest {
+export interface FrostTopicRequest extends FrostCommitRequest {
   /** SubjectPublicKeyInfo of the requesting member's registered TLS key, DER, 91 bytes. */
   readonly tlsKey: Uint8Array;
 }
@@ -27,9 +29,11 @@ export interface FrostOrder extends FrostCommitRequest {
 export interface FrostTopicAnswer {
   /** The bytes to sign. */
   readonly message: Uint8Array;
+  /** A second message that the same claim covers. In a batch, its partial BLS signature is sent with the share. */
+  readonly blsMessage?: Uint8Array | undefined;
   /**
-   * Owner of the session in addition to the requesting member, so that many sessions for one owner do not replace those
-   * of others.
+   * Identifies the client for which the requesting member acts. Sessions are limited for each client, so that one
+   * client cannot evict the sessions of others.
    */
   readonly asker?: string;
   /** Stores the record that must be on disk before this member sends a part. */
@@ -42,13 +46,17 @@ export interface FrostTopicAnswer {
 }
 
 /**
+ * Checks a signing request, and builds its message.
  * @throws SwarmkeepError `statement-unknown` for a message that this member does not know yet; others for requests that
- * it refuses
+ *   it refuses
  */
-export type FrostTopic = (order: FrostOrder) => Promise<FrostTopicAnswer> | FrostTopicAnswer;
+export type FrostTopic = (order: FrostTopicRequest) => Promise<FrostTopicAnswer> | FrostTopicAnswer;
 export type FrostTopics = Readonly<Partial<Record<FrostKind, FrostTopic>>>;
 
-/** @throws SwarmkeepError `statement-unknown` for an unknown topic */
+/**
+ * Returns the topic for a kind of message.
+ * @throws SwarmkeepError `statement-unknown` for an unknown topic
+ */
 export function topicOf(topics: FrostTopics, kind: FrostKind): FrostTopic {
   const topic = topics[kind];
   if (topic !== undefined) return topic;
@@ -60,18 +68,22 @@ export function topicOf(topics: FrostTopics, kind: FrostKind): FrostTopic {
 }
 
 /** Answers the first round of another member. @throws the errors of the topic */
-export async function commitTo(signer: Signer, topics: FrostTopics, order: FrostOrder): Promise<CommitmentAnswer> {
+export async function commitTo(
+  signer: Signer,
+  topics: FrostTopics,
+  order: FrostTopicRequest,
+): Promise<CommitmentAnswer> {
   const { message, asker = "", claim, claimsLate = false } = await topicOf(topics, order.kind)(order);
   if (!claimsLate) await claim?.();
   const { session, commitment } = signer.commit(message, `seat ${order.seat} ${asker}`, claimsLate ? claim : undefined);
   return { ...commitment, session };
 }
 
-/** Answers a batch of another member. Its orders are judged side by side, so that their records share a synchronisation. */
+/** Answers another member's batch. Its requests are checked concurrently, so that their records share a disk write. */
 export async function answerBatch(
   signer: Signer,
   topics: FrostTopics,
-  { seat, wanted, orders, tlsKey }: FrostBatch & Pick<FrostOrder, "tlsKey">,
+  { seat, wanted, orders, tlsKey }: FrostBatch & Pick<FrostTopicRequest, "tlsKey">,
 ): Promise<BatchAnswer> {
   const outcomes = await Promise.all(
     orders.map(({ signing, ...order }) =>
@@ -93,24 +105,44 @@ export interface FrostSigning extends Combining {
 }
 
 export interface SignedByCommittee {
-  /** As built by this member. */
+  /** The signed bytes, as built by this member. */
   readonly message: Uint8Array;
   /** 64 bytes. */
   readonly signature: Uint8Array;
 }
 
-export interface SigningOrder extends Pick<FrostOrder, "kind" | "number" | "request"> {
-  /** Asks no more members than needed, by the rota. For messages that are many, and can wait for a member that fails. */
+export interface CommitteeSigningRequest extends Pick<FrostTopicRequest, "kind" | "number" | "request"> {
+  /**
+   * Asks only as many members as needed, in the scheduler's order. This suits frequent messages that can wait while a
+   * failed member is replaced.
+   */
   readonly inTurns?: boolean;
   /**
-   * Tries one round first, in which members store their records without knowing whether enough others accept. For topics
-   * that answer without waiting for a client or its hosts, since a batch waits for all of its orders.
-   * @param onShares called if it has failed after some members sent their shares
+   * Tries one round first, in which members store their records without knowing whether enough others accept. Use it
+   * only for topics that never wait for outside hosts, since one slow request delays its whole batch.
    */
-  readonly inOneRound?: { readonly onShares: () => void } | undefined;
-  /** Returns the message if t others may sign it although this member's topic has refused it with this error. */
-  readonly despite?: (error: unknown) => Uint8Array | undefined;
+  readonly inOneRound?: boolean;
+  /** Whether t other members sign without this one. */
+  readonly abstains?: boolean;
 }
+
+/** The result of one attempt to collect a signature. */
+export type SigningOutcome =
+  | {
+      readonly kind: "signed";
+      readonly signature: Uint8Array;
+      /** Other members' partial signatures of the `blsMessage`, as far as a batch has returned them; not verified. */
+      readonly partials: readonly PartialSignature[];
+    }
+  | {
+      readonly kind: "failed";
+      readonly error: unknown;
+      /**
+       * Whether any member has already returned a signature share in a batch. Such a member has recorded the message on
+       * disk, and rejects a conflicting message, such as another certificate with the same serial.
+       */
+      readonly hasBoundMembers: boolean;
+    };
 
 /** Milliseconds until a member that does not know the message yet is asked again. */
 const BEHIND_MILLISECONDS = 200;
@@ -121,43 +153,54 @@ const BEHIND_MILLISECONDS = 200;
  */
 export async function signByCommittee(
   signing: FrostSigning,
-  { inTurns = false, inOneRound, despite, ...given }: SigningOrder,
+  order: CommitteeSigningRequest,
   signal: AbortSignal,
 ): Promise<SignedByCommittee> {
-  const { committee, signer, topics, oneRound } = signing;
-  const { kind } = given;
-  let own: FrostTopicAnswer;
-  let abstains = false;
+  const own = await judgeOwnRequest(signing, order);
+  const outcome = await collectSignature(signing, order, own, signal);
+  if (outcome.kind === "failed") throw outcome.error;
+  return { message: own.message, signature: outcome.signature };
+}
+
+/** Passes this member's request through its own topic, as the other signers will. @throws the errors of the topic */
+export async function judgeOwnRequest(
+  { topics, signer }: FrostSigning,
+  { kind, number, request }: CommitteeSigningRequest,
+): Promise<FrostTopicAnswer> {
+  return topicOf(topics, kind)({ kind, number, request, seat: signer.seat, tlsKey: signer.tlsKey });
+}
+
+/** Collects the signature of a message that this member has already built and checked, and stores its record. */
+export async function collectSignature(
+  signing: FrostSigning,
+  { inTurns = false, inOneRound = false, abstains = false, ...given }: CommitteeSigningRequest,
+  { message, claim, claimsLate = false }: FrostTopicAnswer,
+  signal: AbortSignal,
+): Promise<SigningOutcome> {
+  const { committee, signer, oneRound } = signing;
+  let shares = 0;
   try {
-    own = await topicOf(topics, kind)({ ...given, seat: signer.seat, tlsKey: signer.tlsKey });
+    if (!claimsLate) await claim?.();
+    const first = inOneRound && !abstains ? await oneRound?.sign(message, given) : undefined;
+    if (first?.signature === undefined) shares = first?.shares ?? 0;
+    const signature = first?.signature ?? (await inTwoRounds(signing, given, { message, inTurns, abstains }, signal));
+    if (claimsLate) {
+      // This member's share leaves the process only as a part of the signature, so its record can wait until now.
+      await claim?.();
+      signer.expectInOffice();
+    }
+    return { kind: "signed", signature, partials: first?.partials ?? [] };
   } catch (error) {
-    const message = despite?.(error);
-    if (message === undefined) throw error;
-    [own, abstains] = [{ message }, true];
+    // At least f others have recorded the message before the outage, so record it here too. With more than f members to
+    // confirm that it was accepted in time, any t can sign a late retry of it.
+    if (claimsLate && shares >= committee.quorum.f && isOutage(error)) await claim?.();
+    return { kind: "failed", error, hasBoundMembers: shares > 0 };
   }
-  const { message, claim, claimsLate = false } = own;
-  if (!claimsLate) await claim?.();
-  const first = inOneRound === undefined || abstains ? undefined : await oneRound?.sign(message, given);
-  const shares = first?.signature === undefined ? (first?.shares ?? 0) : 0;
-  if (shares > 0) inOneRound?.onShares();
-  const signature =
-    first?.signature ??
-    (await inTwoRounds(signing, given, { message, inTurns, abstains }, signal).catch(async (error: unknown) => {
-      // With this member, more than f are bound to the message, so that any t can sign it when they are back.
-      if (claimsLate && shares > 0 && shares >= committee.quorum.f && isOutage(error)) await claim?.();
-      throw error;
-    }));
-  if (claimsLate) {
-    // This member's share leaves the process only as a part of the signature.
-    await claim?.();
-    signer.expectInOffice();
-  }
-  return { message, signature };
 }
 
 function inTwoRounds(
   signing: FrostSigning,
-  order: Pick<SigningOrder, "kind" | "number" | "request">,
+  order: Pick<CommitteeSigningRequest, "kind" | "number" | "request">,
   combined: Pick<Combined, "message" | "inTurns" | "abstains">,
   signal: AbortSignal,
 ): Promise<Uint8Array> {

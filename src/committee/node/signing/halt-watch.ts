@@ -5,7 +5,7 @@
 import type { Clock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 
-/** Milliseconds without enough responses; longer than a restart of several members at once. */
+/** Milliseconds without a quorum before the halt is reported. Restarting several members takes less time. */
 const PATIENCE = 60_000;
 
 export interface HaltWatchOptions {

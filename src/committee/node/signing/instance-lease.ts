@@ -1,8 +1,9 @@
 /**
- * Ensures that only one process signs for this validator, from its newest data folder (docs/protocol.md, section 9.1).
- * Before it signs for a committee, it asks the other members for a newer lease of this validator, and claims the next
- * number; while it signs, it claims another one every few seconds. A second process from a copy of the folder, or one
- * from an old folder, has numbers that are not newer, and detects this.
+ * Ensures that only one process signs for this validator, from its newest data folder (docs/protocol/http.md, section
+ * 9.1). A lease is a signed, increasing number that the other members store. Before a process signs for a committee, it
+ * asks them whether they know a higher number of this validator (a "query"), and sends the next number (a "claim");
+ * while it signs, it claims another one every few seconds. A second process from a copy of the folder, or one from an
+ * old folder, has numbers that are not newer, and detects this.
  */
 import { createHash, randomBytes, randomInt } from "node:crypto";
 
@@ -12,8 +13,6 @@ import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Member } from "../../../base/ledger/members.js";
 import type { Office } from "../../../base/ledger/projection.js";
-import { createClient } from "../../../base/net/client.js";
-import { parseEndpoint } from "../../../base/net/endpoint.js";
 import { type TlsIdentity, signWithTlsKey } from "../../../base/net/tls-identity.js";
 import { PATH } from "../../core/api.js";
 import { verifyEvidence } from "../../core/evidence.js";
@@ -29,7 +28,6 @@ import {
 import type { Clock } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import type { Logger } from "../../../base/runtime/log.js";
-import { type RetryOptions, retry } from "../../../base/runtime/retry.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
@@ -38,45 +36,41 @@ import { type Committee, officeName, seatOf } from "../office/committee.js";
 import { HaltWatch } from "./halt-watch.js";
 import { type MemberChannel, type Peers, registeredPeers } from "../network/peers.js";
 import { pollMembers } from "../network/polling.js";
-import type { LeaseBook } from "./lease-book.js";
+import type { LeaseStore } from "./lease-store.js";
 import { QUERYING, stateAfter } from "./lease-state.js";
 import type { SigningStatus } from "../signing-status.js";
+import { anotherInstance, leaseAt } from "./running-instance.js";
 
-/** Milliseconds between two numbers; the age from which a folder is detected as old. */
+/** Milliseconds between two lease claims. A data folder that is older than this is detected as outdated. */
 const INTERVAL = 10_000;
-/** Milliseconds for which it may sign after enough members have accepted a number. */
+/** Milliseconds for which this process may sign after enough members have accepted its claim. */
 const LEASE = 60_000;
-/** No honest process reaches this number. A higher one is not adopted, so that further numbers remain. */
+/**
+ * Highest lease number that is adopted from a rival process, so that the rival cannot exhaust the numbers. No honest
+ * process reaches it.
+ */
 const HIGHEST_ADOPTED = 2 ** 48;
 /** Maximum number of its own leases that a process recognises. */
 const REMEMBERED = 1_024;
-/** Milliseconds that remaining members have to answer once enough have. */
+/** Milliseconds to wait for the remaining members after enough members have answered. */
 const GRACE = 1_000;
 /**
- * Milliseconds for which a silenced process checks whether the other one still claims numbers, up to twice as long: two
- * processes that were both silenced must not start again at the same time.
+ * Minimum milliseconds for which a silenced process watches whether its rival still claims leases. The actual time is
+ * random, up to twice this value, so that two silenced processes do not resume together.
  */
 const WATCH = 30_000;
 /** Milliseconds for which members remember a query. */
 const ASKED = 30_000;
 /** Milliseconds without a query after which a copy counts as stopped. */
 const GONE = 60_000;
-/** Timeout of the request to this validator's own endpoint in milliseconds. */
-const TIMEOUT = 3_000;
-/** A process that sheds load or answers late is there: a copy that took it for absent would change the registry's entry. */
-const WHILE_BUSY: RetryOptions = {
-  milliseconds: 3 * TIMEOUT,
-  delayAfter: (error) =>
-    error instanceof SwarmkeepError && ["overloaded", "timeout"].includes(error.code) ? 250 : undefined,
-};
 
 export interface InstanceLeaseOptions {
   readonly signingStatus: SigningStatus;
-  readonly book: LeaseBook;
+  readonly store: LeaseStore;
   readonly identity: TlsIdentity;
   /** Account of this validator. */
   readonly account: string;
-  /** EIP-712 separator of the TrustAnchor. */
+  /** The EIP-712 domain separator of the TrustAnchor, which binds signed leases to this mesh. */
   readonly separator: Uint8Array;
   readonly channel: MemberChannel;
   readonly signatures: DeviceSignatures;
@@ -96,12 +90,15 @@ interface OwnLease {
 interface Seated {
   readonly office: string;
   readonly peers: Peers;
-  /** Number of other members whose answers are sufficient: with this one they could sign. */
+  /** Number of other members that must answer: t - 1, which forms a signing quorum with this member. */
   readonly needed: number;
   readonly f: number;
-  /** By seat: the newer claim that it has shown under a replaced TLS key of this validator, and when it first showed one. */
+  /**
+   * Peers that reported a newer claim signed with a replaced TLS key of this validator, by seat: the claimed number,
+   * and the time of the peer's first report.
+   */
   readonly witnesses: Map<number, { readonly number: number; readonly since: number }>;
-  /** Reports if fewer members respond. */
+  /** Logs an error if fewer than `needed` members respond. */
   readonly halt: HaltWatch;
   readonly stop: AbortController;
 }
@@ -129,7 +126,7 @@ export class InstanceLease {
   constructor(options: InstanceLeaseOptions) {
     this.#options = options;
     this.#account = fromHex0x(options.account);
-    this.#current = this.#signed(options.book.number, false);
+    this.#current = this.#signed(options.store.number, false);
     options.signingStatus.doubts = () => this.#reasonNotToSign();
   }
 
@@ -148,7 +145,7 @@ export class InstanceLease {
     if (registered?.contact !== undefined) {
       const { endpoint } = registered.contact;
       const pin = fromHex0x(registered.contact.tlsPin);
-      const other = await retry(() => this.#answerAt(endpoint, pin), WHILE_BUSY).catch((error: unknown) => {
+      const other = await leaseAt(endpoint, pin, this.#options.separator).catch((error: unknown) => {
         this.#options.log.debug({ error, endpoint }, "the registered endpoint does not respond");
         return undefined;
       });
@@ -159,13 +156,13 @@ export class InstanceLease {
 
   /** Returns whether another process is known to have signed for this validator while a committee was in office. */
   wasDisputed(office: Office): boolean {
-    return this.#options.book.isDisputed(officeName(office));
+    return this.#options.store.isDisputed(officeName(office));
   }
 
   /** Called when a committee takes office. Returns immediately. @param holdsSeat whether this validator is in it */
   begin(office: Office, committee: Committee, holdsSeat: boolean): void {
     this.close();
-    const { signingStatus, book, channel, account, clock, log } = this.#options;
+    const { signingStatus, store, channel, account, clock, log } = this.#options;
     this.#state = stateAfter(this.#state, "termBegan", {});
     signingStatus.isDisputed = false;
     if (!holdsSeat) return;
@@ -188,7 +185,7 @@ export class InstanceLease {
     };
     this.#seated = seated;
     // A restart does not end the dispute.
-    if (book.isDisputed(seated.office)) this.#contest(book.number);
+    if (store.isDisputed(seated.office)) this.#contest(store.number);
     this.#run(seated).catch((error: unknown) => {
       if (!seated.stop.signal.aborted) log.error({ error }, "this process has stopped claiming leases");
     });
@@ -199,7 +196,7 @@ export class InstanceLease {
    * @throws Refusal; SwarmkeepError `not-a-validator`, `bad-presence`, `statement-unknown`
    */
   async receive(body: Uint8Array, caller: Caller): Promise<Uint8Array> {
-    const { book, signingStatus, signatures, separator } = this.#options;
+    const { store, signingStatus, signatures, separator } = this.#options;
     const { account, tlsKey } = expectValidator(caller);
     const lease = decodeLease(body, separator);
     const isOwn = equalBytes(lease.account, fromHex0x(account));
@@ -219,22 +216,23 @@ export class InstanceLease {
         details: { account },
       });
     }
-    const known = book.known(account);
+    const known = store.known(account);
     const isSame = known !== undefined && known.number === lease.number && equalBytes(known.nonce, lease.nonce);
-    // A query has the last number that its process, or a previous one, claimed.
+    // A query repeats the last number claimed from its data folder, so an equal number is up to date.
     const isNewer =
       known === undefined || lease.number > known.number || (!lease.isClaim && lease.number === known.number);
     if (!lease.isClaim) this.#remember(account, { encoded: body, tlsKey });
     const keep = (): Promise<void> =>
-      book.keep(account, { number: lease.number, nonce: lease.nonce, encoded: body, tlsKey });
+      store.keep(account, { number: lease.number, nonce: lease.nonce, encoded: body, tlsKey });
     if (!isNewer && !isSame) {
-      // A thief of the replaced key may have claimed a number that the owner never reaches.
+      // A claim under a new TLS key is stored despite its lower number, because a thief of the old key may have claimed
+      // a number that the validator never reaches.
       if (lease.isClaim && !equalBytes(known.tlsKey, tlsKey)) await keep();
       return encodeLeaseAnswer(known);
     }
     if (!lease.isClaim) return encodeLeaseAnswer(null);
     if (!isSame) await keep();
-    // Informs the signing process of a silent one: a query alone disputes nothing.
+    // Returns the last query, from which the signing process learns about a waiting copy. A query starts no dispute.
     return encodeLeaseAnswer(this.#lastAsking(account) ?? null);
   }
 
@@ -270,7 +268,7 @@ export class InstanceLease {
     return warning === undefined ? reason : `${reason}; ${warning}`;
   }
 
-  /** Queries, claims a number, and then repeatedly another one until another committee takes office. */
+  /** Sends a query, and then claims ever higher lease numbers until another committee takes office. */
   async #run(seated: Seated): Promise<void> {
     const { clock, log } = this.#options;
     const { signal } = seated.stop;
@@ -288,13 +286,13 @@ export class InstanceLease {
   async #hold(seated: Seated): Promise<void> {
     const { clock, log } = this.#options;
     const isFirst = this.#state.name === "querying";
-    if (isFirst && this.#options.book.isSilenced && !(await this.#hasRivalStopped(seated))) return;
-    // Later no query is needed: a process that signed in the meantime has claimed a number.
+    if (isFirst && this.#options.store.isSilenced && !(await this.#hasRivalStopped(seated))) return;
+    // Only the first claim needs a query. If a rival signs later, the answers to the next claim reveal its number.
     if (isFirst && !(await this.#gather(seated, this.#query()))) return;
-    // The members that accept the number have seen this process, and no other one since.
+    // The lease runs from the start of the claim: members that accept it have seen no rival up to that time.
     const begun = clock.now();
     if (!(await this.#gather(seated, await this.#claim()))) return;
-    await this.#options.book.endSilence();
+    await this.#options.store.endSilence();
     this.#state = stateAfter(this.#state, "accepted", { until: begun + LEASE });
     if (isFirst && this.#state.name === "leased") {
       this.#options.signingStatus.copyWarning = undefined;
@@ -329,8 +327,8 @@ export class InstanceLease {
   }
 
   /**
-   * Reports which process to stop, once a copy continues to send queries: a process that stopped may have sent one just
-   * before.
+   * Warns the operator about a running copy. This requires repeated queries, because a single query may come from a
+   * process that has stopped since.
    */
   #lookForCopy(): void {
     const { clock, log, signingStatus } = this.#options;
@@ -366,8 +364,8 @@ export class InstanceLease {
     seated.halt.answered(seat);
     if (answer === null || this.#seated !== seated) return;
     const other = this.#verifiedOwn(answer);
-    // A restart queries with the number that a previous process of this folder claimed: honest members never return
-    // that one.
+    // A foreign query only reveals a waiting copy. A foreign claim starts a dispute unless it has the number that this
+    // process is querying with, which an earlier process claimed from the same folder.
     if (lease.isClaim && !other.isClaim && !this.#isOwn(other)) return this.#noteCopy(other);
     const lowest = lease.isClaim ? lease.number : lease.number + 1;
     if (other.number < lowest || !other.isClaim || this.#isOwn(other)) return;
@@ -379,7 +377,7 @@ export class InstanceLease {
         `this validator does not sign at the moment: ${DISPUTED}`,
       );
     }
-    if (this.#contest(number)) await this.#options.book.dispute(seated.office, Math.min(number, HIGHEST_ADOPTED));
+    if (this.#contest(number)) await this.#options.store.dispute(seated.office, Math.min(number, HIGHEST_ADOPTED));
   }
 
   #hasCurrentKey({ tlsKey }: ShownLease): boolean {
@@ -389,7 +387,8 @@ export class InstanceLease {
   }
 
   /**
-   * Judges a claim under a replaced key, which may be stolen.
+   * Judges a rival's claim that is signed with a former TLS key of this validator. That key may be stolen, so the claim
+   * counts only if more than f members report it.
    * @returns the highest number from `lowest` on that more than f members have shown; undefined if the claim is ignored
    * @throws SwarmkeepError `bad-presence` for the time of one lease, in which further members may show the claim
    */
@@ -424,21 +423,20 @@ export class InstanceLease {
   }
 
   /**
-   * During a dispute: repeats queries until the other process's number has not risen for as long as anything is valid
-   * that it may have signed.
+   * Performs one step of a dispute: queries again, and ends the dispute if the rival's lease number has been unchanged
+   * for so long that everything the rival may have signed has expired.
    */
   async #waitOut(seated: Seated): Promise<void> {
-    const { clock, signingStatus, book, log } = this.#options;
+    const { clock, signingStatus, store, log } = this.#options;
     await clock.sleep(INTERVAL, seated.stop.signal);
     await this.#gather(seated, this.#query());
     const period = Number(signingStatus.projection.genesis?.parameters.certificatePeriodSeconds ?? 0n);
     const dispute = this.#state;
     if (dispute.name !== "disputed") return;
-    // It may have signed as long as its lease lasted, for the period that a block's time and the skew permit, as this
-    // one may.
+    // The rival could sign until its lease ended, for one certificate period. Both processes tolerate clock skew.
     const over = (dispute.since + LEASE) / 1000 + period + 2 * CLOCK_SKEW_SECONDS;
     if ((signingStatus.finalised?.timestamp ?? 0) <= over) return;
-    await book.settle(seated.office);
+    await store.endDispute(seated.office);
     this.#state = stateAfter(this.#state, "settled", {});
     signingStatus.isDisputed = false;
     signingStatus.copyWarning = undefined;
@@ -448,14 +446,17 @@ export class InstanceLease {
     );
   }
 
-  /** Returns a query with the last number, so that repeated queries do not make a folder newer. */
+  /**
+   * Returns a query, which repeats the last claimed number. If queries raised the number, an outdated folder could
+   * catch up just by asking.
+   */
   #query(): OwnLease {
-    return this.#signed(this.#options.book.number, false);
+    return this.#signed(this.#options.store.number, false);
   }
 
   async #claim(): Promise<OwnLease> {
     failpoint("presence.before-write");
-    const lease = this.#signed(await this.#options.book.next(), true);
+    const lease = this.#signed(await this.#options.store.next(), true);
     failpoint("presence.after-write");
     return lease;
   }
@@ -473,7 +474,10 @@ export class InstanceLease {
     return this.#own.has(keyOf(lease));
   }
 
-  /** @throws SwarmkeepError `bad-presence` if no key of this validator signed it */
+  /**
+   * Decodes a lease that a member attributes to this validator, and verifies its signature.
+   * @throws SwarmkeepError `bad-presence` if no key of this validator signed it
+   */
   #verifiedOwn({ encoded, tlsKey }: ShownLease): SignedLease {
     const { separator, signingStatus, account, identity, signatures } = this.#options;
     const lease = decodeLease(encoded, separator);
@@ -487,30 +491,6 @@ export class InstanceLease {
       advice: "Use another member: an honest one does not return it.",
     });
   }
-
-  /** Requests the lease of the process with the registered key at an endpoint. */
-  async #answerAt(endpoint: string, pin: Uint8Array): Promise<SignedLease> {
-    const client = createClient({
-      endpoint: parseEndpoint(endpoint),
-      trust: { kind: "pin", pin },
-      timeoutMilliseconds: TIMEOUT,
-    });
-    try {
-      const { body } = await client.request({ method: "GET", path: PATH.instanceLease });
-      return decodeLease(body, this.#options.separator);
-    } finally {
-      client.close();
-    }
-  }
 }
 
 const keyOf = ({ number, nonce }: Pick<SignedLease, "number" | "nonce">): string => `${number} ${toHex0x(nonce)}`;
-
-function anotherInstance(endpoint: string): SwarmkeepError {
-  return new SwarmkeepError(`another process of this validator is running at ${endpoint}: the data folder was copied`, {
-    kind: "environment",
-    code: "another-instance",
-    advice: "Stop that process first if this one should run: only one may sign for a validator.",
-    details: { endpoint },
-  });
-}

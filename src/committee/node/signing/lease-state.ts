@@ -1,11 +1,11 @@
-/** States of a validator's instance lease, and all transitions between them (docs/protocol.md, section 9.1). */
+/** States of a validator's instance lease, and all transitions between them (docs/protocol/http.md, section 9.1). */
 
 export type LeaseState =
-  /** It has no lease, and asks the other members whether another process has signed. */
+  /** This process has no lease, and asks the other members whether another process has signed. */
   | { readonly name: "querying" }
-  /** Enough members accepted its claim. It may sign until this time, in milliseconds. */
+  /** Enough members accepted this process's claim. It may sign until this time, in milliseconds. */
   | { readonly name: "leased"; readonly until: number }
-  /** Another process has claimed `number`, the highest one seen; `since` is when that was seen. It signs nothing. */
+  /** This process must not sign. `number` is a rival's highest known claim, which was first seen at `since`. */
   | { readonly name: "disputed"; readonly number: number; readonly since: number };
 
 interface Events {
@@ -32,9 +32,9 @@ const TRANSITIONS: { readonly [State in LeaseState as State["name"]]: Transition
   querying: { termBegan: stay, accepted: lease, contested: dispute, settled: stay },
   leased: { termBegan: stay, accepted: lease, contested: dispute, settled: stay },
   disputed: {
-    // The other process has no share of the new term, unless it takes part too, which the query shows.
+    // The rival has no key share for the new term unless it is still running, which the next query would reveal.
     termBegan: query,
-    // The answers to a claim may arrive after another member has shown the rival's.
+    // Acceptances can arrive after another member has reported the rival's claim, and must not end the dispute.
     accepted: stay,
     contested: (state, rival) => (rival.number > state.number ? dispute(state, rival) : state),
     settled: query,

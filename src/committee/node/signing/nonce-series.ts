@@ -14,7 +14,10 @@ export interface NonceSeriesOptions {
   readonly nowMilliseconds: () => number;
 }
 
-/** A session's id is u40 number | u32 end in seconds since 1970 | tag, so that nobody can close the sessions of others. */
+/**
+ * Layout of a session ID: u40 number | u32 expiry in seconds since 1970 | MAC. The MAC prevents clients from guessing,
+ * and thereby closing, the sessions of others.
+ */
 const ID = { number: 5, named: 9, length: 16 } as const;
 
 export class NonceSeries {
@@ -46,18 +49,21 @@ export class NonceSeries {
     const id = Buffer.from(session);
     if (id.length !== ID.length || !timingSafeEqual(this.#tagOf(id), id.subarray(ID.named))) return undefined;
     const number = id.readUIntBE(0, ID.number);
-    // The bit of an older number stands for a newer one by now.
+    // The ring has wrapped around, so this number's bit now belongs to a newer session.
     if (number < this.#next - this.#options.capacity) return undefined;
     const wasOpen = this.#mark(number, false);
     return wasOpen && this.#seconds() < id.readUInt32BE(ID.number) ? this.#randomnessOf(id) : undefined;
   }
 
-  /** Closes all sessions, and replaces the secret: with a signature share, its nonces would reveal the key's share. */
+  /**
+   * Closes all sessions by replacing the secrets. The old secret must not survive, because a nonce derived from it and
+   * the matching signature share would reveal this member's key share.
+   */
   renew(): void {
     for (const key of [this.#secret, this.#tagKey]) key.set(randomBytes(key.length));
   }
 
-  /** Sets the bit of a number, and returns what it was. */
+  /** Marks a session number as open or closed, and returns whether it was open before. */
   #mark(number: number, isOpen: boolean): boolean {
     const place = number % this.#options.capacity;
     const [at, bit] = [Math.floor(place / 8), 1 << (place % 8)];

@@ -5,31 +5,37 @@
 import { CryptoError } from "../../../base/crypto/errors.js";
 import { type NonceCommitment, checkCommitment } from "../../../base/crypto/frost.js";
 import type { CommitmentAnswer } from "../../core/api.js";
-import type { BatchOrder } from "../../core/frost-batch.js";
+import { type BatchTopicRequest, PARTIAL_BYTES, SHARE_BYTES } from "../../core/frost-batch.js";
 import { BatchLink, PRESENT_MILLISECONDS } from "./batch-link.js";
 import type { Combining } from "./frost-session.js";
-import type { Rota } from "./rota.js";
+import type { SignerScheduler } from "./signer-scheduler.js";
+import type { PartialSignature } from "../../../base/crypto/threshold-bls.js";
 
 export interface OneRoundOptions extends Combining {
-  readonly rota: Rota;
+  readonly scheduler: SignerScheduler;
   /** Milliseconds, from any monotonic clock. */
   readonly now?: () => number;
 }
 
 export interface OneRoundResult {
-  /** Verified, 64 bytes; undefined if a member has not sent a valid share. */
+  /** The verified signature, 64 bytes; undefined if a member has not sent a valid share. */
   readonly signature: Uint8Array | undefined;
-  /** Number of other members that have sent a share, and so have stored their record. */
+  /**
+   * Number of other members that have sent a signature share, and so have recorded on disk that they signed the
+   * message.
+   */
   readonly shares: number;
+  /** The partial BLS signatures that came with the shares; not verified. */
+  readonly partials: readonly PartialSignature[];
 }
 
-type Order = Omit<BatchOrder, "signing">;
+type Order = Omit<BatchTopicRequest, "signing">;
 
 export class OneRound {
   readonly #options: OneRoundOptions;
   readonly #now: () => number;
   readonly #links: ReadonlyMap<number, BatchLink>;
-  /** Time of the last order. */
+  /** Time of the previous signing request. */
   #last = -Infinity;
 
   constructor(options: OneRoundOptions) {
@@ -38,21 +44,29 @@ export class OneRound {
     this.#links = new Map(peers.seats.map((seat) => [seat, new BatchLink({ peers, own: signer.seat, seat, now })]));
   }
 
-  /** @param message as this member has built it from the order @throws errors of `Signer.signLast` */
+  /**
+   * Makes one attempt to collect the signature.
+   * @param message the bytes that this member has built from the signing request
+   * @throws errors of `Signer.signLast`
+   */
   async sign(message: Uint8Array, order: Order): Promise<OneRoundResult> {
     const given = this.#commitments();
     const shares = new Map<number, Uint8Array>();
-    if (given === undefined) return { signature: undefined, shares: 0 };
+    const partials: PartialSignature[] = [];
+    if (given === undefined) return { signature: undefined, shares: 0, partials };
     const collect = async (own: NonceCommitment) => {
       const commitments = [own, ...given];
       await Promise.all(
         given.map(async ({ seat, session }) => {
           const share = await this.#share(seat, { ...order, signing: { session, commitments } });
-          if (share !== undefined) shares.set(seat, share);
+          if (share === undefined) return;
+          shares.set(seat, share.subarray(0, SHARE_BYTES));
+          if (share.length === SHARE_BYTES + PARTIAL_BYTES)
+            partials.push({ seat, signature: share.subarray(SHARE_BYTES) });
         }),
       );
       if (shares.size === given.length) return { commitments, shares };
-      // With an invalid commitment, it is the honest members that send no share.
+      // Honest members refuse to sign if another member's commitment is invalid, so look for that culprit.
       for (const commitment of given) checkCommitment(this.#options.committee.edKey, commitment);
       return undefined;
     };
@@ -61,15 +75,15 @@ export class OneRound {
       for (const seat of error.culprits) this.#leaveOut(seat, error);
       return undefined;
     });
-    if (signature !== undefined) for (const { seat } of given) this.#options.rota.signed(seat);
-    return { signature, shares: shares.size };
+    if (signature !== undefined) for (const { seat } of given) this.#options.scheduler.signed(seat);
+    return { signature, shares: shares.size, partials };
   }
 
-  /** Takes a commitment of each of t - 1 members, by the rota; undefined if there are too few. */
+  /** Takes one stored commitment from each of the next t - 1 peers; returns undefined if too few peers are ready. */
   #commitments(): CommitmentAnswer[] | undefined {
-    const { committee, rota } = this.#options;
+    const { committee, scheduler } = this.#options;
     const [needed, now] = [committee.edKey.t - 1, this.#now()];
-    // A member with few certificates would only let the commitments expire.
+    // Commitments are fetched in advance only under load, since they would otherwise expire unused.
     const isBusy = now - this.#last < PRESENT_MILLISECONDS;
     this.#last = now;
     const ready = new Set<number>();
@@ -78,23 +92,25 @@ export class OneRound {
       else if (isBusy) link.fill();
     }
     if (ready.size < needed) return undefined;
-    const seats = rota.next(needed).filter((seat) => ready.has(seat));
+    const seats = scheduler.next(needed).filter((seat) => ready.has(seat));
     return seats.slice(0, needed).map((seat) => this.#link(seat).take());
   }
 
-  /** Returns undefined after a failure, or a refusal, which the client may have caused. */
-  async #share(seat: number, order: BatchOrder): Promise<Uint8Array | undefined> {
+  /**
+   * Requests a peer's share; returns undefined if there is none. A refusal is no fault: the client may have caused it.
+   */
+  async #share(seat: number, order: BatchTopicRequest): Promise<Uint8Array | undefined> {
     try {
-      const outcome = await this.#options.rota.timed(seat, this.#link(seat).ask(order));
+      const outcome = await this.#options.scheduler.timed(seat, this.#link(seat).ask(order));
       return typeof outcome === "string" ? undefined : outcome;
     } catch {
-      this.#options.rota.failed(seat);
+      this.#options.scheduler.failed(seat);
       return undefined;
     }
   }
 
   #leaveOut(seat: number, error: CryptoError): void {
-    this.#options.rota.failed(seat);
+    this.#options.scheduler.failed(seat);
     this.#links.get(seat)?.drop();
     this.#options.log.warn({ seat, error }, "excluded from the Ed25519 signature");
   }

@@ -1,7 +1,8 @@
-/** Signs proposals (`src/committee/client/proposals`), each only if this validator's operator approved it. */
+/** Signs proposals (`src/operator/proposals`), each only if this validator's operator approved it. */
 import { type PartialAnswer, type StatementRequest, decodeStatementRequest } from "../../core/api.js";
 import { statementDigest, acceptingContract, isForContract } from "../../../base/statements/eip712.js";
-import { expectApproval } from "./approvals.js";
+import { ANY_GRANT, approvalName } from "../../core/open-transfer.js";
+import { expectApproval, isApproved } from "./approvals.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { SigningStatus } from "../signing-status.js";
 
@@ -13,7 +14,11 @@ export function governedDigest(context: MeshContext, { name, values }: Statement
   return statementDigest(separator, name, values);
 }
 
-/** @param folder `approvals` of the data folder @throws SwarmkeepError `not-approved`, and those of `SigningStatus` */
+/**
+ * Returns this member's partial signature on a proposal's statement, if its operator has approved it.
+ * @param folder `approvals` of the data folder
+ * @throws SwarmkeepError `not-approved`, and those of `SigningStatus`
+ */
 export async function coSignStatement(
   context: MeshContext,
   signingStatus: SigningStatus,
@@ -22,6 +27,19 @@ export async function coSignStatement(
 ): Promise<PartialAnswer> {
   const statement = decodeStatementRequest(body);
   const digest = governedDigest(context, statement);
-  await expectApproval(folder, digest, statement);
+  if (!(await isForApprovedRecipient(context, signingStatus, folder, statement)))
+    await expectApproval(folder, digest, statement);
   return signingStatus.inOffice().signer.partial(digest);
+}
+
+async function isForApprovedRecipient(
+  context: MeshContext,
+  { projection }: SigningStatus,
+  folder: string,
+  { name, values }: StatementRequest,
+): Promise<boolean> {
+  const grant = name === "FleetTransfer" ? projection.grants.get(values["grantId"] as bigint) : undefined;
+  if (grant === undefined) return false;
+  const open = { name, values: { ...values, grantId: ANY_GRANT } };
+  return isApproved(folder, approvalName(open, governedDigest(context, open), grant.registrar));
 }

@@ -1,12 +1,13 @@
 /**
  * This member's part of swarm signatures. The caller builds every signed message from the ledger; each part is sent
- * with evidence by the registered TLS key, which identifies the sender of an invalid one (docs/protocol.md, section
- * 2.1). Shares in a batch between members have none (section 7.2).
+ * with evidence by the registered TLS key, which identifies the sender of an invalid one (docs/protocol/statements.md,
+ * section 2.1). Signature shares in the one-round batches between members carry no evidence
+ * (docs/protocol/certificates.md, section 7.2).
  */
 import { randomBytes } from "node:crypto";
 
 import type { Bls } from "../../../base/crypto/bls.js";
-import type { Randomness } from "../../../base/crypto/bytes.js";
+import { type Randomness, concatBytes } from "../../../base/crypto/bytes.js";
 import { FrostNonces, type NonceCommitment, type SharedEdKey } from "../../../base/crypto/frost.js";
 import { type Contribution, type RepairPlan, contributeToRepair } from "../../../base/crypto/repair.js";
 import type { SharePair } from "../../../base/crypto/sealing.js";
@@ -15,7 +16,7 @@ import type { CommitmentAnswer, FrostSignRequest, PartialAnswer, ShareAnswer } f
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { evidenceDigest, frostDigest } from "../../core/evidence.js";
 import { MAXIMUM_BATCH } from "../../core/frost-batch.js";
-import { type Session, SessionBook } from "../../core/sessions.js";
+import { type Session, SessionStore } from "../../core/sessions.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { notInOffice } from "../office/not-in-office.js";
 import { NonceSeries } from "./nonce-series.js";
@@ -33,7 +34,7 @@ const FIRST_BYTE = { sigStructure: 0x84, tbs: 0x30 } as const;
 
 export interface SignerOptions {
   readonly seat: number;
-  /** Both shares of the committee in office. */
+  /** This member's shares of the BLS key and the Ed25519 key. */
   readonly shares: SharePair;
   readonly edKey: SharedEdKey;
   /** EIP-712 separator of the ValidatorRegistry. */
@@ -43,16 +44,16 @@ export interface SignerOptions {
   readonly bls: Bls;
   readonly nowMilliseconds: () => number;
   /** Throws while this validator may not sign; called before every signature. */
-  readonly expectSpeaking: () => void;
+  readonly assertCanSign: () => void;
 }
 
 /**
- * Commitments before the message is known: for devices for which this member has signed, until they renew, and for
- * anonymous clients that request a trust bundle. Neither can replace those of the other, or sessions whose message is
- * known.
+ * Limits for nonce commitments that are issued before the message is known. Devices that received a certificate keep a
+ * commitment until they renew; anonymous clients receive one with the trust bundle. The pools are separate, so neither
+ * group can evict the other group's sessions, or sessions whose message is known.
  */
 const AHEAD = {
-  // 8 MB. A million devices that renew every 8 hours take 9 million in this time.
+  // The bitmap takes 8 MB. A million devices that renew every 8 hours use 9 million sessions in 36 hours.
   device: { capacity: 2 ** 26, lifetimeSeconds: 36 * 3_600 },
   stranger: { capacity: 2 ** 20, lifetimeSeconds: 30 },
 } as const;
@@ -63,26 +64,26 @@ const AHEAD = {
  */
 const CLOCK_STEP = 10_000;
 /**
- * Changes when the clock is set, and when a machine resumes from a snapshot of its memory, after which its nonces may
- * have been used.
+ * Returns the offset between the wall clock and the monotonic clock. It changes when the clock is set, and when a
+ * machine resumes from a memory snapshot, whose nonces may have been used already.
  */
 const clockOffset = (): number => Date.now() - performance.now();
 
-type Claimed = Pick<Session<unknown>, "message" | "claim">;
+type Claimed = Pick<Session<unknown>, "message" | "claim"> & { readonly blsMessage?: Uint8Array | undefined };
 
 interface OtherShares {
-  /** Of all signers. */
+  /** The commitments of all signers, including this member. */
   readonly commitments: readonly NonceCommitment[];
-  /** By seat. */
+  /** The other signers' signature shares, by seat. */
   readonly shares: ReadonlyMap<number, Uint8Array>;
 }
 
 export class Signer {
   readonly seat: number;
   readonly #options: SignerOptions;
-  readonly #sessions: SessionBook<FrostNonces>;
+  readonly #sessions: SessionStore<FrostNonces>;
   /** Nonces of commitments for other members' batches. */
-  readonly #reserved: SessionBook<FrostNonces>;
+  readonly #reserved: SessionStore<FrostNonces>;
   readonly #ahead: Readonly<Record<keyof typeof AHEAD, NonceSeries>>;
   #offset = clockOffset();
   #isWiped = false;
@@ -92,8 +93,8 @@ export class Signer {
     this.seat = seat;
     this.#options = options;
     const book = { randomId: () => randomBytes(16), nowMilliseconds, wipe: (nonces: FrostNonces) => nonces.discard() };
-    this.#sessions = new SessionBook(book);
-    this.#reserved = new SessionBook({ ...book, capacityOfEach: 2 * MAXIMUM_BATCH });
+    this.#sessions = new SessionStore(book);
+    this.#reserved = new SessionStore({ ...book, capacityOfEach: 2 * MAXIMUM_BATCH });
     this.#ahead = {
       device: new NonceSeries({ ...AHEAD.device, nowMilliseconds }),
       stranger: new NonceSeries({ ...AHEAD.stranger, nowMilliseconds }),
@@ -102,15 +103,21 @@ export class Signer {
 
   /** Returns a partial BLS signature over `message`. */
   partial(message: Uint8Array): PartialAnswer {
-    this.#options.expectSpeaking();
+    this.expectInOffice();
     const partial = this.#options.bls.sign(this.#options.shares.g1, message);
     return { seat: this.seat, partial, evidence: this.#evidence(statementId(message), partial) };
   }
 
+  /** Returns a partial BLS signature without evidence, for another member, which would not keep the evidence. */
+  barePartial(message: Uint8Array): Uint8Array {
+    this.expectInOffice();
+    return this.#options.bls.sign(this.#options.shares.g1, message);
+  }
+
   /** Like `partial`, but signs the evidence in the thread pool, while this thread creates the next BLS signature. */
   async partialInPool(message: Uint8Array): Promise<PartialAnswer> {
-    const { bls, shares, identity, expectSpeaking } = this.#options;
-    expectSpeaking();
+    const { bls, shares, identity } = this.#options;
+    this.expectInOffice();
     const partial = bls.sign(shares.g1, message);
     const evidence = await signWithTlsKeyInPool(identity, this.#evidenceDigest(statementId(message), partial));
     return { seat: this.seat, partial, evidence };
@@ -131,7 +138,7 @@ export class Signer {
     asker: string,
     claim?: () => Promise<void>,
   ): { readonly session: Uint8Array; readonly commitment: NonceCommitment } {
-    this.#options.expectSpeaking();
+    this.expectInOffice();
     expectSignable(message);
     const nonces = this.#draw(randomBytes);
     return { session: this.#sessions.open({ message, nonces, claim }, asker), commitment: nonces.commitment };
@@ -139,7 +146,7 @@ export class Signer {
 
   /** Round one without a message, for a device for which this member has signed or an anonymous client. */
   commitAhead(kind: keyof typeof AHEAD): CommitmentAnswer {
-    this.#options.expectSpeaking();
+    this.expectInOffice();
     const { session, random } = this.#ahead[kind].open();
     const nonces = this.#draw(random);
     nonces.discard();
@@ -151,7 +158,7 @@ export class Signer {
    * expired. @throws CryptoError for commitments that do not fit
    */
   shareAhead(message: Uint8Array, { session, commitments }: FrostSignRequest): ShareAnswer | null {
-    this.#options.expectSpeaking();
+    this.expectInOffice();
     expectSignable(message);
     const offset = clockOffset();
     if (Math.abs(offset - this.#offset) > CLOCK_STEP) this.#dropAhead();
@@ -166,7 +173,7 @@ export class Signer {
 
   /** Round two. @throws SwarmkeepError `session-unknown`; CryptoError for commitments that do not fit; errors of the claim */
   async share(session: Uint8Array, commitments: readonly NonceCommitment[]): Promise<ShareAnswer> {
-    this.#options.expectSpeaking();
+    this.expectInOffice();
     const found = this.#sessions.take(session);
     if (found === undefined) throw sessionUnknown();
     try {
@@ -180,14 +187,16 @@ export class Signer {
 
   /** Round one without a message, for the batches of the member with this seat. */
   reserve(seat: number): CommitmentAnswer {
-    this.#options.expectSpeaking();
+    this.expectInOffice();
     const nonces = this.#draw(randomBytes);
     return { ...nonces.commitment, session: this.#reserved.open({ message: new Uint8Array(), nonces }, String(seat)) };
   }
 
   /**
-   * Round two with a commitment of `reserve`. An order with an unknown session or invalid commitments leaves no record.
+   * Round two with a commitment of `reserve`. Nothing is written to disk for a request with an unknown session or
+   * invalid commitments.
    * @param judge builds the message, and returns the record that is stored before the share
+   * @returns the share, followed by the partial BLS signature if `judge` returns a `blsMessage`
    * @throws as `share`; errors of `judge`
    */
   async shareReserved(
@@ -197,13 +206,13 @@ export class Signer {
     const found = this.#reserved.take(session);
     if (found === undefined) throw sessionUnknown();
     try {
-      const { message, claim } = await judge();
+      const { message, blsMessage, claim } = await judge();
       expectSignable(message);
       this.expectInOffice();
       const share = found.nonces.sign(this.#options.edKey, this.#options.shares.ed25519, { message, commitments });
       await claim?.();
       this.expectInOffice();
-      return share;
+      return blsMessage === undefined ? share : concatBytes(share, this.barePartial(blsMessage));
     } finally {
       found.nonces.discard();
     }
@@ -233,12 +242,13 @@ export class Signer {
   }
 
   /**
-   * To be called after a claim: a member that left office meanwhile has reported its records to the next committee, and
-   * signs nothing more. @throws SwarmkeepError `not-in-office`, and those of `expectSpeaking`
+   * Checks that this member may sign. A request can outlast a term of office while it waits, as for a disk write. The
+   * shares are then erased, and the member may already have reported its used serials to the next committee.
+   * @throws SwarmkeepError `not-in-office`, and those of `assertCanSign`
    */
   expectInOffice(): void {
     if (this.#isWiped) throw notInOffice();
-    this.#options.expectSpeaking();
+    this.#options.assertCanSign();
   }
 
   #draw(random: Randomness): FrostNonces {
@@ -256,7 +266,7 @@ export class Signer {
    * part and key
    */
   contributeToRepair(plan: RepairPlan, random: Randomness): Contribution {
-    this.#options.expectSpeaking();
+    this.expectInOffice();
     return contributeToRepair(plan, this.seat, this.#options.shares, random);
   }
 
@@ -286,8 +296,8 @@ function sessionUnknown(): SwarmkeepError {
 }
 
 /**
- * Accepts only the two kinds of messages for the Ed25519 group key, which cannot be confused (docs/protocol.md, section
- * 2.2).
+ * Accepts only the two kinds of messages for the Ed25519 group key, which cannot be confused
+ * (docs/protocol/statements.md, section 2.2).
  */
 function expectSignable(message: Uint8Array): void {
   if (message[0] === FIRST_BYTE.sigStructure || message[0] === FIRST_BYTE.tbs) return;

@@ -2,8 +2,7 @@
  * Sends votes to other members. Votes that are ready together, such as those on a head, its checkpoint and the
  * committee list, share one request: requests take most of the processor time of an idle member.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
-
+import { Batcher } from "../../../base/runtime/batcher.js";
 import { PATH } from "../../core/api.js";
 import {
   MAXIMUM_VOTES,
@@ -17,17 +16,10 @@ import {
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { Peers } from "../network/peers.js";
 
-interface Parcel {
-  readonly seat: number;
-  readonly signal: AbortSignal;
-  readonly votes: Vote[];
-  readonly receipts: Promise<readonly VoteReceipt[]>;
-}
-
 export class VoteOutbox {
   readonly #peers: Pick<Peers, "post">;
-  /** Parcels that are sent in the next turn of the event loop. */
-  readonly #open = new Set<Parcel>();
+  /** The votes that wait to be sent, by abort signal and seat. */
+  readonly #batchers = new WeakMap<AbortSignal, Map<number, Batcher<Vote, VoteReceipt>>>();
   /** Seats whose program accepts only single votes. */
   readonly #older = new Set<number>();
 
@@ -35,26 +27,19 @@ export class VoteOutbox {
     this.#peers = peers;
   }
 
-  /** Returns false also if the member does not respond. @param signal only votes with the same one share a request */
-  async send(seat: number, vote: Vote, signal: AbortSignal): Promise<VoteReceipt> {
-    const fits = (one: Parcel): boolean =>
-      one.seat === seat && one.signal === signal && one.votes.length < MAXIMUM_VOTES;
-    const parcel = [...this.#open].find(fits) ?? this.#begin(seat, signal);
-    const position = parcel.votes.push(vote) - 1;
-    return (await parcel.receipts)[position] as VoteReceipt;
+  /**
+   * Sends a vote, and returns the member's receipt: false if it refused the vote or did not respond.
+   * @param signal votes share a request only if they have the same signal
+   */
+  send(seat: number, vote: Vote, signal: AbortSignal): Promise<VoteReceipt> {
+    const bySeat = this.#batchers.get(signal) ?? new Map<number, Batcher<Vote, VoteReceipt>>();
+    const send = (votes: readonly Vote[]): Promise<readonly VoteReceipt[]> => this.#post(seat, votes, signal);
+    const batcher = bySeat.get(seat) ?? new Batcher({ maximumItems: MAXIMUM_VOTES, send });
+    this.#batchers.set(signal, bySeat.set(seat, batcher));
+    return batcher.add(vote);
   }
 
-  #begin(seat: number, signal: AbortSignal): Parcel {
-    const receipts = nextTurn().then(() => {
-      this.#open.delete(parcel);
-      return this.#post(parcel);
-    });
-    const parcel: Parcel = { seat, signal, votes: [], receipts };
-    this.#open.add(parcel);
-    return parcel;
-  }
-
-  async #post({ seat, signal, votes }: Parcel): Promise<readonly VoteReceipt[]> {
+  async #post(seat: number, votes: readonly Vote[], signal: AbortSignal): Promise<readonly VoteReceipt[]> {
     if (votes.length > 1 && !this.#older.has(seat)) {
       try {
         return decodeVoteReceipts(await this.#peers.post(seat, PATH.votes, encodeVotes(votes), signal), votes.length);

@@ -1,4 +1,4 @@
-/** The paths on which a member receives the votes of others (docs/protocol.md, section 9). */
+/** The paths on which a member receives the votes of others (docs/protocol/http.md, section 9). */
 import { PATH } from "../../core/api.js";
 import {
   VOTE_KIND,
@@ -14,7 +14,10 @@ import { type CalledRoute, expectValidator } from "../network/caller.js";
 import type { Voting } from "./voting.js";
 
 export interface VoteRouteOptions {
-  /** @throws SwarmkeepError while this validator is not in office */
+  /**
+   * Returns the current committee's vote collector.
+   * @throws SwarmkeepError while this validator is not in office
+   */
   readonly office: () => { readonly voting: Pick<Voting, "receive"> };
   /** Votes on a running activation. */
   readonly activating: () => Pick<Voting, "receive"> | undefined;
@@ -31,7 +34,7 @@ export function voteRoutes({ office, activating }: VoteRouteOptions): CalledRout
     });
   }
 
-  /** A refused vote does not spoil the others of its request. */
+  /** Turns a refusal into the receipt `false`, so that the other votes of the same request are still counted. */
   function receiptOf(vote: Vote, from: string): VoteReceipt {
     try {
       return receive(vote, from) ?? true;

@@ -8,7 +8,7 @@ import type { Bls } from "../../../base/crypto/bls.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Vote, VoteKind } from "../../core/member-messages.js";
 import type { Participation } from "../../core/participation.js";
-import { VoteBook } from "../../core/votes.js";
+import { VoteStore } from "../../core/votes.js";
 import { type Clock, pause } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import type { Journal } from "../../../base/runtime/journal.js";
@@ -36,7 +36,7 @@ function voteName(kind: VoteKind, number: number): string {
 /** Votes of this member, on disk, so that it never votes for two statements of one kind and number. */
 export class VoteRecord {
   readonly #journal: Journal;
-  /** In order, each with the number of its record once that is on disk. */
+  /** Votes in the order in which they were cast. `stored` resolves to the journal sequence number once on disk. */
   readonly #votes = new Map<string, { readonly id: Uint8Array; readonly stored: Promise<number> }>();
 
   private constructor(journal: Journal) {
@@ -108,7 +108,7 @@ export interface VotingOptions {
 /** The votes of one committee. */
 export class Voting {
   readonly #options: VotingOptions;
-  readonly #book: VoteBook;
+  readonly #book: VoteStore;
   readonly #outbox: VoteOutbox;
   readonly #waiting = new Map<string, (signature: Uint8Array) => void>();
 
@@ -116,7 +116,7 @@ export class Voting {
     this.#options = options;
     const { committee, bls, participation, log } = options;
     this.#outbox = new VoteOutbox(options.peers);
-    this.#book = new VoteBook({
+    this.#book = new VoteStore({
       threshold: committee.quorum.t,
       seats: [...committee.blsKey.verificationKeys.keys()],
       verify: (seat, message, signature) => verifyPartial(bls, committee.blsKey, message, { seat, signature }),
@@ -213,7 +213,7 @@ export class Voting {
     const { clock, bls, committee } = this.#options;
     for (let delay: number = RETRY.first; !stop.aborted; delay = Math.min(delay * 2, RETRY.most)) {
       const receipt = await this.#outbox.send(seat, vote, signal);
-      // Another member's answer was sufficient.
+      // The signature is no longer awaited, for example because another member's answer has completed it.
       if (stop.aborted) return;
       if (receipt instanceof Uint8Array && bls.verify(committee.keys.bls, message, receipt)) return finish(receipt);
       // The member is unavailable or behind if it has not counted the vote.

@@ -1,4 +1,4 @@
-/** Deals an existing key to custodians, and shows that they can use it. */
+/** Imports an existing private key: splits it among custodians, and verifies that they can use it. */
 import { randomBytes } from "node:crypto";
 
 import { x25519 } from "@noble/curves/ed25519.js";
@@ -23,7 +23,7 @@ import {
   firstPlan,
   isSameKey,
   keyExists,
-  settledOrGivenUp,
+  tryCompletePending,
   usableRecord,
 } from "../custody-keys.js";
 import { presentKeys } from "../deleted-keys.js";
@@ -36,9 +36,9 @@ const PURPOSE = utf8ToBytes("swarmkeep import ");
 const random = (length: number): Uint8Array => new Uint8Array(randomBytes(length));
 
 /**
- * Has custodians take the shares of an existing key, and tries an operation with it. After an interruption, or to try again, repeat the
- * call: a key that is in custody already is not dealt again, and has to have these settings.
- * @throws SwarmkeepError `key-exists`, `import-untested`, and those of `checkPlan`, `dealKey` and `storeKey`
+ * Splits an existing key among custodians, and tests it with one operation. Safe to repeat: a key that is already in
+ * custody is only tested again, and its settings must match.
+ * @throws SwarmkeepError `key-exists`, `import-untested`, and errors from `checkPlan`, `dealKey` and `storeKey`
  */
 export async function importKey(
   access: KeyAccess,
@@ -50,7 +50,9 @@ export async function importKey(
   return triedRecord(access, name);
 }
 
-/** @throws SwarmkeepError `import-untested`, and as an operation with the key */
+/**
+ * Tests the key and returns its record. @throws SwarmkeepError `import-untested`, and errors from the test operation
+ */
 async function triedRecord(access: KeyAccess, name: string): Promise<KeyRecord> {
   const record = await usableRecord(access.folder, name);
   if (await isUsable(access, record)) return record;
@@ -63,11 +65,11 @@ async function triedRecord(access: KeyAccess, name: string): Promise<KeyRecord> 
 }
 
 /**
- * Expects custody to do all that the key's file does, before that is deleted. An Ed25519 key signs, and decrypts what `age -R` has encrypted to
- * its public key: each use takes a key in the folder that works.
- * @param imported the kind that `importKey` has just tried
- * @param givenUp the kind that the user does without
- * @throws SwarmkeepError `source-needed`, and as `importKey`
+ * Checks that custody covers every use of the key file before the file is deleted. An Ed25519 key both signs and
+ * decrypts (`age -R`), and each use needs its own working custody key.
+ * @param imported the kind that `importKey` has just tested
+ * @param givenUp the kind that the user has declared unnecessary
+ * @throws SwarmkeepError `source-needed`, and errors from `importKey`
  */
 export async function expectReplaced(
   access: KeyAccess,
@@ -112,9 +114,10 @@ async function dealOnce(
   const key = { ...settings, kind, imported: publicKey };
   let { plan, files } = await firstPlan(access, name, key);
   if (pending !== undefined) {
-    // Custodians may have stored shares of it, which another dealing would leave behind.
+    // Finish or delete the interrupted attempt first. Dealing again would leave its shares of this secret at the
+    // custodians.
     const isSame = isSameKey(pending.record.plan, plan);
-    if (isSame && (await settledOrGivenUp(access, name)).record !== undefined) return;
+    if (isSame && (await tryCompletePending(access, name)).record !== undefined) return;
     if (isSame) ({ plan, files } = await firstPlan(access, name, key, false));
     await deleteGivenUp(access.custodians, pending.record, plan, files);
   }
@@ -127,8 +130,8 @@ async function dealOnce(
 }
 
 /**
- * Every result is verified under the public key, which is that of the file. Each attempt has the same content, so that other users can
- * approve it.
+ * Runs a test operation, whose result is verified against the imported public key. The input is the same on every
+ * attempt, so that other users can approve it.
  */
 async function isUsable({ custodians }: KeyAccess, record: KeyRecord): Promise<boolean> {
   const { kind, policy } = record.plan;
@@ -142,7 +145,7 @@ async function isUsable({ custodians }: KeyAccess, record: KeyRecord): Promise<b
   return (await custodians.decrypt(record, x25519.getPublicKey(content), compare)) === true;
 }
 
-/** A message that the policy permits, and whose signature is of no use. @param content 32 bytes */
+/** Builds a test message that the policy permits and whose signature grants nothing. @param content 32 bytes */
 function trialMessage({ operations }: KeyPolicy, publicKey: Uint8Array, content: Uint8Array): Uint8Array {
   if (operations.includes(OPERATION.any)) return concatBytes(PURPOSE, content);
   if (operations.includes(OPERATION.sshCertificate))

@@ -1,4 +1,4 @@
-/** Errors of files with a key that is to be imported. They contain no content of the file. */
+/** Errors for key files that cannot be imported. They never quote secret content. */
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 
 /** The file has a key that custodians cannot hold. @param what such as "an RSA key" */
@@ -14,7 +14,7 @@ export function unsupportedKey(what: string): SwarmkeepError {
   );
 }
 
-/** The file may have a key that can be imported, in another format. @param command that converts it */
+/** The key may be importable after a format conversion. @param command the shell command that converts the file */
 export function convertibleKey(what: string, command: string): SwarmkeepError {
   return new SwarmkeepError(`the file has ${what}`, {
     kind: "usage",

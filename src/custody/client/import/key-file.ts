@@ -1,8 +1,8 @@
 /**
- * Files with the secret key of ordinary software, as people and Windows save them: OpenSSH, PKCS#8 (PEM or DER), SEC 1, age and
- * keystores of Ethereum. Keys that custodians cannot hold are refused by name.
+ * Parses private key files: OpenSSH, PKCS#8 (PEM or DER), SEC 1, age and Ethereum keystores. Tolerates the encodings
+ * and line endings of editors and Windows. Errors name the type of an unsupported key.
  *
- * Buffers are erased. Strings cannot be, so copies of a text file stay in memory until the process ends.
+ * Buffers are zeroed after use. Strings cannot be, so copies of a text file stay in memory until the process exits.
  */
 import { type KeyObject, type PrivateKeyInput, createPrivateKey } from "node:crypto";
 
@@ -34,7 +34,7 @@ const OLD_LABELS: Readonly<Record<string, string>> = {
   "DSA PRIVATE KEY": "a DSA key",
 };
 
-/** Texts by which other files are recognised, and the errors for them. */
+/** Patterns that recognise unsupported files, each with its error. */
 const OTHERS: readonly (readonly [RegExp, () => SwarmkeepError])[] = [
   [
     /^PuTTY-User-Key-File/m,
@@ -42,10 +42,10 @@ const OTHERS: readonly (readonly [RegExp, () => SwarmkeepError])[] = [
   ],
   [
     /^(-----BEGIN AGE ENCRYPTED FILE-----|age-encryption\.org\/v1)/m,
-    () => convertibleKey("an encrypted identity of age", "age -d FILE | swarmkeep keys import NAME -"),
+    () => convertibleKey("an encrypted age identity", "age -d FILE | swarmkeep keys import NAME -"),
   ],
-  [/^AGE-SECRET-KEY-PQ-/im, () => unsupportedKey("a post-quantum identity of age")],
-  [/^AGE-PLUGIN-/im, () => unsupportedKey("an identity that names a key in a plugin of age")],
+  [/^AGE-SECRET-KEY-PQ-/im, () => unsupportedKey("a post-quantum age identity")],
+  [/^AGE-PLUGIN-/im, () => unsupportedKey("an identity that names a key in an age plugin")],
   [/^-----BEGIN PGP /m, () => unsupportedKey("a PGP key")],
   [
     /^Proc-Type: 4,ENCRYPTED/m,
@@ -62,11 +62,12 @@ const OTHERS: readonly (readonly [RegExp, () => SwarmkeepError])[] = [
  * Reads the secret key of a file.
  * @param passphrase requested only if the file has one
  * @returns a key whose `scalar` the caller erases
- * @throws SwarmkeepError `key-unsupported`, `key-format`, `key-public`, `key-unreadable`, `several-keys`, and those of `readOpensshKey`
+ * @throws SwarmkeepError `key-unsupported`, `key-format`, `key-public`, `key-unreadable`, `several-keys`, and errors
+ *   from `readOpensshKey`
  */
 export async function readKeyFile(file: Uint8Array, passphrase: () => Promise<string>): Promise<SecretKey> {
   if (file[0] === SEQUENCE && file.some((byte) => byte < 9)) return readPkcs8(file, passphrase);
-  // Editors and mail programs indent lines and change their ends.
+  // Editors and mail programs indent lines and change line endings.
   const lines = decodeText(file)
     .split(/\r\n|\r|\n/)
     .map((line) => line.trim());
@@ -116,12 +117,12 @@ function readAgeIdentity(text: string): SecretKey {
   const secret = decoded && bech32.fromWordsUnsafe(decoded.words);
   decoded?.words.fill(0);
   if (decoded?.prefix.toLowerCase() !== AGE_PREFIX || !secret || secret.length !== 32) {
-    throw unreadableKey("the identity of age is incomplete or mistyped");
+    throw unreadableKey("the age identity is incomplete or mistyped");
   }
   return erasing(secret, x25519Secret);
 }
 
-/** Reads PKCS#8, of which OpenSSL decrypts all forms in use. */
+/** Reads a PKCS#8 key. OpenSSL handles all common encryption schemes. */
 async function readPkcs8(file: Uint8Array, passphrase: () => Promise<string>): Promise<SecretKey> {
   const own = withoutPublicKey(file);
   const input = { key: Buffer.from(own ?? file), format: "der", type: "pkcs8" } as const;
@@ -168,7 +169,7 @@ async function readKeystore(text: string, passphrase: () => Promise<string>): Pr
   if (!isKeystoreJson(text)) throw unreadableKey("it is not a keystore of Ethereum in version 3");
   const { privateKey } = await decryptKeystoreJson(text, await passphrase()).catch((cause: unknown) => {
     const isPassphrase = isError(cause, "INVALID_ARGUMENT") && cause.argument === "password";
-    // Not as the cause: errors of ethers quote their arguments.
+    // Do not attach the cause: ethers errors quote their arguments, which may be secret.
     throw isPassphrase ? wrongKeyPassphrase() : unreadableKey("the keystore of Ethereum is damaged");
   });
   return erasing(hexToBytes(privateKey.slice(2)), (secret) => ecdsaSecret("secp256k1", secret));
@@ -194,8 +195,8 @@ function codeOf(error: unknown): string {
 }
 
 /**
- * The first form of PKCS#8 for a key in the second one (RFC 5958), which also has the public key and which OpenSSL 3 does not read.
- * Undefined for all other files.
+ * Converts a PKCS#8 v2 key (RFC 5958), which includes the public key and which OpenSSL 3 cannot read, to v1. Returns
+ * undefined for any other file.
  */
 function withoutPublicKey(file: Uint8Array): Uint8Array | undefined {
   // SEQUENCE { version 1, SEQUENCE { OID 1.3.101.110 or 112 }, OCTET STRING { OCTET STRING of 32 bytes } ...

@@ -10,7 +10,7 @@ import { unreadableKey, unsupportedKey, wrongKeyPassphrase } from "./key-file-er
 import { type SecretKey, ecdsaSecret, ed25519Secret } from "./secret-key.js";
 
 const MAGIC = "openssh-key-v1\0";
-/** Ciphers of OpenSSH that Node has under another name. */
+/** Maps OpenSSH cipher names to Node's names, with key and IV lengths. */
 const CIPHERS: Readonly<Record<string, { readonly name: string; readonly key: number; readonly iv: number }>> = {
   "aes128-ctr": { name: "aes-128-ctr", key: 16, iv: 16 },
   "aes192-ctr": { name: "aes-192-ctr", key: 24, iv: 16 },
@@ -21,13 +21,14 @@ const CIPHERS: Readonly<Record<string, { readonly name: string; readonly key: nu
   "aes128-gcm@openssh.com": { name: "aes-128-gcm", key: 16, iv: 12 },
   "aes256-gcm@openssh.com": { name: "aes-256-gcm", key: 32, iv: 12 },
 };
-/** A round takes some 10 ms; ssh-keygen uses 16 or 24. */
+/** Limit on the bcrypt rounds that a file may demand. A round takes about 10 ms; ssh-keygen uses 16 or 24. */
 const MAXIMUM_ROUNDS = 4_096;
 const SEED_BYTES = 32;
 
 /**
  * Returns an Ed25519 or P-256 key. The caller erases it and the file.
- * @param file without the lines BEGIN and END, and decoded from base64. @param passphrase requested only if the file has one
+ * @param file without the lines BEGIN and END, and decoded from base64.
+ * @param passphrase requested only if the file has one
  * @throws SwarmkeepError `key-unsupported`, `key-unreadable`, `wrong-key-passphrase`, `key-cipher`, `bcrypt-missing`
  */
 export async function readOpensshKey(file: Uint8Array, passphrase: () => Promise<string>): Promise<SecretKey> {
@@ -81,7 +82,7 @@ function read<T>(work: () => T): T {
   }
 }
 
-/** Such as "an RSA key" for `ssh-rsa`. */
+/** Describes a key type for error messages, such as "an RSA key" for `ssh-rsa`. */
 function nameOf(type: string): string {
   if (type.startsWith("sk-")) return "only the handle of a key in a security token";
   if (type.startsWith("ecdsa-")) return `an ECDSA key on ${JSON.stringify(type.slice("ecdsa-sha2-".length))}`;
@@ -93,7 +94,7 @@ interface Encrypted {
   readonly kdf: string;
   readonly options: Uint8Array;
   readonly section: Uint8Array;
-  /** At the authentication tag, which follows the section. */
+  /** A reader positioned at the authentication tag, which follows the encrypted section. */
   readonly tag: SshReader;
   readonly passphrase: () => Promise<string>;
 }

@@ -4,7 +4,7 @@ import { basename, dirname, join } from "node:path";
 
 import { fileError } from "../../../base/runtime/errors.js";
 
-/** Names under which editors keep a file's content, and people its previous version. */
+/** Whether `other` is named like a backup or an editor's swap file of `name`. */
 function isCopyOf(name: string, other: string): boolean {
   if (other === name || !other.includes(name)) return false;
   const [before, after] = [other.slice(0, other.indexOf(name)), other.slice(other.indexOf(name) + name.length)];
@@ -16,13 +16,16 @@ function isCopyOf(name: string, other: string): boolean {
 }
 
 export interface FoundCopies {
-  /** Paths of files beside this one that have its content, or had it. */
+  /** Paths of files in the same folder that are named like backups of the key file. */
   readonly files: readonly string[];
-  /** Other names of the same file, which its removal leaves. */
+  /** Number of other hard links to the file, which survive its removal. */
   readonly links: number;
 }
 
-/** @throws SwarmkeepError those of files */
+/**
+ * Looks for backup files and hard links of a key file.
+ * @throws SwarmkeepError for file system errors
+ */
 export async function findCopies(file: string): Promise<FoundCopies> {
   try {
     const path = await realpath(file);
@@ -35,7 +38,7 @@ export async function findCopies(file: string): Promise<FoundCopies> {
   }
 }
 
-/** What no program can find out. */
+/** Places where copies of the key may remain but cannot be detected. */
 export const COPIES_ELSEWHERE: readonly string[] = [
   "backups and snapshots of the file, and copies on other machines",
   "SSH agents and other programs that have read it: `ssh-add -D` empties an agent",

@@ -11,10 +11,10 @@ import { recoveryPaths } from "../recovery-files.js";
 
 type Settings = Omit<NewKey, "kind">;
 
-/** Between reading `--lifetime` and writing the key's record. */
+/** Tolerance for the time between parsing `--lifetime` and writing the key's record. */
 const IMPORT_SECONDS = 3_600;
 
-/** By the options that set them. */
+/** Returns the settings in comparable form, keyed by their command-line options. */
 function valuesOf({ threshold, custodians, policy, mandate }: Settings): Readonly<Record<string, unknown>> {
   return {
     "--custodian": sorted(custodians.map((one) => `${custodianText(one)},${one.shares}`)),
@@ -37,7 +37,10 @@ function sorted(values: readonly unknown[]): string {
   return [...new Set(values.map(String))].toSorted().join(" ");
 }
 
-/** @throws SwarmkeepError `key-exists`, which names the options that differ */
+/**
+ * Checks that a repeated import asks for the settings that the existing key has.
+ * @throws SwarmkeepError `key-exists`, which names the options that differ
+ */
 export async function expectSameSettings(
   folder: KeyFolder,
   name: string,
@@ -48,18 +51,19 @@ export async function expectSameSettings(
   const [given, actual] = [wanted, plan].map(valuesOf) as [Record<string, unknown>, Record<string, unknown>];
   const options = Object.keys(given).filter((option) => given[option] !== actual[option]);
 
-  // The others are the recovery files that the first import has added.
+  // Besides the named approvers, expect only the recovery files that the first import added.
   const [named, approvers] = [wanted.policy.approvers ?? [], plan.policy.approvers ?? []];
   const files = missingApprovers({ customer: plan.customer, policy: wanted.policy });
   const hasApprovers = approvers.length === named.length + files && named.every((one) => isAmong(approvers, one));
   if (!hasApprovers || !equalBytes(plan.customer, folder.identity.pin)) options.push("--approver");
 
-  // The same lifetime ends later by the time that has passed since.
+  // The same `--lifetime` now gives a later expiry, by the time elapsed since the first import.
   const later = wanted.policy.expires - plan.policy.expires;
   const passed = Math.floor(Date.now() / 1_000) - (await folder.time(name));
   if (later < 0 || later > Math.max(passed, 0) + IMPORT_SECONDS) options.push("--lifetime");
 
-  // Files that are gone from both places were moved away, as they should be.
+  // `--recovery-to` differs only if a recovery file is in the client's folder instead of the requested one. A file in
+  // neither place is no mismatch, since users are supposed to move the files away.
   const { recoveryTo = [] } = wanted;
   const inFolder = recoveryTo.length === 0 ? [] : await recoveryPaths(folder, name, record);
   const inPlace = await recoveryPaths(folder, name, record, recoveryTo);

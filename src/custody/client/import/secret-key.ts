@@ -1,7 +1,8 @@
 /**
- * Secret keys of ordinary software as custody shares them: scalars of edwards25519. A file has a seed (Ed25519, RFC 8032) or random
- * bytes (X25519, RFC 7748), whose scalar is clamped. It is reduced modulo the order of the group, which changes no product with a
- * point of the prime-order subgroup, and custodians accept no other points. ECDSA keys are scalars of their own curves.
+ * Converts imported private keys to the scalars that are split into shares. An Ed25519 seed (RFC 8032) or X25519 key
+ * (RFC 7748) yields a clamped scalar of edwards25519. That scalar is reduced modulo the order of the group, which
+ * changes no product with a point of the prime-order subgroup, and custodians accept no other points. ECDSA keys are
+ * scalars of their own curves.
  */
 import { ed25519, x25519 } from "@noble/curves/ed25519.js";
 
@@ -16,13 +17,16 @@ import { unreadableKey } from "./key-file-errors.js";
 
 export interface SecretKey {
   readonly kind: "ed25519" | "x25519" | CurveName;
-  /** 32 bytes, big-endian. Erased by whoever read the key. */
+  /** 32 bytes, big-endian. The caller that read the key must zero it. */
   readonly scalar: Uint8Array;
-  /** As a point of edwards25519, 32 bytes, or of the curve of an ECDSA key, 65 bytes. */
+  /** An edwards25519 point (32 bytes), or an uncompressed point for an ECDSA key (65 bytes). */
   readonly publicKey: Uint8Array;
 }
 
-/** @param seed 32 bytes */
+/**
+ * Derives the scalar and public key from an Ed25519 seed.
+ * @param seed 32 bytes
+ */
 export function ed25519Secret(seed: Uint8Array): SecretKey {
   const { head, prefix, scalar, pointBytes } = ed25519.utils.getExtendedPublicKey(seed);
   for (const secret of [head, prefix]) secret.fill(0);
@@ -30,7 +34,8 @@ export function ed25519Secret(seed: Uint8Array): SecretKey {
 }
 
 /**
- * The key for one of its uses. age and ssh-to-age decrypt with the scalar of an Ed25519 key, and a custody key has one use only.
+ * Selects the use of an imported key. An Ed25519 key can also be imported as `x25519`, because age and ssh-to-age
+ * decrypt with its scalar, but each custody key has only one use.
  * @throws SwarmkeepError `import-kind`
  */
 export function secretAs(secret: SecretKey, kind: SecretKey["kind"] = secret.kind): SecretKey {
@@ -44,9 +49,12 @@ export function secretAs(secret: SecretKey, kind: SecretKey["kind"] = secret.kin
   });
 }
 
-/** @param secret 32 bytes */
+/**
+ * Derives the clamped scalar and its edwards25519 public key from an X25519 private key.
+ * @param secret 32 bytes
+ */
 export function x25519Secret(secret: Uint8Array): SecretKey {
-  // `slice` of a Buffer would share its bytes.
+  // Copy with `from`: `slice` of a Buffer would share its bytes, and clamping would then modify the caller's key.
   const clamped = Uint8Array.from(secret);
   clamped[0] = (clamped[0] as number) & 0b1111_1000;
   clamped[31] = ((clamped[31] as number) & 0b0111_1111) | 0b0100_0000;
@@ -59,7 +67,11 @@ export function x25519Secret(secret: Uint8Array): SecretKey {
   return { kind: "x25519", scalar: encodeScalar(scalar), publicKey };
 }
 
-/** @param secret 32 bytes, big-endian. @throws SwarmkeepError `key-unreadable` */
+/**
+ * Validates an ECDSA private key, and derives its public key.
+ * @param secret 32 bytes, big-endian.
+ * @throws SwarmkeepError `key-unreadable`
+ */
 export function ecdsaSecret(kind: CurveName, secret: Uint8Array): SecretKey {
   if (!CURVES[kind].ecdsa.utils.isValidSecretKey(secret)) throw unreadableKey(`it is not a scalar of ${kind}`);
   return { kind, scalar: Uint8Array.from(secret), publicKey: publicEcdsaEngine.multiplyBase(kind, secret) };

@@ -1,6 +1,7 @@
 /**
- * Decides which of the keys that a survey has found enter the folder, and under which names. A label proves little: a custodian can keep
- * that of a deleted key, and a thief of the client can write any.
+ * Decides which keys found at custodians are added to the folder, and under which names. A label (the encrypted name
+ * and record that custodians store) is not enough proof: a custodian can keep a deleted key's label, and a thief with a
+ * copy of the client can write any label.
  */
 import { hexToBytes } from "@noble/hashes/utils.js";
 
@@ -25,8 +26,10 @@ export interface FoundKey extends Label {
 const KEYS_AT_ONCE = 16;
 
 /**
- * Returns the keys that the folder lacks or has an older record of, in the order in which they get their names.
- * @param names are also looked for among the ids on the ledger. @throws LedgerError
+ * Returns the keys that are missing or outdated in the folder. If several claim the same name, the one that should get
+ * it comes first.
+ * @param names names to also match against the key ids on the ledger
+ * @throws LedgerError
  */
 export async function foundKeys(access: KeyAccess, survey: Survey, names: readonly string[]): Promise<FoundKey[]> {
   const { identity, clock } = access.folder;
@@ -51,10 +54,11 @@ async function newerLabels(access: KeyAccess, { known, reports }: Survey): Promi
   const readFrom = async ({ target, held }: Report): Promise<void> => {
     for (const [id, labelled] of held) {
       const keyId = hexToBytes(id);
-      // A new subkey takes the word of its main key's custodians, who have checked its terms.
+      // Skip unknown subkeys. They are accepted only from their main key's custodians, which have checked their
+      // settings.
       if (labelled <= versionOf(id) || (roleOf(keyId) === "subkey" && !known.has(id))) continue;
       const label = await fetchLabel(access, target, keyId);
-      // A list of invented keys costs one request.
+      // Stop at the first invalid label, so that a custodian that invents keys costs only one request.
       if (label === undefined || idOf(label.record) !== id || label.record.plan.version < labelled) return;
       const { record } = label;
       if (!isCustomerOf(access, record) || !isSameKey(record, known.get(id)?.record ?? record)) continue;
@@ -65,7 +69,7 @@ async function newerLabels(access: KeyAccess, { known, reports }: Survey): Promi
   return newest;
 }
 
-/** Returns whether the folder has got a record. */
+/** Stores the acceptable keys in the folder, and returns whether any was stored. */
 export async function adoptAll(
   access: KeyAccess,
   survey: Survey,
@@ -76,7 +80,8 @@ export async function adoptAll(
   for (const key of found) {
     if (!(await isAcceptable(access, survey, key, found))) continue;
     const knownAs = survey.known.get(idOf(key.record))?.name;
-    // Nothing but the label ties such a version to its main key, so it may be a thief's, and only decrypts.
+    // The id of a subkey from older software does not identify its main key; only the label does, which a thief could
+    // have written. So mark it as inherited, which keeps it from being used for new data.
     const isInherited = key.isInherited || (knownAs === undefined && isPartOfOlderKey(survey, key));
     if (await inTurn(() => store(access, { ...key, isInherited }, knownAs))) isAdded = true;
   }
@@ -96,11 +101,15 @@ async function isAcceptable(
     return isHeld && mayHaveName(access, survey, key, found);
   }
   if (key.state !== "kept") return false;
-  // The rules of succession lead on from a known record, unless too few of its custodians are left.
+  // A known key is normally updated by verifying its custodians' receipts for the next version. Take the record from
+  // the label only if the known record names another customer, or too few of its custodians remain.
   return !isCustomerOf(access, known) || !["kept", "deleting"].includes(await deletionState(access, known));
 }
 
-/** The parts of a key with a marked id have ids that name it. Only keys of older versions have parts with other ids. */
+/**
+ * Whether a key is a legacy subkey of a known key, judged by name and settings. Only older software created subkeys
+ * whose ids do not identify their main key.
+ */
 function isPartOfOlderKey({ known }: Pick<Survey, "known">, { name, record }: Pick<Label, "name" | "record">): boolean {
   if (roleOf(record.plan.keyId) !== "unmarked") return false;
   const mains = [...known.values()].filter((main) => roleOf(main.record.plan.keyId) === "unmarked");
@@ -109,7 +118,10 @@ function isPartOfOlderKey({ known }: Pick<Survey, "known">, { name, record }: Pi
   );
 }
 
-/** A name such as `orders@2` makes a key a part of `orders`, so it needs the terms of that key. */
+/**
+ * Whether a key may take the name in its label. A name such as `orders@2` makes it a subkey of `orders`, so it must
+ * have that key's settings.
+ */
 async function mayHaveName(
   access: KeyAccess,
   { known }: Survey,
@@ -119,7 +131,7 @@ async function mayHaveName(
   const slots = slotsOfName(name);
   const keys = [...known.values()];
   if (isPartOfOlderKey({ known }, { name, record })) return isHeldExactly(access, record);
-  // `backup@2024` can be a key of its own.
+  // A name such as `backup@2024` may belong to an independent key, provided that no key `backup` exists.
   const isMain = roleOf(record.plan.keyId) === "main";
   return slots.every(({ main, isMac }) => isMain && !isMac && ![...keys, ...found].some((one) => one.name === main));
 }
@@ -135,7 +147,10 @@ async function isHeldExactly({ custodians }: KeyAccess, record: KeyRecord): Prom
   return shareCount({ custodians: holders }) >= plan.threshold;
 }
 
-/** The caller has the folder's lock. @param knownAs the key's name if the folder has an older record */
+/**
+ * Stores a found key, and returns whether it did. The caller must hold the folder's lock.
+ * @param knownAs the key's name, if the folder has an older record
+ */
 async function store(access: KeyAccess, label: Label, knownAs: string | undefined): Promise<boolean> {
   const { folder } = access;
   const id = idOf(label.record);
@@ -152,7 +167,8 @@ async function store(access: KeyAccess, label: Label, knownAs: string | undefine
       const other = (await folder.find(name))?.record;
       if (other !== undefined) {
         if (!isCustomerOf(access, other) || (await deletionState(access, other)) === "kept") continue;
-        // A name is normally used again after a deletion. Nothing is encrypted to the other key until its custodians confirm it.
+        // Another key now has this name, which suggests that the folder's key was deleted. Block encryption to the
+        // folder's key until its custodians confirm that it still exists.
         await noteDeletion(folder, other, true);
         return false;
       }

@@ -1,4 +1,7 @@
-/** The list of all keys that custodians hold for this client, and the ways to add one that has no label. */
+/**
+ * The list of all keys that custodians hold for this client, and the ways to add one that has no label. A key version
+ * is complete once every one of its custodians has signed a receipt for its shares.
+ */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
@@ -19,9 +22,9 @@ import { learnKeys } from "./learning.js";
 import { confirmedRecord, isGone, surveyKeys } from "./survey.js";
 
 export interface HeldEntry {
-  /** In hexadecimal. */
+  /** The key id in hexadecimal. */
   readonly id: string;
-  /** Undefined if the folder lacks the key. */
+  /** The key's name in the client's folder; undefined if the folder lacks the key. */
   readonly name: string | undefined;
   /** Undefined if no custodian has sent a record that can be confirmed. */
   readonly record: KeyRecord | undefined;
@@ -29,7 +32,10 @@ export interface HeldEntry {
   readonly custodians: readonly string[];
 }
 
-/** Keys without a name whose records are fetched. Those that most custodians report come first, since one can invent any number. */
+/**
+ * Limit on the unnamed keys whose records are fetched. A single custodian can invent any number of keys, so those that
+ * most custodians report come first.
+ */
 const MAXIMUM_FETCHED = 256;
 const KEYS_AT_ONCE = 16;
 
@@ -86,7 +92,7 @@ export async function heldRecord(access: KeyAccess, keyId: Uint8Array, others: r
 /**
  * Returns an exported record, or the newest record of the key in a recovery file. The file's private key is not used.
  * @param path for messages
- * @throws Refusal `malformed`; SwarmkeepError `recovery-without-key`, and as `readRecoveryFile`
+ * @throws Refusal `malformed`; SwarmkeepError `recovery-without-key`, and errors from `readRecoveryFile`
  */
 export async function recordOfFile({ custodians }: KeyAccess, content: Uint8Array, path: string): Promise<KeyRecord> {
   if (!isRecoveryContent(content)) return exportedRecord(content);
@@ -100,7 +106,10 @@ export async function recordOfFile({ custodians }: KeyAccess, content: Uint8Arra
   });
 }
 
-/** Adds a key, with its versions if this client is its customer. Takes the folder's lock. @throws SwarmkeepError as `addRecord` */
+/**
+ * Adds a key, with its versions if this client is its customer. Takes the folder's lock.
+ * @throws SwarmkeepError from `addRecord`
+ */
 export async function addKey(access: KeyAccess, name: string, record: KeyRecord): Promise<KeyRecord> {
   const created = (await labelOf(access, record))?.created;
   const isProven = await isAheadOfLedger(access, record);
@@ -112,7 +121,10 @@ export async function addKey(access: KeyAccess, name: string, record: KeyRecord)
   return record;
 }
 
-/** Whether custodians of the listed version have completed this later one. Only the customer can list it, and needs the record for that. */
+/**
+ * Whether the record is a complete successor of the version on the ledger. It must be accepted although unlisted,
+ * because only the customer can list it and needs the record to do so.
+ */
 async function isAheadOfLedger(access: KeyAccess, record: KeyRecord): Promise<boolean> {
   const reader = isCustomerOf(access, record) ? access.directory?.reader : undefined;
   const entry = await reader?.entryOf(record);

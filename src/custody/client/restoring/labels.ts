@@ -1,6 +1,7 @@
 /**
- * Labels: the name, creation time and record of a key, which its customer encrypts and stores at the key's custodians (docs/protocol.md,
- * section 21.17). Every copy of the client can open them, and no custodian can read or forge one.
+ * Labels: the name, creation time and record of a key, which its customer encrypts and stores at the key's custodians
+ * (docs/protocol/custody.md, section 21.17). Every copy of the client can open them, and no custodian can read or forge
+ * one.
  */
 import { createCipheriv, createDecipheriv, createHmac, hkdfSync, randomBytes } from "node:crypto";
 
@@ -22,7 +23,10 @@ export interface Label {
   readonly name: string;
   /** Seconds since 1970. */
   readonly created: number;
-  /** Whether the key is a version that a previous client has made (`inferred.ts`). */
+  /**
+   * Whether the key is a subkey that a previous client created. That client may have been stolen, so the key must not
+   * protect new data (`inferred.ts`).
+   */
   readonly isInherited: boolean;
   readonly record: KeyRecord;
 }
@@ -40,10 +44,13 @@ function secretOf({ key }: TlsIdentity, use: "label" | "name"): Buffer {
   return Buffer.from(hkdfSync("sha256", scalar, TAG.custodyLabel, use, 32));
 }
 
-/** A search tests every unknown id for a name. */
+/** Caches the derived secret, because a search tests every unknown key id against a name. */
 const nameSecrets = new WeakMap<TlsIdentity, Buffer>();
 
-/** Draws the id of a new key. The client can recognise the name in it, also on the ledger; to all others it is random. */
+/**
+ * Generates a key id from a random salt and an HMAC of the name. This client can match the id to the name, even on the
+ * ledger; to anybody else it looks random.
+ */
 export function idForName(identity: TlsIdentity, name: string, salt: Uint8Array = randomBytes(SALT_BYTES)): Uint8Array {
   const secret = nameSecrets.get(identity) ?? secretOf(identity, "name");
   nameSecrets.set(identity, secret);
@@ -63,7 +70,7 @@ function seal(identity: TlsIdentity, { name, created, isInherited, record }: Lab
   return concatBytes(nonce, cipher.update(content), cipher.final(), cipher.getAuthTag());
 }
 
-/** @throws unless this client has sealed it for this key */
+/** Decrypts a label. @throws unless this client encrypted it for this key */
 function unseal(identity: TlsIdentity, keyId: Uint8Array, sealed: Uint8Array): Label {
   const nonce = sealed.subarray(0, NONCE_BYTES);
   const decipher = createDecipheriv("aes-256-gcm", secretOf(identity, "label"), nonce, { authTagLength: TAG_BYTES });
@@ -100,7 +107,7 @@ export async function labelOf(access: Access, { plan }: KeyRecord): Promise<Labe
   return Promise.any(plan.custodians.map(valid)).catch(() => undefined);
 }
 
-/** Writes a key that was found at its custodians. The caller has the folder's lock. */
+/** Writes a key that was found at its custodians. The caller must hold the folder's lock. */
 export async function storeFound(folder: KeyFolder, { name, created, isInherited, record }: Label): Promise<void> {
   if (isInherited) await noteInferred(folder, record);
   await folder.write(name, { record, pending: undefined, unfinished: undefined }, created);

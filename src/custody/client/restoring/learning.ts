@@ -1,6 +1,8 @@
 /**
- * Adds the keys that another copy of this client has created to the folder (docs/protocol.md, section 21.17). A folder cannot know that it
- * was restored, so every client does this before it creates a key, and when it does not know a name.
+ * Adds the keys that another copy of this client has created to the folder (docs/protocol/custody.md, section 21.17). A
+ * folder cannot know that it was restored from an outdated backup, so every client does this before it creates a key,
+ * and when it does not know a name. A key version is complete once every one of its custodians has signed a receipt for
+ * its shares.
  */
 import { hexToBytes } from "@noble/hashes/utils.js";
 
@@ -21,7 +23,10 @@ import { type Label, isIdForName, storeLabel } from "./labels.js";
 import { type Report, type Survey, claimedRecords, idOf, isGone, surveyKeys } from "./survey.js";
 
 export interface Learning {
-  /** The name that the caller needs. The ledger shows a key of this name even if no custodian has its label. */
+  /**
+   * The name that the caller needs. Key ids contain an HMAC of the name, so the ledger reveals such a key even if no
+   * custodian has its label.
+   */
   readonly name?: string;
   /** Custodians to ask besides those of the folder's keys. */
   readonly custodians?: readonly Target[];
@@ -29,22 +34,27 @@ export interface Learning {
   readonly isLocked?: boolean;
 }
 
-/** For all labels that are stored at one custodian in one call. The next call continues. */
+/** Time budget for uploading labels to one custodian. The next call uploads the rest. */
 const STORING_MILLISECONDS = 5_000;
-/** Hashes for matching the ids of subkeys to main keys. Beyond that, asking custodians about every main key costs less. */
+/**
+ * Limit on the hashes computed to match subkey ids to main keys. Above it, asking custodians about every main key is
+ * cheaper.
+ */
 const MAXIMUM_COMPARISONS = 100_000;
 const KEYS_AT_ONCE = 16;
 
 /**
  * Adds missing keys and their versions, and stores the labels that custodians lack.
- * @throws SwarmkeepError `key-out-of-reach`, and those of files; LedgerError
+ * @throws SwarmkeepError `key-out-of-reach`, and file system errors; LedgerError
  */
 export async function learnKeys(access: KeyAccess, { name, ...options }: Learning = {}): Promise<void> {
   const failures = await learnNames(access, name === undefined ? [] : [name], options);
   if (name !== undefined && failures.has(name)) throw failures.get(name);
 }
 
-/** As `learnKeys`, with one search for several names. Returns the errors by name, so that one key's failure affects no other. */
+/**
+ * Runs `learnKeys` for several names in one search. Returns errors by name, so that one key's failure affects no other.
+ */
 export async function learnNames(
   access: KeyAccess,
   names: readonly string[],
@@ -52,18 +62,18 @@ export async function learnNames(
 ): Promise<ReadonlyMap<string, unknown>> {
   const { folder } = access;
   const failures = new Map<string, unknown>();
-  // A device or an account is no key's customer.
+  // A client that acts as a device or an account cannot own keys.
   if (!equalBytes(access.custodians.user, folder.identity.pin)) return failures;
   const inTurn: Turn = isLocked ? (work) => work() : (work) => folder.alone(work);
   const first = await surveyKeys(access, custodians);
   let [survey, found] = [first, await foundKeys(access, first, names)];
-  // A key that is added can lead to further custodians.
+  // Repeat, because each added key can name further custodians to ask.
   while (await adoptAll(access, survey, found, inTurn)) {
     survey = await surveyKeys(access, custodians);
     found = await foundKeys(access, survey, names);
   }
   const namesOf = (main: string): string[] => names.filter((name) => `${name}@`.startsWith(`${main}@`));
-  // Custodians of other keys must not hold up a caller that needs one name.
+  // Search for subkeys only of requested or newly found keys, so that unrelated custodians cannot delay the caller.
   const isWanted = (id: string, own: string): boolean =>
     names.length === 0 || namesOf(own).length > 0 || !first.known.has(id);
   const wanted = [...survey.known].flatMap(([id, key]) =>
@@ -89,12 +99,12 @@ export async function learnName(access: KeyAccess, name: string): Promise<void> 
   if ((await access.folder.find(name))?.record === undefined) await learnKeys(access, { name });
 }
 
-/** Names that were searched for because too few custodians of their key answered. Only the first encryption waits for that. */
+/** Names for which a search already ran because too few custodians answered. Later encryptions skip the search. */
 const doubted = new WeakMap<KeyFolder, Set<string>>();
 
 /**
  * Returns the record to which data for a name is encrypted. If that key is deleted, a later key may have its name.
- * @throws SwarmkeepError `key-deleted`, `version-inherited`, and as `usableRecord`
+ * @throws SwarmkeepError `key-deleted`, `version-inherited`, and errors from `usableRecord`
  */
 export async function recipientRecord(access: KeyAccess, name: string): Promise<KeyRecord> {
   const checked = async (): Promise<KeyRecord> => {
@@ -116,7 +126,10 @@ export async function recipientRecord(access: KeyAccess, name: string): Promise<
   });
 }
 
-/** @throws SwarmkeepError `key-out-of-reach` if the folder lacks a name that belongs to a key which may still exist */
+/**
+ * Checks that a name which the folder lacks does not belong to a key at the custodians.
+ * @throws SwarmkeepError `key-out-of-reach` if the folder lacks a name that belongs to a key which may still exist
+ */
 async function expectNotMissing(
   access: KeyAccess,
   survey: Survey,
@@ -131,7 +144,7 @@ async function expectNotMissing(
     if (!isIdForName(access.folder.identity, name, hexToBytes(id))) return false;
     const entry = survey.listed.get(id);
     if (entry !== undefined) return pending === undefined && !(await isGone(access, survey.targets, entry));
-    // Without a complete record, the id is that of a creation that was given up.
+    // If no custodian has a complete record, the id belongs to an abandoned creation.
     const claimed = await claimedRecords(access, survey, id);
     const states = await Promise.all(claimed.map((one) => provenState(access, one.record)));
     return states.some((state) => state !== "deleted");
@@ -142,7 +155,11 @@ async function expectNotMissing(
   }
 }
 
-/** @param subject a key or a version. @param id in hexadecimal */
+/**
+ * Returns the error for a key that is known to exist, but could not be fetched from custodians.
+ * @param subject a key or a version.
+ * @param id in hexadecimal
+ */
 export function outOfReach(subject: string, id: string): SwarmkeepError {
   return new SwarmkeepError(`this folder lacks ${subject} with the id 0x${id}, and custodians have not confirmed it`, {
     kind: "network",
@@ -158,7 +175,10 @@ function unknownIds({ known, listed, reports }: Survey): string[] {
   return [...ids].filter((id) => !known.has(id));
 }
 
-/** Names of those keys that have further subkeys at custodians or on the ledger, or too few of whose custodians have sent a list. */
+/**
+ * Returns the names of keys that may have subkeys missing from the folder: either an unknown id matches the key, or too
+ * few of its custodians answered.
+ */
 function withUnknownSubkeys(survey: Survey, keys: readonly Pick<Label, "name" | "record">[]): string[] {
   const { reports } = survey;
   const unknown = unknownIds(survey).map((id) => hexToBytes(id));
@@ -170,7 +190,7 @@ function withUnknownSubkeys(survey: Survey, keys: readonly Pick<Label, "name" | 
   return mains.filter(({ record }) => areMany || mayHaveMore(record)).map(({ name }) => name);
 }
 
-/** A custodian lacks labels if it was away, came from standby, or ran an earlier release. */
+/** Uploads the labels that a custodian lacks because it was unreachable, on standby, or running an older version. */
 async function supplyLabels(access: KeyAccess, { known }: Survey, { target, held }: Report): Promise<void> {
   const until = performance.now() + STORING_MILLISECONDS;
   for (const [id, { name, record }] of known) {

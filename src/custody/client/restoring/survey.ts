@@ -1,4 +1,4 @@
-/** Asks custodians and the ledger which keys this client has as their customer. Changes no key in the folder. */
+/** Asks custodians and the ledger which keys this client owns. Does not modify the folder's keys. */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
@@ -16,13 +16,16 @@ import type { DirectoryEntry } from "../directory-reader.js";
 
 export interface Report {
   readonly target: Target;
-  /** Version of each key's label by the key's id, 0 for none. Unverified. */
+  /**
+   * The keys that the custodian reports, unverified: for each key id, the record version in its label, or 0 if it has
+   * no label.
+   */
   readonly held: ReadonlyMap<string, number>;
-  /** Why the custodian has sent no list. */
+  /** The error message, if the custodian did not return its list of keys. */
   readonly problem: string | undefined;
 }
 
-/** Ids are in hexadecimal. */
+/** The result of a survey. All key ids are hexadecimal. */
 export interface Survey {
   /** The finished keys of the folder by id. */
   readonly known: ReadonlyMap<string, { readonly name: string; readonly record: KeyRecord }>;
@@ -38,8 +41,9 @@ export interface Survey {
 }
 
 /**
- * Asks the custodians of the folder's keys, and `others`. If the ledger lists an unknown key, it also asks those that offer themselves there.
- * @throws SwarmkeepError of files
+ * Queries the custodians of the folder's keys, and `others`. If the ledger lists an unknown key, also queries the
+ * custodians on offer there.
+ * @throws SwarmkeepError for file system errors
  */
 export async function surveyKeys(access: Access, others: readonly Target[] = []): Promise<Survey> {
   const { folder } = access;
@@ -58,7 +62,8 @@ export async function surveyKeys(access: Access, others: readonly Target[] = [])
       const id = bytesToHex(entry.keyId);
       if (!known.has(id) && !released.has(id)) listed.set(id, entry);
     }
-    // Subkeys are found at the custodians of their main key, and stay listed after its deletion.
+    // Unknown subkeys need no wider search: they are held by their main key's custodians, and stay listed after its
+    // deletion.
     const lacksKey = [...listed.values()].some(({ keyId }) => roleOf(keyId) !== "subkey");
     if (lacksKey && folder.ledger) targets.push(...(await offeredCandidates(folder.ledger.mesh, pin, [])));
   } catch (error) {
@@ -84,12 +89,15 @@ async function reportOf({ custodians }: Access, target: Target): Promise<Report>
     return { target, held, problem: undefined };
   } catch (error) {
     const { code, message } = error as Error & { code?: string };
-    const problem = code === "not-custodian" ? "it is not a custodian, or runs a release before 0.4.0" : message;
+    const problem = code === "not-custodian" ? "it is not a custodian, or runs a version before 0.4.0" : message;
     return { target, held: new Map(), problem };
   }
 }
 
-/** Fetches the records of a key without a label, by a request that every release answers. Each is verified only against itself. */
+/**
+ * Fetches the records of an unlabelled key, with a request that older custodians support too. Each record is checked
+ * only against its own receipts, so it may still be invented.
+ */
 export async function claimedRecords(access: Access, { reports }: Survey, id: string): Promise<CompleteRecord[]> {
   const targets = reports.filter(({ held, problem }) => held.has(id) || problem).map(({ target }) => target);
   const answers = await Promise.allSettled(targets.map((target) => access.custodians.newest(target, hexToBytes(id))));
@@ -100,8 +108,9 @@ export async function claimedRecords(access: Access, { reports }: Survey, id: st
 }
 
 /**
- * Returns the claimed record that the ledger confirms. If the ledger does not list the key, the record has to equal or succeed every other
- * one, and all its custodians have to be among those that were asked.
+ * Returns the record of an unlabelled key, choosing among those that custodians sent the one that the ledger confirms.
+ * If the ledger does not list the key, the record has to equal or succeed every other one, and all its custodians have
+ * to be among those that were asked.
  * @throws LedgerError
  */
 export async function confirmedRecord(access: Access, survey: Survey, id: string): Promise<KeyRecord | undefined> {
@@ -126,7 +135,10 @@ export async function confirmedRecord(access: Access, survey: Survey, id: string
   return short && records.find((record) => followsListed(record, short));
 }
 
-/** Whether so many custodians of a listed key report no share of it that the others are below its threshold. @throws LedgerError */
+/**
+ * Whether a listed key is destroyed: so many custodians report having no shares that the rest are below the threshold.
+ * @throws LedgerError
+ */
 export async function isGone(access: Access, targets: readonly Target[], entry: DirectoryEntry): Promise<boolean> {
   const short = await access.directory?.reader.shortRecordOf(access.folder.identity.pin, entry);
   if (short === undefined) return false;

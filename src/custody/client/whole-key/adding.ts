@@ -1,4 +1,7 @@
-/** Creates subkeys, with the terms that their main key has now. The caller has the folder's lock. */
+/**
+ * Creates subkeys (a transit key's later versions and MAC keys) with their main key's current custodians and policy.
+ * The caller must hold the folder's lock.
+ */
 import { randomBytes } from "node:crypto";
 
 import type { KeyRecord } from "../../core/record.js";
@@ -11,7 +14,7 @@ import { slotName, subkeysIn } from "./names.js";
 
 /**
  * Creates the next version of a transit key. Can be repeated after an interruption.
- * @throws SwarmkeepError `not-customer`, `too-many-versions`, and as `createKey`
+ * @throws SwarmkeepError `not-customer`, `too-many-versions`, and errors from `createKey`
  */
 export async function addVersion(access: KeyAccess, name: string): Promise<void> {
   const main = await newestRecord(access, name);
@@ -26,12 +29,12 @@ export async function addVersion(access: KeyAccess, name: string): Promise<void>
       details: { name },
     });
   }
-  // First, so that a version that exists is complete.
+  // Create the MAC key first, so that no version ever exists without it.
   await addCodes(access, name, main, version);
   await addSubkey(access, name, main, { version, isMac: false });
 }
 
-/** Creates the key for a version's authentication codes, unless it exists or the version makes them itself. */
+/** Creates a version's MAC key, unless it exists or the version is a `prf` key, which computes MACs itself. */
 export async function addCodes(access: KeyAccess, name: string, main: KeyRecord, version: number): Promise<void> {
   const slot = { version, isMac: true };
   if (main.plan.kind === "prf" || (await access.folder.find(slotName(name, slot)))?.record !== undefined) return;

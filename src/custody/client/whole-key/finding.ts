@@ -1,4 +1,8 @@
-/** Adds the subkeys that custodians have of a key to the folder: a new client knows none, and a copy of the client may have made more. */
+/**
+ * Discovers a key's subkeys (later transit versions and MAC keys) at its custodians, and adds them to the folder. A new
+ * client knows none of them, and another copy of the client may have created more. A key version is complete once every
+ * one of its custodians has signed a receipt for its shares.
+ */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
@@ -12,7 +16,10 @@ import type { Turn } from "../key-folder.js";
 import { labelOf, storeFound } from "../restoring/labels.js";
 import { freeSlotName, subkeysIn } from "./names.js";
 
-/** Versions that may be missing before one. A thief of the client could otherwise take the last number, and so end all rotations. */
+/**
+ * Largest accepted gap between version numbers. Without a limit, a thief with a copy of the client could create the
+ * highest possible version and so prevent all further rotations.
+ */
 const MAXIMUM_GAP = 8;
 
 interface Found extends Slot {
@@ -29,11 +36,14 @@ export interface Search {
 interface SearchOptions {
   readonly files?: RecoveryFiles | undefined;
   readonly inTurn?: Turn;
-  /** Milliseconds left to the other custodians once those with a threshold of shares agree. By default all are awaited. */
+  /**
+   * How long to wait for the remaining custodians, in milliseconds, once those with a threshold of shares agree. By
+   * default all are awaited.
+   */
   readonly grace?: number;
 }
 
-/** Takes the folder's lock if there is something to add. */
+/** Adds a key's missing subkeys to the folder. Takes the folder's lock only if there is something to add. */
 export async function findSubkeys(
   access: KeyAccess,
   name: string,
@@ -49,7 +59,7 @@ export async function findSubkeys(
   const reportOf = ({ plan }: KeyRecord): HeldSubkey | undefined =>
     held.find(({ record }) => equalBytes(record.plan.keyId, plan.keyId));
   const missing = async (): Promise<Found[]> => {
-    // A backup may have been made during a creation that was completed afterwards.
+    // Treat a pending key as missing if custodians report it complete: the folder may be a backup taken mid-creation.
     const all = (await folder.all()).flatMap(
       ({ record, pending }) => record ?? (pending && !reportOf(pending.record)?.isComplete ? pending.record : []),
     );
@@ -64,7 +74,7 @@ export async function findSubkeys(
       return slot === undefined ? [] : [{ ...slot, record }];
     });
     const unmarked = known.filter(({ record, isMac }) => !isMac && roleOf(record.plan.keyId) === "unmarked");
-    const earlier = numbered(ofEarlierRelease(unknown, main.plan, access, files?.own), main.plan, unmarked.at(-1));
+    const earlier = numbered(legacySubkeys(unknown, main.plan, access, files?.own), main.plan, unmarked.at(-1));
     return withoutGaps([...first, ...marked, ...earlier], known.at(-1)?.version ?? 1);
   };
   if ((await missing()).length === 0) return { isSure, unnamed };
@@ -88,7 +98,10 @@ export async function findSubkeys(
   return { isSure, unnamed };
 }
 
-/** One record of each subkey that custodians with a threshold of the main key's shares report: fewer could invent it. */
+/**
+ * Returns one record for each subkey that custodians with a threshold of the main key's shares report. Fewer custodians
+ * could have invented it.
+ */
 async function confirmedSubkeys(
   { custodians }: KeyAccess,
   main: KeyPlan,
@@ -116,10 +129,11 @@ async function confirmedSubkeys(
     const reports = answers.flatMap(({ held }) => held.get(digest) ?? []).toSorted((a, b) => a.stored - b.stored);
     const { record, stored } = reports[reports.length >> 1] as HeldSubkey;
     const isComplete = reports.some((one) => one.isComplete);
-    // A client uses a version once all have stored it, and completes it when the ledger's block is final.
+    // Custodians get a version's receipts only after its ledger entry is final, so a version without receipts may
+    // already be in use. Skip it only if one of its custodians has not stored it.
     const isGivenUp = answers.some(({ pin, held }) => !held.has(digest) && positionOf(record.plan, pin) !== undefined);
     if (!isComplete && isGivenUp) continue;
-    // The oldest record: the usual rules of succession lead on from there.
+    // Keep the oldest record. Newer ones are reached from it through the usual successor checks.
     const id = bytesToHex(record.plan.keyId);
     const other = byId.get(id)?.record.plan.version ?? Infinity;
     if (record.plan.version < other) byId.set(id, { record, stored, isComplete });
@@ -128,10 +142,10 @@ async function confirmedSubkeys(
 }
 
 /**
- * Subkeys of earlier releases name no main key. They are recognised by the recovery file that was written for it, which they have among their
- * approvers. Their customer's own folder has them under their names.
+ * Selects the subkeys created by older software, whose ids do not identify a main key. They are recognised by having
+ * the main key's recovery file among their approvers. This client's own keys are skipped, since its folder has them.
  */
-function ofEarlierRelease(
+function legacySubkeys(
   held: readonly HeldSubkey[],
   main: KeyPlan,
   { folder }: KeyAccess,
@@ -151,14 +165,18 @@ function ofEarlierRelease(
       !equalBytes(plan.customer, folder.identity.pin) &&
       (plan.version > 1 || isAtItsCustodians(plan)),
   );
-  // Each version came with a key for its codes. Without any, these are other keys with the same approver.
+  // Older software created a MAC key with every version. If there is none, these are unrelated keys with the same
+  // approver.
   return found.some(({ record }) => record.plan.kind === "prf") ? found : [];
 }
 
-/** Numbers versions by their age. A refresh can change that order, so operations also try the other unmarked versions. */
+/**
+ * Assigns version numbers to subkeys from older software, whose ids contain none, in the order in which custodians
+ * stored them. A refresh can change that order, so operations also try the other legacy versions.
+ */
 function numbered(held: readonly HeldSubkey[], main: KeyPlan, last: Slot | undefined): Found[] {
   const next = (last?.version ?? 1) + 1;
-  // The nonce of a refresh has its time in milliseconds.
+  // Break ties by nonce, since a refresh's nonce contains its time in milliseconds.
   const records = held
     .toSorted((a, b) => a.stored - b.stored || Buffer.compare(a.record.plan.nonce, b.record.plan.nonce))
     .map(({ record }) => record);

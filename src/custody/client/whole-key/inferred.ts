@@ -1,9 +1,10 @@
 /**
- * Subkeys that this client has taken over from a previous one, or has recognised only by a recovery file. A thief of the previous client can
- * pass off a key of its own as one, so they open and verify what exists, and protect nothing new. In the client's folder:
+ * Marks "inferred" subkeys: transit key versions and MAC keys that this client took over from a previous client, or
+ * recognised only through a recovery file. A thief of the previous client could have planted one, so they may decrypt
+ * and verify existing data but must not protect new data. In the client's folder:
  *
  * ```
- * inferred/<id>    empty
+ * inferred/<id>    an empty marker file
  * ```
  */
 import { dirname, join } from "node:path";
@@ -16,7 +17,7 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type KeyFolder, MAXIMUM_NAME_LENGTH } from "../key-folder.js";
 import { slotName } from "./names.js";
 
-/** To be called before the record is stored, or the subkey is taken over. */
+/** Marks a subkey as inferred. Call this before storing its record or taking it over. */
 export async function noteInferred(folder: KeyFolder, record: KeyRecord): Promise<void> {
   const path = noteOf(folder, record);
   await makeFolder(dirname(path));
@@ -28,10 +29,10 @@ export async function isInferred(folder: KeyFolder, record: KeyRecord | undefine
   return (await readIfPresent(noteOf(folder, record))) !== undefined;
 }
 
-/** For everything that encrypts to a key by its name. @throws SwarmkeepError `version-inherited` */
+/** Must be called before encrypting to a key by name. @throws SwarmkeepError `version-inherited` */
 export async function expectNotInferred(folder: KeyFolder, name: string, record: KeyRecord): Promise<void> {
   if (!(await isInferred(folder, record))) return;
-  throw new SwarmkeepError(`${name} is from a previous client, whose thief may know its secret`, {
+  throw new SwarmkeepError(`${name} is from a previous client, and anyone who stole that client may know its secret`, {
     kind: "refused",
     code: "version-inherited",
     advice: "Encrypt to the first version, or to one that was added after the handover.",
@@ -39,7 +40,7 @@ export async function expectNotInferred(folder: KeyFolder, name: string, record:
   });
 }
 
-/** Whether the folder has an inferred key for a version or for its codes. */
+/** Whether a version or its MAC key is marked as inferred. */
 export async function hasInferredKey(folder: KeyFolder, name: string, version: number): Promise<boolean> {
   for (const isMac of [false, true]) {
     const slot = slotName(name, { version, isMac });

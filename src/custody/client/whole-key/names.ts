@@ -1,6 +1,7 @@
 /**
- * The custody keys of a transit key in a client's folder: the main key `orders`, its later versions `orders@2`, ..., and `orders@mac` and
- * `orders@2@mac` for authentication codes. A second subkey in one slot, such as one that a copy of the client has made, is `orders@2@b`.
+ * The custody keys of a transit key in a client's folder: the main key `orders`, its later versions `orders@2`, ...,
+ * and `orders@mac` and `orders@2@mac` for authentication codes. A slot is one such role: a version number, and whether
+ * the key is for MACs. A second subkey in one slot, such as one that a copy of the client has made, is `orders@2@b`.
  */
 import type { KeyRecord } from "../../core/record.js";
 import { type Slot, roleOf, slotOf } from "../../core/subkeys.js";
@@ -12,7 +13,10 @@ export interface Subkey extends Slot {
 }
 
 const SUFFIX = /^(?:@([2-9]|[1-9][0-9]{1,4}))?(@mac)?(?:@[b-z][0-9]{0,3})?$/;
-/** More than a customer has keys at a custodian: a thief of the client could otherwise crowd a version out of a handover. */
+/**
+ * Number of names available for subkeys in one slot. It exceeds a custodian's key limit per customer, so a thief with a
+ * copy of the client cannot use up the names and leave none for the genuine subkey.
+ */
 const SUBKEYS_IN_SLOT = 25_000;
 
 export function slotName(name: string, { version, isMac }: Slot): string {
@@ -29,7 +33,7 @@ export function freeSlotName(name: string, slot: Slot, taken: ReadonlySet<string
   return taken.has(free) || free.length > MAXIMUM_NAME_LENGTH ? undefined : free;
 }
 
-/** The names that subkeys of a key could have, the oldest version first. */
+/** Selects the names that have the form of a subkey of `name`, oldest version first. */
 export function namedSlots(names: readonly string[], name: string): (Slot & { readonly name: string })[] {
   const slots = names.flatMap((other) => {
     const [match, version, mac] = (other.startsWith(name) && SUFFIX.exec(other.slice(name.length))) || [];
@@ -53,9 +57,10 @@ export function isSubkeyOf(
 ): boolean {
   if (slotOf(plan.keyId, main.record.plan.keyId) !== undefined) return true;
   if (plan.kind !== (isMac ? "prf" : main.record.plan.kind)) return false;
-  // `keys create NAME@mac` gives a key its codes.
+  // Users can add the first MAC key by hand, with `keys create NAME@mac`.
   if (isMac && version === 1) return true;
-  // Earlier releases numbered versions without gaps.
+  // Older software did not mark subkey ids, but numbered versions consecutively. So require the previous version to
+  // exist.
   const previous = slotName(main.name, { version: version - 1, isMac: false });
   return roleOf(plan.keyId) === "unmarked" && names.includes(previous);
 }

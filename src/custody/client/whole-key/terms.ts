@@ -1,4 +1,7 @@
-/** The change that gives a subkey the terms of its main key. Approvers and the customer each derive it, and have to get the same one. */
+/**
+ * Computes the resharing ("rotation") that gives a subkey the same customer, custodians and policy as its main key.
+ * Approvers and the customer compute it independently, and must get the same result.
+ */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { isAmong } from "../../core/approval.js";
 import { type KeyPlan, positionOf, shareCount } from "../../core/plan.js";
@@ -6,7 +9,10 @@ import { termsForSlot } from "../../core/subkeys.js";
 import type { Rotation } from "../custody-keys.js";
 import type { Subkey } from "./names.js";
 
-/** @param main the plan of the main key, in force or requested */
+/**
+ * Returns the changes that align a subkey with its main key.
+ * @param main the plan of the main key, in force or requested
+ */
 export function rotationTowards(main: KeyPlan, subkey: Subkey): Rotation {
   const { plan: before } = subkey.record;
   const { customer, threshold, custodians, policy, mandate } = termsForSlot(main, subkey);
@@ -28,7 +34,8 @@ export function rotationTowards(main: KeyPlan, subkey: Subkey): Rotation {
       changeApprovals: 0,
       ...rules,
       ...(!hasUsers && { users: others }),
-      // A stolen client can cancel a handover that removes another approver as well.
+      // Leave the approvers unchanged in a handover. The old client, which may be stolen, cannot cancel a change that
+      // removes only itself, but it could cancel one that also removes another approver.
       ...(approvers && !isHandover && { approvers }),
     },
     mandate: mandate && { standby: mandate.standby, silence: mandate.silence, refresh: mandate.refresh },
@@ -39,7 +46,10 @@ function has(plan: KeyPlan, pin: Uint8Array): boolean {
   return positionOf(plan, pin) !== undefined;
 }
 
-/** Whether the subkey differs only by custodians from standby. The one that was replaced there must not return. */
+/**
+ * Whether the subkey's custodians differ from the main key's only by standby replacements. The rotation must not bring
+ * a replaced custodian back.
+ */
 function isRepairOf(subkey: KeyPlan, main: KeyPlan): boolean {
   const standby = (main.mandate?.standby ?? []).map(({ pin }) => pin);
   return (

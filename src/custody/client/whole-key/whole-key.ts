@@ -1,6 +1,8 @@
 /**
- * Changes and deletions of a key together with its subkeys (docs/protocol.md, section 21.13). The main key comes first: once it has a request,
- * custodians admit no further subkey, and no subkey can hold it up. Every method can be repeated, and takes the folder's lock itself.
+ * Changes or deletes a key together with its subkeys, that is, its transit versions and MAC keys
+ * (docs/protocol/custody.md, section 21.13). The main key is handled first: once it has a pending request, custodians
+ * reject new subkeys, and no subkey can block it. Every method is safe to repeat, and takes the folder's lock itself.
+ * To rotate a key here means to reshare it, possibly with other custodians or another policy.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { approversOf, changeDigest, isAmong } from "../../core/approval.js";
@@ -24,14 +26,14 @@ import { rotationTowards } from "./terms.js";
 
 export class WholeKey {
   readonly name: string;
-  /** The subkeys that the last method has covered. */
+  /** Names of the subkeys that the last call processed. */
   covered: readonly string[] = [];
-  /** Steps that the last method has left to do, as sentences. */
+  /** Messages for the user about work that the last call left unfinished. */
   warnings: readonly string[] = [];
   readonly #access: KeyAccess;
   readonly #files: RecoveryFiles | undefined;
 
-  /** @param files if `access` acts as a recovery file */
+  /** @param files the recovery files, if `access` authenticates with one */
   constructor(access: KeyAccess, name: string, files?: RecoveryFiles) {
     this.name = name;
     this.#access = access;
@@ -39,8 +41,8 @@ export class WholeKey {
   }
 
   /**
-   * Carries out a rotation as the customer, and gives the subkeys the resulting terms.
-   * @throws SwarmkeepError as `rotateKey` and `addVersion`
+   * Rotates the main key as its customer, then applies the resulting settings to the subkeys.
+   * @throws SwarmkeepError from `rotateKey` and `addVersion`
    */
   async rotate(given: Rotation): Promise<KeyRecord> {
     const access = this.#access;
@@ -56,7 +58,8 @@ export class WholeKey {
     let isHandover = given.customer !== undefined;
     await this.#forSubkeys(async (subkey) => {
       const isOwn = equalBytes(subkey.record.plan.customer, main.plan.customer);
-      // Unmarked first codes were either noted when they were found, or named by the user.
+      // Mark subkeys of the previous customer as unsafe for new data. The MAC key of version 1 from older software is
+      // exempt: it was either marked when it was found, or named by the user.
       if (!isOwn && (subkey.version > 1 || roleOf(subkey.record.plan.keyId) === "subkey")) {
         await noteInferred(folder, subkey.record);
         isHandover = true;
@@ -65,9 +68,10 @@ export class WholeKey {
       await rotate(rotationTowards(main.plan, subkey)).catch(async (error: unknown) => {
         const isAsked = given.customer === undefined ? !isRefresh(given) : !isOwn;
         if (isAsked || !isOwn || !hasCode(error, "custody-approval")) throw error;
-        // An earlier release has changed the main key alone. That must not prevent a refresh.
+        // Older software changed only the main key, so aligning this subkey needs approval. Refresh it anyway, and
+        // warn.
         await rotate({ without: [] });
-        behind.push(`${subkey.name} has other terms than ${this.name}: ${error.message}`);
+        behind.push(`${subkey.name} has different custodians or policy from ${this.name}: ${error.message}`);
       });
     });
     this.warnings = [...this.warnings, ...behind];
@@ -76,8 +80,9 @@ export class WholeKey {
   }
 
   /**
-   * Requests or approves a rotation as an approver that does not carry it out.
-   * @returns the request that is furthest from its effect. @throws SwarmkeepError `not-customer`, and as `approveRotation`
+   * Requests or approves a rotation without executing it.
+   * @returns the pending change, of the main key or a subkey, that is furthest from taking effect
+   * @throws SwarmkeepError `not-customer`, and errors from `approveRotation`
    */
   async request(given: Rotation): Promise<PendingChange | undefined> {
     const before = await newestRecord(this.#access, this.name);
@@ -88,7 +93,7 @@ export class WholeKey {
     return slowest(all);
   }
 
-  /** The requested changes of the main key. If it has none, one of a subkey that has yet to get its terms. */
+  /** Returns the main key's pending changes or, if there are none, those of the first subkey that has any. */
   async changes(): Promise<readonly (PendingChange & { readonly before: KeyRecord })[]> {
     const main = await newestRecord(this.#access, this.name);
     const own = await pendingChanges(this.#access, main);
@@ -98,7 +103,7 @@ export class WholeKey {
     );
   }
 
-  /** Approves one of `changes`, and for subkeys the change that gives them the main key's terms. */
+  /** Approves one of `changes()`, and the matching change for each subkey. */
   async approveChange(change: PendingChange): Promise<PendingChange> {
     const main = await newestRecord(this.#access, this.name);
     if (equalBytes(change.plan.keyId, main.plan.keyId)) {
@@ -107,7 +112,8 @@ export class WholeKey {
       const { missing, due } = slowest([own, ...(await this.#requestForSubkeys(change.plan))]) ?? change;
       return { ...(own ?? change), missing, due };
     }
-    // The main key's terms were approved before. Other terms of a subkey are approved under its own name.
+    // The change concerns a subkey. Approve aligning all subkeys with the main key, whose settings are already
+    // approved. Any other change is approved for that subkey alone.
     const all = await this.#requestForSubkeys(main.plan);
     const own = all.find((one) => one !== undefined && equalBytes(one.digest, change.digest));
     if (own !== undefined) return { ...own, missing: slowest(all)?.missing ?? 0, due: slowest(all)?.due ?? 0 };
@@ -117,12 +123,18 @@ export class WholeKey {
     return change;
   }
 
-  /** @throws SwarmkeepError as `cancelChange` */
+  /**
+   * Cancels the requested changes of the main key and all subkeys.
+   * @throws SwarmkeepError from `cancelChange`
+   */
   async cancel(): Promise<void> {
     await this.#forAll((record, access) => cancelChange(access, record));
   }
 
-  /** Operations and deletions that await approval. If the main key is being deleted or gone, the deletion of the remaining subkeys. */
+  /**
+   * Lists the operations and deletions that await approval. If the main key is deleted or being deleted, lists the
+   * deletion request of a remaining subkey instead.
+   */
   async requests(): Promise<readonly OperationRequest[]> {
     const main = await newestRecord(this.#access, this.name);
     const state = await deletionState(this.#access, main);
@@ -136,7 +148,10 @@ export class WholeKey {
     return others.length > 0 ? others : own;
   }
 
-  /** Approves one of `requests`; a deletion for all subkeys too. @throws SwarmkeepError as `approveOperation` */
+  /**
+   * Approves one of `requests()`. A deletion is approved for all subkeys too. @throws SwarmkeepError from
+   * `approveOperation`
+   */
   async approveRequest(request: OperationRequest): Promise<void> {
     const { action, user } = request;
     if (action !== "delete")
@@ -148,9 +163,10 @@ export class WholeKey {
   }
 
   /**
+   * Schedules the deletion of the main key and all subkeys, or cancels it.
    * @param missing gets the endpoints of custodians that have not confirmed
    * @returns when the last custodian deletes the last subkey; 0 once cancelled
-   * @throws SwarmkeepError as `deleteKey`
+   * @throws SwarmkeepError from `deleteKey`
    */
   async delete(cancel: boolean, missing = new Set<string>()): Promise<number> {
     const times = await this.#forAll(async (record, access) => {
@@ -164,7 +180,10 @@ export class WholeKey {
     return Math.max(...times);
   }
 
-  /** Cancels a deletion for a program, which sees no warnings. @throws SwarmkeepError `custody-silent` unless all have confirmed */
+  /**
+   * Cancels a deletion for library callers, which do not see `warnings`.
+   * @throws SwarmkeepError `custody-silent` unless all custodians confirm
+   */
   async keep(): Promise<void> {
     const missing = new Set<string>();
     await this.delete(true, missing);
@@ -177,7 +196,10 @@ export class WholeKey {
     });
   }
 
-  /** The rotation without custodians that have left the main key already, and that subkeys still have. */
+  /**
+   * Drops from `rotation.without` the custodians that have already left the main key but still hold subkeys, so that an
+   * interrupted rotation can be repeated.
+   */
   async #remaining(rotation: Rotation): Promise<Rotation> {
     const subkeys = await subkeysIn(this.#access.folder, this.name);
     if (subkeys.length === 0) return rotation;
@@ -187,14 +209,17 @@ export class WholeKey {
     return { ...rotation, without: rotation.without.filter((pin) => !hasLeft(pin)) };
   }
 
-  /** Requests for the subkeys what this client has requested for the main key, so that all delays run at once. */
+  /** Repeats this client's pending request on the main key for every subkey, so that all delays run concurrently. */
   async #requestWithMain(): Promise<void> {
     const changes = await pendingChanges(this.#access, await newestRecord(this.#access, this.name));
     const own = changes.find(({ approvers }) => isAmong(approvers, this.#access.custodians.user));
     if (own !== undefined) await this.#requestForSubkeys(own.plan);
   }
 
-  /** Returns the state of each change that takes approvals; undefined where no custodian reports it. */
+  /**
+   * Requests the main key's settings for each subkey. Returns the state of each change that needs approval, or
+   * undefined where no custodian reports it.
+   */
   async #requestForSubkeys(main: KeyPlan): Promise<(PendingChange | undefined)[]> {
     const changes = await this.#forSubkeys(async (subkey, access) => {
       const plan = await approveRotation(access, subkey.record, rotationTowards(main, subkey));
@@ -203,7 +228,10 @@ export class WholeKey {
     return changes.flat();
   }
 
-  /** A thief may know the secret of a subkey that the previous client has made, so new data needs another version. */
+  /**
+   * Adds a fresh version after a handover, because a thief may know the secret of a subkey that the previous client
+   * created.
+   */
   async #leaveInherited(): Promise<void> {
     const { folder } = this.#access;
     const subkeys = await subkeysIn(folder, this.name);
@@ -216,7 +244,10 @@ export class WholeKey {
     });
   }
 
-  /** Works on the main key, unless it is gone and subkeys are left, and then on these whatever the result. */
+  /**
+   * Runs `work` on the main key and then, even if that fails, on the subkeys. The main key's error is ignored if that
+   * key is already deleted and subkeys remain.
+   */
   async #forAll<T>(work: (record: KeyRecord, access: KeyAccess) => Promise<T>): Promise<T[]> {
     const main = await newestRecord(this.#access, this.name);
     const [own] = await Promise.allSettled([work(main, this.#access)]);
@@ -229,7 +260,7 @@ export class WholeKey {
     return own.status === "fulfilled" ? [own.value, ...others.value] : others.value;
   }
 
-  /** The first list that is not empty. A subkey that does not answer to this client has none. */
+  /** Returns the first non-empty result of `read` among the subkeys. Errors count as empty results. */
   async #firstOfSubkeys<T>(read: (subkey: Subkey, access: KeyAccess) => Promise<readonly T[]>): Promise<readonly T[]> {
     let first: readonly T[] = [];
     await this.#forSubkeys(async (subkey, access) => {
@@ -238,7 +269,10 @@ export class WholeKey {
     return first;
   }
 
-  /** Works on each subkey that is not deleted, with its newest record. @throws the first error, once all were tried */
+  /**
+   * Runs `work` on the newest record of each subkey that is not deleted. @throws the first error, after trying all
+   * subkeys
+   */
   async #forSubkeys<T>(work: (subkey: Subkey, access: KeyAccess) => Promise<T>): Promise<T[]> {
     const main = await newestRecord(this.#access, this.name);
     const search = await findSubkeys(this.#access, this.name, main, { files: this.#files });
@@ -262,7 +296,9 @@ export class WholeKey {
     return results;
   }
 
-  /** Acts as the recovery file of the first codes where that one is needed. */
+  /**
+   * Runs `work` on a subkey, switching to the first MAC key's separate recovery file if only that file is an approver.
+   */
   async #asApproverOf({ name }: Subkey, work: (record: KeyRecord, access: KeyAccess) => Promise<void>): Promise<void> {
     const record = await newestRecord(this.#access, name);
     const other = this.#files?.ofCodes?.identity;
@@ -319,7 +355,7 @@ function hasCode(error: unknown, code: string): error is SwarmkeepError {
   return error instanceof SwarmkeepError && error.code === code;
 }
 
-/** Names what an error is about. */
+/** Prefixes an error's message with its subject. */
 function about(subject: string, error: unknown): unknown {
   if (!(error instanceof SwarmkeepError)) return error;
   const { kind, code, advice, details } = error;

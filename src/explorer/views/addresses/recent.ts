@@ -39,7 +39,10 @@ function blocksToSearch(database: Database): { readonly numbers: readonly number
   return { numbers, fromBlock: first };
 }
 
-/** Returns the block from which the index has all later ones: it removes old blocks without activity of the mesh. */
+/**
+ * Returns the block from which the database has no gaps. Before it, blocks without activity of the mesh have been
+ * deleted.
+ */
 function firstContiguous(database: Database): number {
   const sql =
     "SELECT number FROM blocks b WHERE NOT EXISTS (SELECT 1 FROM blocks WHERE number = b.number - 1) ORDER BY number DESC LIMIT 1";

@@ -5,7 +5,8 @@ import type { Manifest } from "../../manifest.js";
 export const manifest: Manifest = {
   name: "addresses",
   title: "Address",
-  // The last two paths are those of EIP-3091. A token is shown like any other contract.
+  // The last two paths are the standard ones by which wallets link to explorers (EIP-3091). A token is shown like any
+  // other contract.
   paths: ["/addresses/:address", "/address/:address", "/token/:address"],
 };
 
@@ -19,9 +20,9 @@ export interface AddressDetail {
   }[];
 }
 
-/** Requested from the node. */
+/** An address's current state, as reported by the node. */
 export interface AddressState {
-  /** Wei. */
+  /** The balance in wei. */
   readonly balance: string;
   readonly nonce: number;
   /** Length of its code in bytes; 0 for an account. */

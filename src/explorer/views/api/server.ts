@@ -18,7 +18,7 @@ const COMMON: readonly ApiErrorLine[] = [
 ];
 /** Parameters of lists whose definition does not depend on the list. */
 const OF_ALL_LISTS: ReadonlySet<string> = new Set(["limit", "cursor", "q", "from", "to", "format"]);
-/** An example shows few items. */
+/** Number of items that the example request for a list asks for. */
 const EXAMPLE_ITEMS = 2;
 
 function line(path: string, [name, { about, wanted, otherwise }]: readonly [string, Parameter]): ApiParameter {
@@ -26,7 +26,7 @@ function line(path: string, [name, { about, wanted, otherwise }]: readonly [stri
   return { name, isInPath, about, wanted, ...(otherwise === undefined ? {} : { otherwise }) };
 }
 
-/** The path with values of this mesh; undefined if there is none for a required parameter. */
+/** An example path, filled with values from this mesh; undefined if there is none for a required parameter. */
 function exampleOf(database: Database, { path, parameters = {}, list }: RouteDefinition): string | undefined {
   let filled = path;
   const query = new URLSearchParams(list === undefined ? {} : { limit: String(EXAMPLE_ITEMS) });

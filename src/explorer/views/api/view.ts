@@ -14,15 +14,15 @@ export interface ApiParameter {
 
 export interface ApiRoute {
   readonly method: "GET" | "POST";
-  /** Below `/api`. */
+  /** The path, relative to `/api`. */
   readonly path: string;
   readonly about: string;
-  /** Without those of all lists. */
+  /** The route's own parameters, excluding those common to all lists. */
   readonly parameters: readonly ApiParameter[];
   readonly isList: boolean;
   readonly errors: readonly ApiErrorLine[];
   readonly body?: { readonly about: string; readonly example: unknown };
-  /** The path with values of this mesh; undefined if it has none yet. */
+  /** An example path, filled with values from this mesh; undefined if it has none yet. */
   readonly example?: string;
 }
 
@@ -38,7 +38,7 @@ export interface ApiDescription {
   readonly lists: readonly ApiParameter[];
   /** Errors of all routes. */
   readonly errors: readonly ApiErrorLine[];
-  /** A request with an invalid value. */
+  /** An example request with an invalid value, which demonstrates the error format. */
   readonly refused: string;
   readonly limits: { readonly requests: number; readonly seconds: number; readonly bodyBytes: number };
 }

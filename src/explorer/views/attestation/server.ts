@@ -59,7 +59,10 @@ function recordLine({ database, now }: Pick<ViewContext, "database" | "now">, ro
   };
 }
 
-/** Returns undefined for a device without a record whose fleet has no policy. */
+/**
+ * Returns a device's attestation state; undefined if it has no attestation record and its fleet has no appraisal
+ * policy.
+ */
 export function attestationOf(context: ViewContext, index: number, fleetId: number): DeviceAttestation | undefined {
   const { database } = context;
   const row = database.get<RecordRow>("SELECT * FROM attestationRecords WHERE device = ? AND isNewest = 1", index);

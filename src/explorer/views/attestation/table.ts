@@ -1,4 +1,7 @@
-/** Batches and policies from the events of the attestation log, and records from the members that keep the batches. */
+/**
+ * Tables for attestation. Appraisal policies, and the Merkle root of each batch of attestation records, come from the
+ * attestation log's events. The records themselves are downloaded from members.
+ */
 import { decodePolicy } from "../../../attestation/evidence/policy.js";
 import { kindName } from "../../../attestation/evidence/words.js";
 import { type AttestationReason, decodeAttestationPayload } from "../../../ca/core/attestation-record.js";
@@ -55,7 +58,7 @@ export interface PolicyRow extends Source {
   readonly fleetId: number;
   readonly version: number;
   readonly policy: string;
-  /** Names, separated by spaces. */
+  /** The accepted evidence kinds, separated by spaces. */
   readonly evidence: string;
   readonly maximumAge: number;
 }
@@ -100,7 +103,7 @@ export function applyToAttestation(database: Database, event: IndexedEvent): voi
   }
 }
 
-/** The policy from the log itself, since long bytes in decoded arguments are truncated. */
+/** Decodes the policy from the raw event log, since long byte strings in `args` are truncated. */
 function policyOf({ name, raw }: IndexedEvent): Pick<PolicyRow, "evidence" | "maximumAge"> & { isNone: boolean } {
   const decoded = INTERFACES.attestations.decodeEventLog(name, raw.data, raw.topics) as unknown as { policy: string };
   const encoded = fromHex0x(decoded.policy);
@@ -170,7 +173,7 @@ function compareRecords(database: Database, device: number): void {
   let before: RecordRow | undefined;
   for (const [i, row] of rows.entries()) {
     const isSame = (one: RecordRow): boolean => (one.reason === 0) === (row.reason === 0) && one.expires >= row.issued;
-    // The oldest record keeps a time that records before it have set: they were removed.
+    // The oldest record keeps its `since` time, which may come from earlier records that were deleted.
     const since = before === undefined ? row.since || row.issued : isSame(before) ? before.since : row.issued;
     const isNewest = i === rows.length - 1 ? 1 : 0;
     if (since !== row.since || isNewest !== row.isNewest) {

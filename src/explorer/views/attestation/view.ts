@@ -1,4 +1,7 @@
-/** Attestation: which devices run approved software, since when and under which policy, and why others do not. */
+/**
+ * Attestation: which devices run approved software, since when and under which policy, and why others do not. A batch
+ * here is a set of attestation records whose Merkle root is on the ledger.
+ */
 import type { Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 
@@ -13,35 +16,38 @@ export const manifest: Manifest = {
 /** `expired`: the device has not attested since its last record ended. */
 export type AttestationState = "attested" | "failed" | "expired";
 
-/** A record of a device. */
+/** One attestation record of a device. */
 export interface RecordLine {
   readonly id: number;
   readonly device: number;
   readonly fleetId?: number;
   readonly state: AttestationState;
-  /** Since when it has satisfied its policies, or failed, without interruption. */
+  /** Since when the device has continuously passed, or continuously failed, attestation. */
   readonly since: number;
   readonly issued: number;
   readonly expires: number;
   /** Kind of evidence. */
   readonly evidence: string;
-  /** What the members found. */
+  /** The members' verdict, as text. */
   readonly verdict: string;
-  /** SHA-256. */
+  /** SHA-256 of the appraisal policy. */
   readonly policy: string;
   /** Whether the policy is the one that the registrar of the device's fleet has set. */
   readonly isOfFleet: boolean;
-  /** Number of its batch. */
+  /** The number of the batch that contains the record. */
   readonly batch: number;
 }
 
-/** Where a device stands with its attestation. */
+/** A device's attestation status. */
 export interface DeviceAttestation {
-  /** `missing`: it has no record; `unknown`: it may have one in a batch that was not read. */
+  /**
+   * The device's attestation state. `missing` means that no record exists; `unknown` means that a record may be in a
+   * batch that was not read.
+   */
   readonly state: AttestationState | "missing" | "unknown";
   /** Whether its fleet has a policy. */
   readonly isRequired: boolean;
-  /** The newest one. */
+  /** The device's newest attestation record. */
   readonly record?: RecordLine;
 }
 
@@ -49,7 +55,7 @@ export interface FleetPolicyLine {
   readonly id: number;
   readonly fleetId: number;
   readonly version: number;
-  /** SHA-256. */
+  /** SHA-256 of the appraisal policy. */
   readonly policy: string;
   /** Kinds of evidence that it accepts; empty if the registrar set bytes that are not a policy. */
   readonly evidence: readonly string[];
@@ -65,7 +71,7 @@ export interface BatchLine {
   readonly number: number;
   readonly records: number;
   readonly root: string;
-  /** Whether its records are in the index. */
+  /** Whether the explorer has downloaded the batch's records from a validator. */
   readonly isRead: boolean;
   readonly source: Source;
 }
@@ -75,6 +81,6 @@ export interface AttestationTotals {
   readonly failed: number;
   readonly expired: number;
   readonly batches: number;
-  /** Number of batches whose records are not in the index. */
+  /** Number of batches whose records the explorer has not downloaded. */
   readonly unread: number;
 }

@@ -124,7 +124,10 @@ function Header({ block }: { block: BlockLine | NodeBlock }): JSX.Element {
   );
 }
 
-/** The parts of a block that the index lacks: its other transactions, or the whole block. */
+/**
+ * Shows data from the node that the explorer does not store: a block's transactions outside the mesh, or the whole
+ * block.
+ */
 function FromNode({ id, isIndexed = false }: { id: string; isIndexed?: boolean }): JSX.Element {
   const found = useData<NodeBlock>(`/blocks/${id}/node`, "never");
   const title = isIndexed ? "Other transactions" : "Transactions";

@@ -8,12 +8,12 @@ export const manifest: Manifest = {
   title: "Blocks",
   group: "Ledger",
   order: 70,
-  // The last path is that of EIP-3091.
+  // The last path is the standard one by which wallets link to explorers (EIP-3091).
   paths: ["/blocks", "/blocks/:id", "/block/:id"],
 };
 
 export interface BlockLine extends Omit<ChainBlock, "transactions"> {
-  /** Number of all transactions of the block, of those of the mesh, and of the mesh's events. */
+  /** The block's counts of all transactions, the mesh's transactions (`ours`) and the mesh's events. */
   readonly transactions: number;
   readonly ours: number;
   readonly events: number;
@@ -21,7 +21,7 @@ export interface BlockLine extends Omit<ChainBlock, "transactions"> {
 
 /** Any block of the chain. */
 export interface NodeBlock extends Omit<BlockLine, "ours" | "events"> {
-  /** The first transactions that the index lacks, of `unindexedCount`. */
+  /** The block's first transactions that do not concern the mesh; `unindexedCount` is their total number. */
   readonly unindexed: readonly UnindexedLine[];
   readonly unindexedCount: number;
 }

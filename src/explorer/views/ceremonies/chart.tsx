@@ -78,7 +78,7 @@ export function TimelineChart({
   );
 }
 
-/** Seats in office and in the next committee. */
+/** Formats a validator's seat numbers in the current and the next committee. */
 function placesOf({ seat, dealer }: TimelineRow, isHandover: boolean): string {
   if (!isHandover) return seat === 0 ? "no seat yet" : `seat ${seat}`;
   const next = seat === 0 ? [] : [`next seat ${seat}`];
@@ -96,7 +96,7 @@ function Step({ bar: { duty, start, end, state, uncounted, source } }: { bar: Ba
   );
 }
 
-/** "Attempt 2 took 9 s; slowest: seat 6." */
+/** Summarises an attempt: "Attempt 2 took 9 s; slowest: seat 6." */
 export function Headline({ timeline, attempt }: { timeline: Timeline; attempt: number }): JSX.Element {
   return (
     <p class="answer">

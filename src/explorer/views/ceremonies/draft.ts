@@ -5,11 +5,14 @@ import type { Failure, Phase, PhaseSpan } from "./view.js";
 export interface Person {
   account: string;
   seat: number;
-  /** Time of its invitation; 0 for dealers. */
+  /** When the validator was invited; 0 for dealers. */
   invited: number;
   accepted?: Source;
   dealt?: Source;
-  /** Complained, or acknowledged an outcome, even if that is void now. */
+  /**
+   * Whether the validator has complained about a dealing or acknowledged its shares, even if a later complaint voided
+   * that acknowledgement.
+   */
   judged?: boolean;
   acknowledged?: Source | undefined;
   counted: boolean;
@@ -18,15 +21,15 @@ export interface Person {
 export interface Draft {
   readonly attempt: number;
   readonly phases: PhaseSpan[];
-  /** Number of its first event. */
+  /** The id of the attempt's first event. */
   readonly first: number;
   readonly seats: number;
   phase: Phase;
-  /** Why it failed. */
+  /** Why the attempt failed. */
   cause?: string;
   deadline: number;
   people: Map<string, Person>;
-  /** Those that did not accept in time, with the end of their time. */
+  /** Invited validators that did not accept in time, each with its deadline. */
   absent: (Person & { readonly until: number })[];
   dealers: Map<string, Person>;
   failures: Failure[];

@@ -24,7 +24,7 @@ export function ceremonyLine(detail: CeremonyStory): CeremonyLine {
   return ended === undefined ? line : { ...line, ended };
 }
 
-/** With the operator's names in its headlines. */
+/** Adds the operator's labels to a ceremony's headlines. */
 function labelledStory(story: CeremonyStory, labels: Labels): CeremonyStory {
   const list = story.list.map((one) => ({
     ...one,

@@ -46,7 +46,10 @@ function officeBefore(database: Database, id: number): readonly string[] {
   return row === undefined ? [] : listOf(argsOf(row), "committee");
 }
 
-/** @param rows events of one ceremony in the order of the chain, starting with `CeremonyStarted` */
+/**
+ * Reconstructs a ceremony's attempts from its events.
+ * @param rows events of one ceremony in the order of the chain, starting with `CeremonyStarted`
+ */
 export function tellStory(database: Database, rows: readonly EventRow[]): Story | undefined {
   const [first] = rows;
   if (first === undefined || first.name !== "CeremonyStarted") return undefined;
@@ -132,7 +135,7 @@ function applyEvent(draft: Draft, row: EventRow, args: Args): boolean {
   };
   const disqualify = (words: string): void => {
     fail(inSeat(dealers, numberOf(args, "dealer")), words);
-    // Earlier acknowledgements are void, since their outcome included this dealing.
+    // A dealing was disqualified, which changes the resulting shares. So earlier acknowledgements are void.
     for (const one of people.values()) one.acknowledged = undefined;
   };
   if (textOf(args, "deadline") !== "") draft.deadline = numberOf(args, "deadline");
@@ -230,7 +233,7 @@ function causeOf({ phase, people, seats }: Draft): string {
 
 /**
  * Adds the stake that was slashed in the ceremony's own transactions.
- * @param next number of the first event of the next attempt
+ * @param next row id of the first event of the next attempt
  */
 function addCosts(database: Database, draft: Draft, next: number): void {
   for (const hash of draft.hashes) {
@@ -295,7 +298,10 @@ export function eventsOfCeremony(database: Database, ceremony: string): readonly
   return eventsAbout(database, "ceremony", ceremony, MOST_EVENTS).filter(({ contract }) => contract === "ceremony");
 }
 
-/** @param newest number of the last event to consider; the index may have later ones */
+/**
+ * Returns a ceremony, reconstructed from its stored events.
+ * @param newest row id of the last event to consider; the index may have later ones
+ */
 export function ceremonyOf(database: Database, ceremony: string, newest = Infinity): CeremonyStory | undefined {
   const story = tellStory(
     database,

@@ -1,4 +1,4 @@
-/** Sums of each ceremony, by which their list can be sorted. */
+/** Totals for each ceremony (seats, attempts, failures, duration), by which the list of ceremonies can be sorted. */
 import type { Database } from "../../database.js";
 import { newestAbout, textOf } from "../../records.js";
 import type { IndexedEvent } from "../../view.js";
@@ -17,13 +17,13 @@ CREATE INDEX IF NOT EXISTS ceremoniesBySeconds ON ceremonies (seconds, id);
 `;
 
 export interface CeremonyRow {
-  /** Of the event that started it. */
+  /** The id of the event that started the ceremony. */
   readonly id: number;
   readonly ceremony: string;
   readonly time: number;
 }
 
-/** Steps of single members, after which the sums are the same. */
+/** Events of individual members, which do not change a ceremony's totals. */
 const STEPS: ReadonlySet<string> = new Set(["Accepted", "Dealt", "Acknowledged"]);
 
 const LATER_CHANGE = `SELECT 1 FROM mentions m CROSS JOIN events e ON e.id = m.id
@@ -46,7 +46,7 @@ export function applyToCeremonies(database: Database, event: IndexedEvent): void
   const { contract, name, args } = event;
   if (contract !== "ceremony" || STEPS.has(name)) return;
   const ceremony = textOf(args, "ceremony");
-  // Events are stored before they are applied: a later one of the same step would replace the sums.
+  // Skip the computation if a later event is already stored, since that event will recompute the totals.
   if (database.get(LATER_CHANGE, ceremony, event.id) === undefined) store(database, ceremony, event);
 }
 

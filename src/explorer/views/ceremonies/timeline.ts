@@ -11,7 +11,10 @@ interface Row extends TimelineRow {
   readonly bars: Bar[];
 }
 
-/** @param over end of the time for this duty; undefined while it lasts */
+/**
+ * Returns the chart's bar for one duty: done, still awaited, or missed.
+ * @param over end of the time for this duty; undefined while it lasts
+ */
 function barOf(duty: Duty, start: number, source: Source | undefined, over: number | undefined): Bar {
   if (source !== undefined) return { duty, start, end: source.time, state: "done", source };
   return over === undefined ? { duty, start, state: "awaited" } : { duty, start, end: over, state: "missed" };
@@ -46,7 +49,7 @@ export function timelineOf(draft: Draft): Timeline {
     if (complain === undefined || one.seat === 0) continue;
     rowOf(one.account).bars.push(barOf("acknowledge", complain.start, one.acknowledged, end));
   }
-  // A candidate may be invited again after others were replaced.
+  // Sort each row's bars by time, because a candidate may be invited again after others were replaced.
   for (const { bars } of rows.values()) bars.sort((a, b) => a.start - b.start);
   const sorted = [...rows.values()].toSorted((a, b) => (a.seat || 99) - (b.seat || 99) || a.dealer - b.dealer);
   return {
@@ -58,14 +61,19 @@ export function timelineOf(draft: Draft): Timeline {
   };
 }
 
-/** Why a dealing is not combined, once that is decided; undefined if it is, or if there is none. */
+/**
+ * Returns why a member's dealing was not used for the key. Undefined if it was used, if that is not decided yet, or if
+ * the member did not deal.
+ */
 function whyUncounted({ phases, failures }: Draft, { account, dealt, counted }: Person): string | undefined {
   if (dealt === undefined || counted || !phases.some(({ phase }) => phase === "acknowledge")) return undefined;
   const failure = failures.find((one) => one.account === account && !one.isMissed);
   return failure?.words ?? "not needed: the valid dealings of the lowest seats are enough";
 }
 
-/** Seats are those of the committee in office, as in all texts; its new members are named by their accounts. */
+/**
+ * Names members by their seat in the outgoing committee, as all other texts do. Incoming members are named by account.
+ */
 function named(rows: readonly TimelineRow[], labels: Labels | undefined): string {
   return membersNamed(
     rows.map(({ account, dealer }) => ({ account, seat: dealer })),
@@ -79,7 +87,10 @@ const AWAITED: Readonly<Record<Duty, (members: string) => string>> = {
   acknowledge: (members) => `waits for ${members} to acknowledge their shares`,
 };
 
-/** "took 9 s; slowest: seat 6". @param cause why the attempt failed, if it did */
+/**
+ * Summarises an attempt, such as "took 9 s; slowest: seat 6".
+ * @param cause why the attempt failed, if it did
+ */
 export function headlineOf(
   { phases, rows }: Pick<Timeline, "phases" | "rows">,
   cause: string | undefined,
@@ -100,7 +111,7 @@ export function headlineOf(
   return awaited.length === 0 ? "waits for the next phase" : AWAITED[duty](named(awaited, labels));
 }
 
-/** Members whose duties took the most time together; none if most took as long. */
+/** Returns the members whose duties took longest in total; none if most members took that long. */
 function slowestOf(rows: readonly TimelineRow[]): readonly TimelineRow[] {
   const total = ({ bars }: TimelineRow): number => bars.reduce((sum, { start, end = start }) => sum + end - start, 0);
   const most = Math.max(0, ...rows.map(total));

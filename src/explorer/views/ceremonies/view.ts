@@ -17,7 +17,7 @@ export interface CeremonyLine {
   readonly threshold: number;
   readonly attempts: number;
   readonly phase: Phase;
-  /** Seconds since 1970; 0 after the end. */
+  /** The current phase's deadline in seconds since 1970; 0 once the ceremony has ended. */
   readonly deadline: number;
   readonly failures: number;
   /** Course of the newest attempt: "took 9 s; slowest: seat 6", "waits for seat 4 to accept". */
@@ -33,12 +33,12 @@ export interface Participant {
   readonly account: string;
   /** 0 before seats are assigned. */
   readonly seat: number;
-  /** Time of its invitation, seconds since 1970; 0 for members of the previous committee. */
+  /** When the validator was invited, in seconds since 1970; 0 for members of the previous committee. */
   readonly invited: number;
   readonly accepted?: Source;
   readonly dealt?: Source;
   readonly acknowledged?: Source | undefined;
-  /** Whether its dealing is counted. */
+  /** Whether its dealing is among those from which the shares are computed. */
   readonly counted: boolean;
 }
 
@@ -46,7 +46,7 @@ export interface Failure {
   readonly account: string;
   readonly seat: number;
   readonly words: string;
-  /** Whether the member missed a deadline, in contrast to a false step. */
+  /** True if the member missed a deadline, false if it submitted something invalid. */
   readonly isMissed: boolean;
   /** Slashed stake in wei; "0" for none. */
   readonly cost: string;
@@ -58,7 +58,7 @@ export interface PhaseSpan {
   readonly phase: Phase;
   readonly start: number;
   readonly deadline: number;
-  /** Undefined while it lasts. */
+  /** Undefined until the phase ends. */
   readonly end?: number;
 }
 
@@ -71,7 +71,7 @@ export interface Bar {
   /** Undefined while the member is awaited. */
   readonly end?: number;
   readonly state: "done" | "missed" | "awaited";
-  /** Whether and why a dealing is not counted. */
+  /** Why the dealing was not used for the key; undefined if it was. */
   readonly uncounted?: string;
   readonly source?: Source;
 }
@@ -90,7 +90,7 @@ export interface Timeline {
   readonly end?: number;
   readonly phases: readonly PhaseSpan[];
   readonly rows: readonly TimelineRow[];
-  /** "took 9 s; slowest: seat 6" */
+  /** A summary, such as "took 9 s; slowest: seat 6". */
   readonly words: string;
 }
 
@@ -104,17 +104,17 @@ export interface Attempt {
   readonly cause?: string;
   readonly deadline: number;
   readonly participants: readonly Participant[];
-  /** Dealers, if they differ from the receivers: the committee in office. */
+  /** In a handover, the outgoing committee, which deals shares to the `participants`. */
   readonly dealers: readonly Participant[];
   readonly failures: readonly Failure[];
-  /** Gas of all its transactions. */
+  /** The total gas used by the attempt's transactions. */
   readonly gas: number;
   readonly timeline: Timeline;
 }
 
 /** A ceremony, reconstructed from its events. */
 export interface CeremonyStory extends CeremonyLine {
-  /** Newest first. */
+  /** The attempts, newest first. */
   readonly list: readonly Attempt[];
   readonly gas: number;
   /** The next step, in one sentence. */

@@ -4,7 +4,10 @@ import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import type { Args } from "../../json.js";
 import { textOf } from "../../records.js";
 
-/** Seconds since 1970; undefined for an invalid certificate, or one that is longer than the index stores. */
+/**
+ * Returns the cross-certificate's expiry in seconds since 1970; undefined if it is invalid, or was truncated when the
+ * event was stored.
+ */
 export function certificateEnd(args: Args): number | undefined {
   const hex = textOf(args, "certificate");
   if (!/^0x([0-9a-f]{2})+$/i.test(hex)) return undefined;

@@ -14,7 +14,7 @@ import { readMeta } from "../../schema.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { type GenerationKeys, type Trust, manifest } from "./view.js";
 
-/** Maximum number of generations; verifiers accept only the newest. */
+/** Maximum number of generations of group keys to return. */
 const MOST = 16;
 
 function keysOf(args: Args): { readonly bls: string; readonly ed25519: string } {
@@ -32,7 +32,7 @@ async function certificateIn({ endpoint, decoder }: ViewContext, row: EventRow):
   const logs = await new Chain(endpoint).logs(decoder.contracts, row.block, row.block);
   const log = logs.find(({ logIndex }) => logIndex === row.place);
   const parsed = log && TrustAnchor__factory.createInterface().parseLog(log);
-  return parsed?.name === "KeysCertified" ? String(parsed.args["certificate"]).slice(2) : undefined;
+  return parsed?.name === row.name ? String(parsed.args["certificate"]).slice(2) : undefined;
 }
 
 async function crossCertificate(context: ViewContext, generation: number): Promise<GenerationKeys["crossCertificate"]> {
@@ -45,6 +45,15 @@ async function crossCertificate(context: ViewContext, generation: number): Promi
 
 export function certificationOf(database: Database, generation: number): EventRow | undefined {
   return newestAbout(database, "KeysCertified", "generation", String(generation))[0];
+}
+
+/** Returns the root key in force, if it has replaced the first. */
+async function laterRootKey(context: ViewContext): Promise<string | undefined> {
+  const row = context.database.get<EventRow>(
+    "SELECT * FROM events WHERE name = 'RootReplaced' ORDER BY id DESC LIMIT 1",
+  );
+  const der = row && (await certificateIn(context, row));
+  return der && bytesToHex(decodeX509Certificate(hexToBytes(der), "root").key.bytes);
 }
 
 async function trustOf(context: ViewContext): Promise<Trust> {
@@ -66,7 +75,8 @@ async function trustOf(context: ViewContext): Promise<Trust> {
     anchor: known.anchor.slice(2).toLowerCase(),
     registry: known.registry.slice(2).toLowerCase(),
     revocationList: known.revocations.slice(2).toLowerCase(),
-    rootKey: readMeta(database, ROOT_KEY) ?? (await readRootKey(known.anchor, endpoint)),
+    rootKey:
+      (await laterRootKey(context)) ?? readMeta(database, ROOT_KEY) ?? (await readRootKey(known.anchor, endpoint)),
     generations,
   };
 }

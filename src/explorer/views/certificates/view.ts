@@ -16,9 +16,9 @@ export const manifest: Manifest = {
 /** The keys of one generation on the ledger. */
 export interface GenerationKeys {
   readonly generation: number;
-  /** 48 bytes, hexadecimal without `0x`, like all bytes here. */
+  /** The BLS group key, 48 bytes. Like all byte strings in this file, it is hexadecimal without `0x`. */
   readonly bls: string;
-  /** 32 bytes. */
+  /** The Ed25519 group key, 32 bytes. */
   readonly ed25519: string;
   readonly office: Source;
   /** The root CA's certificate for these keys, DER, if it is on the ledger. */

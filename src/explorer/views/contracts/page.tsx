@@ -3,7 +3,7 @@ import { useRef, useState } from "preact/hooks";
 
 import { ApiError, ask, useData } from "../../web/data.js";
 import { capital, count, words } from "../../web/format.js";
-import { usePlace } from "../../web/navigation.js";
+import { usePageLocation } from "../../web/navigation.js";
 import { Arguments, Badge, Card, Copy, Empty, Failed, Hex, Link, Loaded, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, Table } from "../../web/table.js";
@@ -21,7 +21,11 @@ export function Page({ path, parameters }: PageProps): JSX.Element {
   return path === "/contracts" ? <All /> : <One name={parameters["name"] ?? ""} />;
 }
 
-/** @param compared undefined until the node has answered */
+/**
+ * Returns the columns of the contracts table, one of which shows whether the deployed code matches this explorer's
+ * sources.
+ * @param compared undefined until the node has answered
+ */
 function columnsWith(compared: ComparedContracts | undefined): readonly Column<ContractLine>[] {
   const source = ({ name }: ContractLine): JSX.Element => {
     const { isSame, earlierRelease } = compared?.items.find((one) => one.name === name) ?? {};
@@ -70,7 +74,7 @@ const TABS = ["read", "source", "interface"] as const;
 
 function One({ name }: { name: string }): JSX.Element {
   const detail = useData<ContractDetail>(`/contracts/${name}`);
-  const given = usePlace().search.get("tab");
+  const given = usePageLocation().search.get("tab");
   const tab = TABS.find((one) => one === given) ?? "read";
   return (
     <>
@@ -226,7 +230,7 @@ function Read({
     );
   };
   const change = (i: number, value: string): void => {
-    // The answer belongs to the previous values.
+    // Clear the displayed result, which belongs to the previous arguments.
     clear();
     setArgs(args.map((before, at) => (at === i ? value : before)));
   };

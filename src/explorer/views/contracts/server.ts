@@ -4,6 +4,8 @@
  */
 import type { FunctionFragment, ParamType } from "ethers";
 
+import * as v from "../../../base/encoding/schema.js";
+import { readAnswer } from "../../../base/ledger/answers.js";
 import { type AnyContractName, INTERFACES } from "../../../base/ledger/contracts.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { revertError } from "../../../base/ledger/reverts.js";
@@ -57,7 +59,7 @@ const MAXIMUM_ITEMS = 256;
 
 const NAMES = Object.keys(INTERFACES) as AnyContractName[];
 
-/** A mesh can be without the directory of custody keys. */
+/** Returns the contracts that this mesh has. Some are optional, such as the key directory. */
 const presentIn = ({ addresses }: ViewContext): AnyContractName[] => NAMES.filter((name) => name in addresses);
 
 function lineOf({ database, addresses }: ViewContext, name: AnyContractName): ContractLine {
@@ -108,7 +110,7 @@ function detailOf(context: ViewContext, name: AnyContractName): ContractDetail {
   };
 }
 
-/** Arguments are texts; lists and structs are JSON. */
+/** Converts an argument from a request to its ABI type. Simple values arrive as text, lists and structs as JSON. */
 function argumentOf(type: ParamType, given: unknown, name: string, depth = 0): unknown {
   if (depth > MAXIMUM_DEPTH) throw badParameter(name, "nested to fewer levels", "more");
   const { wanted, accepts } = expectationOf(type.type);
@@ -117,7 +119,7 @@ function argumentOf(type: ParamType, given: unknown, name: string, depth = 0): u
   if (text === undefined || !accepts(text) || (!isComposed && typeof given === "object"))
     throw badParameter(name, wanted, text);
   if (!isComposed) return type.baseType === "bool" ? text === "true" : text;
-  const value: unknown = JSON.parse(text);
+  const value = v.tryJson(v.unknown(), text);
   const children = type.arrayChildren;
   if (children !== null) {
     if (!Array.isArray(value) || value.length > MAXIMUM_ITEMS)
@@ -126,19 +128,14 @@ function argumentOf(type: ParamType, given: unknown, name: string, depth = 0): u
   }
   const fields = type.components ?? [];
   return fields.map((part, i) =>
-    argumentOf(
-      part,
-      (value as Record<string, unknown> | null)?.[Array.isArray(value) ? i : part.name],
-      `${name}.${part.name}`,
-      depth + 1,
-    ),
+    argumentOf(part, Array.isArray(value) ? value[i] : v.fieldsOf(value)[part.name], `${name}.${part.name}`, depth + 1),
   );
 }
 
 async function read(context: ViewContext, query: Query): Promise<ReadAnswer> {
   const { endpoint, addresses, status } = context;
   const name = nameOf(context, query);
-  const { signature, args } = (query.body ?? {}) as { signature?: unknown; args?: unknown };
+  const { signature, args } = v.fieldsOf(query.body);
   const fragment = typeof signature === "string" ? INTERFACES[name].getFunction(signature.slice(0, 200)) : null;
   if (fragment === null || !fragment.constant)
     throw badParameter("signature", "a read function of this contract", String(signature));
@@ -159,7 +156,11 @@ async function read(context: ViewContext, query: Query): Promise<ReadAnswer> {
   }
   const { block } = status();
   try {
-    const answer = (await endpoint.send("eth_call", [{ to: addresses[name], data }, hexNumber(block)])) as string;
+    const answer = readAnswer(
+      v.string(),
+      await endpoint.send("eth_call", [{ to: addresses[name], data }, hexNumber(block)]),
+      endpoint.label,
+    );
     return { block, values: fieldsOf(fragment.outputs, INTERFACES[name].decodeFunctionResult(fragment, answer)) };
   } catch (error) {
     if (error instanceof LedgerError && error.code === "rpc" && error.details["data"] !== undefined) {

@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { posix } from "node:path";
 
+import * as v from "../../../base/encoding/schema.js";
 import type { AnyContractName } from "../../../base/ledger/contracts.js";
 import type { SourceFile } from "./view.js";
 import { PACKAGE_FOLDER } from "../../../base/runtime/package-folder.js";
@@ -28,24 +29,18 @@ const TITLES: Readonly<Record<AnyContractName, string>> = {
   attestations: "AttestationLog",
 };
 
-/** Undefined if the package was installed without its contracts. */
+/** The package's root folder; undefined if it was installed without its contracts. */
 const ROOT = existsSync(new URL("deploy/compiled/sources.json", PACKAGE_FOLDER)) ? PACKAGE_FOLDER : undefined;
 
-interface Artifact {
-  readonly sourceName: string;
-}
-
-async function readJson<T>(path: string): Promise<T> {
-  return JSON.parse(await readFile(new URL(path, ROOT), "utf8")) as T;
+async function readJson<T>(schema: v.Schema<T>, path: string): Promise<T> {
+  return v.readJson(schema, await readFile(new URL(path, ROOT)), v.unexpected(path));
 }
 
 /** The file of a contract, and all that it imports. Files that were changed since the compilation have no text. */
 export async function sourcesOf(name: AnyContractName): Promise<readonly SourceFile[]> {
   if (ROOT === undefined) return [];
-  const { files } = await readJson<{ readonly files: Readonly<Record<string, string>> }>(
-    "deploy/compiled/sources.json",
-  );
-  const { sourceName } = await readJson<Artifact>(`deploy/compiled/${TITLES[name]}.json`);
+  const { files } = await readJson(v.object({ files: v.record(v.string()) }), "deploy/compiled/sources.json");
+  const { sourceName } = await readJson(v.object({ sourceName: v.string() }), `deploy/compiled/${TITLES[name]}.json`);
   const found = new Map<string, SourceFile>();
   const add = async (path: string): Promise<void> => {
     if (found.has(path) || files[path] === undefined) return;
@@ -60,7 +55,10 @@ export async function sourcesOf(name: AnyContractName): Promise<readonly SourceF
   return [...found.values()];
 }
 
-/** @param path from the list of compiled files, never from a request */
+/**
+ * Reads a Solidity source file; undefined if it cannot be read.
+ * @param path from the list of compiled files, never from a request
+ */
 async function readSource(path: string): Promise<string | undefined> {
   try {
     const file = path.startsWith("@") ? createRequire(import.meta.url).resolve(path) : new URL(path, ROOT);

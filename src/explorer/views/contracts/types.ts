@@ -13,7 +13,10 @@ function hex(bytes: number): RegExp {
   return new RegExp(`^0x[0-9a-f]{${2 * bytes}}$`, "i");
 }
 
-/** @param type as in an ABI: "uint64", "address[]", "tuple(uint64 a, bool b)" */
+/**
+ * Returns the description and check of valid input for an ABI type.
+ * @param type as in an ABI: "uint64", "address[]", "tuple(uint64 a, bool b)"
+ */
 export function expectationOf(type: string): Expectation {
   const [, kind = type, digits = ""] = /^([a-z]+)(\d*)$/.exec(type) ?? [];
   const size = Number(digits);

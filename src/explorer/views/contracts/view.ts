@@ -14,7 +14,7 @@ export interface ContractLine {
   readonly name: string;
   readonly title: string;
   readonly address: string;
-  /** What it contains. */
+  /** A description of what the contract stores. */
   readonly about: string;
   readonly events: number;
 }
@@ -22,7 +22,7 @@ export interface ContractLine {
 export interface ComparedCode {
   /** Whether the deployed code is compiled from the sources of this explorer. */
   readonly isSame: boolean;
-  /** Otherwise the earlier release of the contracts that has this code, if there is one. */
+  /** If `isSame` is false, the earlier contract release that matches the deployed code, if any. */
   readonly earlierRelease?: number;
 }
 

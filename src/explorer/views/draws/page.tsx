@@ -129,7 +129,10 @@ const DRAWN: readonly Column<DrawnMember>[] = [
   { title: "Chance for this place", isNumber: true, cell: ({ chance }) => `${(100 * chance).toFixed(1)}%` },
 ];
 
-/** @param isOver whether the drawn committee has taken office */
+/**
+ * Returns the columns for the table of drawn candidates.
+ * @param isOver whether the drawn committee has taken office
+ */
 function columnsFor(isOver: boolean): readonly Column<DrawnMember>[] {
   const cell = ({ inOffice }: DrawnMember): JSX.Element =>
     inOffice ? <Badge tone="good">yes</Badge> : <span class="quiet">{isOver ? "no" : "not yet"}</span>;

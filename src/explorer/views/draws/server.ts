@@ -23,7 +23,7 @@ const RESERVES = 8;
 /** Number of rotations that a validator's page explains. */
 const TURNS = 10;
 
-/** An event with this epoch. */
+/** Returns the newest event with this name that refers to the epoch. */
 function eventOf(database: Database, name: string, epoch: number): EventRow | undefined {
   return newestAbout(database, name, "epoch", String(epoch))[0];
 }
@@ -81,7 +81,8 @@ function turnOf(database: Database, epoch: number, committee: readonly string[])
     epoch,
     seats,
     candidates: numberOf(args, "candidates"),
-    // Weights are locked until the committee takes office.
+    // Before the draw, the current total is the right one, since weights stay frozen until the new committee takes
+    // office.
     totalWeight: draw?.total ?? totalNow(database),
     frozen: sourceOf(frozen),
     frozenBlock: numberOf(args, "blockNumber"),
@@ -95,7 +96,7 @@ function turnOf(database: Database, epoch: number, committee: readonly string[])
   };
 }
 
-/** For the newest rotations: the place in which a validator was drawn, or why it was not. */
+/** Explains, for each recent rotation, at which position a validator was drawn or why it was not drawn. */
 function explain(database: Database, account: string): Explanation[] {
   const turns = database.all<EventRow>("SELECT * FROM events WHERE name = 'Frozen' ORDER BY id DESC LIMIT ?", TURNS);
   return turns.map((row) => {

@@ -1,11 +1,14 @@
 /**
- * Weights of the candidates with their history, and the order of each draw, replayed with the frozen weights by the same
- * code as on validators.
+ * Weights of the candidates with their history, and the order of each draw, replayed with the frozen weights by the
+ * same code as on validators. A candidate's rank here is its position in the contract's list of weights, and its place
+ * is its position in the drawn order.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
+import * as v from "../../../base/encoding/schema.js";
 import { type DrawStep, permutation } from "../../../committee/core/sortition.js";
 import type { Database } from "../../database.js";
 import { type EventRow, argsOf, numberOf, textOf } from "../../records.js";
+import { storedJson } from "../../stored-json.js";
 import type { IndexedEvent } from "../../view.js";
 
 export const TABLES = `
@@ -24,10 +27,10 @@ CREATE TABLE IF NOT EXISTS draws (
 export const PLACES = 256;
 
 /** A candidate in the order of a draw. */
-export interface DrawnPlace {
+export interface DrawnCandidate {
   readonly account: string;
   readonly weight: number;
-  /** Weight of all candidates that were left for this place. */
+  /** Total weight of the candidates that had not been drawn yet when this one was. */
   readonly left: number;
 }
 
@@ -35,13 +38,15 @@ export interface Draw {
   /** Weight of all candidates. */
   readonly total: number;
   /** The first places in order. */
-  readonly places: readonly DrawnPlace[];
+  readonly places: readonly DrawnCandidate[];
 }
 
-/** @param frozen number of the event that locked the weights. Undefined before the beacon is posted */
+const STORED_PLACES = v.array(v.object({ account: v.string(), weight: v.number(), left: v.number() }));
+
+/** Returns a draw, or undefined before its beacon is posted. @param frozen id of the event that locked the weights */
 export function drawOf(database: Database, frozen: number): Draw | undefined {
   const row = database.get<{ total: number; places: string }>("SELECT * FROM draws WHERE frozen = ?", frozen);
-  return row === undefined ? undefined : { total: row.total, places: JSON.parse(row.places) as DrawnPlace[] };
+  return row === undefined ? undefined : { total: row.total, places: storedJson(STORED_PLACES, row.places) };
 }
 
 function storeDraw(database: Database, { id, block, args }: IndexedEvent): void {
@@ -59,7 +64,7 @@ function storeDraw(database: Database, { id, block, args }: IndexedEvent): void 
     frozen.id,
     steps.map(({ leaf }) => leaf),
   );
-  const places = steps.map(({ leaf, weight, sum }): DrawnPlace => ({
+  const places = steps.map(({ leaf, weight, sum }): DrawnCandidate => ({
     account: accounts.get(leaf) ?? "",
     weight,
     left: sum,
@@ -73,7 +78,7 @@ export function applyToDraws(database: Database, event: IndexedEvent): void {
   if (contract === "rotation" && name === "BeaconPosted") return storeDraw(database, event);
   if (contract !== "rotation" || name !== "WeightChanged") return;
   const rank = numberOf(args, "rank");
-  // By event and not by block, since a freeze may follow in the same block.
+  // Version weights by event id instead of block, since the weights may be frozen for a draw later in the same block.
   database.run("UPDATE weights SET until = ? WHERE rank = ? AND until IS NULL", id, rank);
   const account = textOf(args, "account").toLowerCase();
   database.run("INSERT INTO weights VALUES (?, ?, ?, NULL, ?, ?)", rank, id, block, account, numberOf(args, "weight"));
@@ -100,14 +105,18 @@ export function totalNow(database: Database): number {
   );
 }
 
-/** Selects the rows that applied at the event whose number is given twice. */
+/** SQL condition for the rows that were current at an event. Bind the event's id to both parameters. */
 const AT_EVENT = "id < ? AND (until IS NULL OR until > ?)";
 
-/** Weights at the time of an event, by rank. They are read as one value, since an object for each row costs most of a draw. */
+/**
+ * Weights at the time of an event, by rank. They are read as JSON arrays in a single row, since creating an object for
+ * each row would take longer than replaying the draw.
+ */
 function weightsAt(database: Database, id: number, candidates: number): number[] {
   const sql = `SELECT json_group_array(rank) AS ranks, json_group_array(weight) AS weights FROM weights WHERE rank < ? AND ${AT_EVENT}`;
   const row = database.get<{ ranks: string; weights: string }>(sql, candidates, id, id);
-  const [ranks, weights] = [JSON.parse(row?.ranks ?? "[]") as number[], JSON.parse(row?.weights ?? "[]") as number[]];
+  const numbers = (text = "[]"): number[] => storedJson(v.array(v.number()), text);
+  const [ranks, weights] = [numbers(row?.ranks), numbers(row?.weights)];
   const byRank = Array<number>(candidates).fill(0);
   ranks.forEach((rank, i) => (byRank[rank] = weights[i] ?? 0));
   return byRank;

@@ -22,7 +22,7 @@ export interface EpochLine {
   readonly source: Source;
 }
 
-/** A member of the permutation, in order. */
+/** A candidate, with its position in the drawn order. */
 export interface DrawnMember {
   readonly place: number;
   readonly account: string;
@@ -42,16 +42,19 @@ export interface Turn {
   readonly frozenBlock: number;
   readonly prevrandao: string;
   readonly beacon?: { readonly value: string; readonly previous: string; readonly source: Source };
-  /** The start of the permutation: members with seats, and the first reserves. Empty before the beacon. */
+  /**
+   * The first candidates in the drawn order: those with seats, then the first reserves. Empty until the beacon is
+   * posted.
+   */
   readonly drawn: readonly DrawnMember[];
 }
 
 export interface EpochDetail {
   readonly epoch: number;
-  /** Undefined until its committee is in office. */
+  /** The epoch's term of office; undefined until the drawn committee takes office. */
   readonly office?: EpochLine & {
     readonly committee: readonly string[];
-    /** Transaction by which another committee took office; undefined for the one in office. */
+    /** The transaction in which the next committee took office; undefined for the current committee. */
     readonly ended?: Source;
   };
   readonly turn?: Turn;

@@ -49,7 +49,7 @@ export function Device({ index }: { index: string }): JSX.Element {
       <Loaded of={detail} what="the device">
         {(device) => {
           const { attestation } = device;
-          // Without records, the registrar may still know the verdict.
+          // Even without indexed attestation records, the registrar's report may contain the verdict.
           const hasAttestation = attestation !== undefined && attestation.state !== "unknown";
           const isFailing = attestation !== undefined && attestation.state !== "attested";
           const revocation = device.changes.find(({ kind }) => kind === "revoked");

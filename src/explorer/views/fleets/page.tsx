@@ -127,7 +127,10 @@ function All(): JSX.Element {
   );
 }
 
-/** How many devices are accepted. Whether one has a certificate now is only known to the device and validators. */
+/**
+ * Shows how many devices are neither revoked nor held. Only devices and validators know which of them currently have a
+ * certificate.
+ */
 function Devices({ fleet: { fleetId, devices, revoked, held } }: { fleet: FleetDetail }): JSX.Element {
   const refused = [
     ...(revoked === 0 ? [] : [`${count(revoked)} revoked`]),

@@ -54,7 +54,7 @@ function deviceOf(context: ViewContext, index: number): DeviceDetail | undefined
   };
 }
 
-/** All rows, or by an index those of the query's account. */
+/** Returns the SQL for all rows of a table, or only those of the registrar in the request's `account` filter. */
 function ofTenant(table: "fleets" | "grants", query: Query): { sql: string; values: string[] } {
   return query.text("account") === undefined
     ? { sql: `SELECT * FROM ${table}`, values: [] }

@@ -1,11 +1,13 @@
 /** Grants, fleets and batches from their events, with cancellations and transfers. */
 import { ZeroAddress } from "ethers";
 
+import * as v from "../../../base/encoding/schema.js";
 import { RELEASES } from "../../../base/ledger/release.js";
 import type { Database } from "../../database.js";
 import { field, listOf, numberOf, sourceOf, textOf } from "../../records.js";
 import type { Args } from "../../json.js";
 import type { Source } from "../../lines.js";
+import { storedJson } from "../../stored-json.js";
 import { splitScopes } from "../../words.js";
 import type { IndexedEvent } from "../../view.js";
 import type { BatchLine, FleetLine, FleetTotals, FormerTenant, GrantLine, Policy } from "./view.js";
@@ -61,7 +63,7 @@ export function applyToFleets(database: Database, event: IndexedEvent): void {
       return;
     case "GrantCancelled": {
       const grantId = numberOf(args, "grantId");
-      // A move may repeat it.
+      // A move may emit the cancellation again, so keep only the first.
       const cancel = "UPDATE grants SET cancelledIn = ?, cancelledBy = ? WHERE grantId = ? AND cancelledIn IS NULL";
       database.run(cancel, block, hash, grantId);
       const fleets = database.all<FleetRow>("SELECT * FROM fleets WHERE grantId = ?", grantId);
@@ -96,7 +98,8 @@ export function applyToFleets(database: Database, event: IndexedEvent): void {
       if (database.get("SELECT 1 FROM batches WHERE base = ?", base) !== undefined) return;
       const grantId =
         database.get<{ grantId: number }>("SELECT grantId FROM fleets WHERE fleetId = ?", fleetId)?.grantId ?? 0;
-      // The last batch of a grant may be charged less, if it uses up the grant.
+      // Compute how many of the grant's device indexes the batch uses up. The contract may charge a grant's last batch
+      // less, if fewer remain.
       const charged = Number(RELEASES[release].charge(BigInt(count), BigInt(Number.MAX_SAFE_INTEGER)));
       database.run(
         "INSERT INTO batches VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
@@ -203,9 +206,12 @@ export interface GrantRow extends Source {
   readonly indexes: number;
   readonly candidates: number;
   readonly expiry: number;
-  /** Negative if the last batch was charged less than usual. */
+  /**
+   * Device indexes left in the grant. Negative if the last batch used it up, since the contract then charges only what
+   * remains.
+   */
   readonly remaining: number;
-  /** Hash of the transaction. */
+  /** The hash of the transaction that cancelled the grant. */
   readonly cancelledBy: string | null;
 }
 
@@ -228,7 +234,7 @@ export interface BatchRow extends Source {
 
 export function grantLine(row: GrantRow): GrantLine {
   const { grantId, registrar, scopes, indexes, candidates, expiry, remaining, cancelledBy } = row;
-  const all = JSON.parse(scopes) as string[];
+  const all = storedJson(v.strings, scopes);
   return {
     grantId,
     registrar,
@@ -243,13 +249,21 @@ export function grantLine(row: GrantRow): GrantLine {
   };
 }
 
+const POLICY = v.object({
+  scopes: v.strings,
+  maximumLifetime: v.number(),
+  quota: v.number(),
+  joinMethods: v.strings,
+  graceSeconds: v.number(),
+});
+
 export function fleetLine(row: FleetRow): FleetLine {
   const { fleetId, grantId, registrar, policy, devices, batches } = row;
   return {
     fleetId,
     grantId,
     registrar,
-    policy: JSON.parse(policy) as Policy,
+    policy: storedJson(POLICY, policy),
     devices,
     batches,
     source: sourceOf(row),

@@ -15,7 +15,7 @@ export const manifest: Manifest = {
 export interface GrantLine {
   readonly grantId: number;
   readonly registrar: string;
-  /** As the ledger has them: those of devices, and those that encode names. */
+  /** The raw scopes from the ledger, including scopes that encode names. */
   readonly scopes: readonly string[];
   readonly deviceScopes: readonly string[];
   /** Domains and ranges of IP addresses for which its devices may get certificates. */
@@ -43,7 +43,7 @@ export interface Policy {
 export interface FleetLine {
   readonly fleetId: number;
   readonly grantId: number;
-  /** Zero while its grant is cancelled. */
+  /** The zero address while the fleet's grant is cancelled. */
   readonly registrar: string;
   readonly policy: Policy;
   readonly devices: number;
@@ -66,7 +66,7 @@ export interface TenantDetail {
   readonly fleets: readonly FleetLine[];
 }
 
-/** A grant under which a fleet was, until a cancellation or a transfer. */
+/** A grant that a fleet belonged to before a cancellation or transfer. */
 export interface FormerTenant {
   readonly grantId: number;
   readonly registrar: string;
@@ -77,7 +77,7 @@ export interface FleetDetail extends FleetLine {
   readonly grant: GrantLine;
   /** Newest first. */
   readonly former: readonly FormerTenant[];
-  /** Numbers of its devices that are refused. */
+  /** How many of the fleet's devices are revoked and held. */
   readonly revoked: number;
   readonly held: number;
   /** Newest first. */
@@ -93,9 +93,9 @@ export interface DeviceDetail {
   readonly bit: number;
   readonly revoked: boolean;
   readonly held: boolean;
-  /** Undefined if it has no record, and its fleet no policy. */
+  /** The attestation status; undefined if the device has no record and its fleet has no appraisal policy. */
   readonly attestation?: DeviceAttestation;
-  /** In the order of the chain. */
+  /** The device's revocations, holds and releases, oldest first. */
   readonly changes: readonly Omit<ChangeLine, "devices">[];
 }
 

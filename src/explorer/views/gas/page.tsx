@@ -69,10 +69,13 @@ export function Page(): JSX.Element {
 }
 
 const DAY = 86_400;
-/** Shown days, also if the mesh is younger. */
+/** Minimum number of days in the chart, even for a younger mesh. */
 const LEAST_DAYS = 14;
 
-/** @param days newest first; those without transactions are omitted */
+/**
+ * Returns the chart's points, one for each day.
+ * @param days newest first; those without transactions are omitted
+ */
 function pointsOf(days: readonly GasDay[]): BarsProps["points"] {
   const gas = new Map(days.map((day) => [day.start, day.gas]));
   const newest = days[0]?.start ?? 0;
@@ -87,7 +90,7 @@ function feesOf(shares: readonly GasShare[]): string {
   return shares.reduce((sum, { wei }) => sum + BigInt(wei), 0n).toString();
 }
 
-/** "0.04 ETH, 35,911,871 gas" */
+/** Formats the total cost, such as "0.04 ETH, 35,911,871 gas". */
 function costIn(shares: readonly GasShare[]): string {
   return `${ether(feesOf(shares))}, ${count(shares.reduce((sum, { gas }) => sum + gas, 0))} gas`;
 }

@@ -10,7 +10,7 @@ export interface GasShare {
   readonly isOneOff: boolean;
   readonly transactions: number;
   readonly gas: number;
-  /** Wei, as text. */
+  /** The fees in wei, as decimal text. */
   readonly wei: string;
 }
 

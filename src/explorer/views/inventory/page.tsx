@@ -16,7 +16,7 @@ const NOTES: Readonly<Record<Selection, string>> = {
   held: "can be released",
   revoked: "permanently",
 };
-/** Selections that should be empty. */
+/** Filters whose matches indicate a problem. */
 const PROBLEMS: ReadonlySet<Selection> = new Set(["overdue", "refused"]);
 
 const DEVICE: readonly Column<InventoryLine>[] = [

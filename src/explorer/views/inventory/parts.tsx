@@ -1,7 +1,7 @@
-/** A registrar's private data, also on the page of a device. Its texts come from users, and may have any direction. */
+/** Components that show a registrar's private data. Its texts are user input and may be right-to-left. */
 import type { JSX } from "preact";
 
-import type { CertificateEntry, DeviceStatus, RefusalEntry } from "../../../ca/client/registrar/answers/answers.js";
+import type { CertificateEntry, DeviceStatus, RefusalEntry } from "../../../fleet/answers/answers.js";
 import { type Loaded as Answer, presentViews, useData } from "../../web/data.js";
 import { capital, plural } from "../../web/format.js";
 import { Badge, Card, Countdown, Facts, Folded, Loaded, Time } from "../../web/parts.js";
@@ -12,7 +12,10 @@ import { type Basis, type InventoryDetail, TONES } from "./view.js";
 /** Number of certificates that are shown without unfolding. */
 const NEWEST = 5;
 
-/** @param isCut shows at most two lines; the whole text is the tooltip */
+/**
+ * Shows a text from the registrar's inventory.
+ * @param isCut shows at most two lines; the whole text is the tooltip
+ */
 export function Text({ of, isCut = false }: { of: string | null; isCut?: boolean }): JSX.Element | null {
   if (of === null || of === "") return null;
   return isCut ? (
@@ -49,7 +52,7 @@ const PROTOCOLS: Readonly<Record<string, string>> = {
   unknown: "unknown; the times are outer limits",
 };
 
-/** Marks a refusal whose request the device may not have sent. */
+/** Marks a refused certificate request that named the device but was not authenticated as coming from it. */
 export function Unproven({ refusal: { isProven } }: { refusal: RefusalEntry }): JSX.Element | null {
   return isProven ? null : (
     <span class="quiet" title="The request only named the device, which anyone can do">
@@ -96,16 +99,22 @@ function Refusal({ refusal, lastIssued }: { refusal: RefusalEntry; lastIssued: n
   );
 }
 
-/** Requests the registrar's report of a device; undefined without a registrar, and for a device of another one. */
+/**
+ * Requests the registrar's report of a device; undefined if the explorer has no registrar's data, or the device belongs
+ * to another registrar.
+ */
 export function useReport(index: string): Answer<InventoryDetail> | undefined {
   const isPresent = presentViews.value?.has("inventory") === true;
   const report = useData<InventoryDetail>(isPresent ? `/inventory/devices/${index}` : undefined, "blocks");
-  // The rest of a device's page is public: a reader without the key has done nothing wrong.
+  // Omit the report silently if the reader has no access key, since the rest of a device's page is public.
   const isLeftOut = ["not-found", "bad-parameter", "explorer-key-missing"].includes(report.error?.code ?? "");
   return isPresent && !isLeftOut ? report : undefined;
 }
 
-/** @param hasAttestation whether the page shows the device's attestation from its records */
+/**
+ * Shows the registrar's private report on a device.
+ * @param hasAttestation whether the page shows the device's attestation from its records
+ */
 export function ReportCards({
   report,
   hasAttestation,
@@ -117,7 +126,7 @@ export function ReportCards({
     <Loaded of={report.error === undefined ? report : { ...report, value: undefined }} what="the registrar's data">
       {(detail) => {
         const { device, asOf } = detail;
-        // Without the record, an empty field does not mean that there is nothing.
+        // If validators did not return the record of certificates, an empty field means unknown.
         const none = detail.warnings.length > 0 && device.certificate === null ? "none known" : "none";
         const { certificate, certificates, lastRenewal, lastRefusal, lastIssued, attestation } = device;
         return (

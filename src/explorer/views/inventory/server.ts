@@ -1,12 +1,10 @@
-/** Shows the answers that the registrar's commands give. The view has no tables, and its list no download. */
+/**
+ * Serves the same device data as the registrar's commands print. It is private, so nothing is stored in the explorer's
+ * database, and the list cannot be downloaded.
+ */
 import { HttpError } from "../../../base/net/error-body.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import {
-  type DeviceFilter,
-  type FleetAnswers,
-  type KnownDevice,
-  STOPPED,
-} from "../../../ca/client/registrar/answers/answers.js";
+import { type DeviceFilter, type FleetAnswers, type KnownDevice, STOPPED } from "../../../fleet/answers/answers.js";
 import { shownText } from "../../decoding.js";
 import type { Found } from "../../found.js";
 import type { Page } from "../../lines.js";
@@ -43,7 +41,10 @@ function shown<T>(value: T): T {
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [shownText(name), shown(field)])) as T;
 }
 
-/** @throws HttpError `explorer-key-missing` */
+/**
+ * Runs `work` on the registrar's data if the request had the access key, and makes the result safe to display.
+ * @throws HttpError `explorer-key-missing`
+ */
 async function answered<T>({ registrar }: ViewContext, work: (answers: FleetAnswers) => Promise<T>): Promise<T> {
   if (registrar !== undefined) return shown(await registrar.use(work));
   throw new HttpError("the registrar's data needs the key of this explorer", {
@@ -56,7 +57,7 @@ async function answered<T>({ registrar }: ViewContext, work: (answers: FleetAnsw
 
 const basisOf = (answers: FleetAnswers): Basis => ({ asOf: answers.now, warnings: answers.warnings() });
 
-/** Counting reads every device, so it is done once for a set of answers. */
+/** Caches the device counts for each view of the registrar's data, because counting reads every device. */
 const inventories = new WeakMap<FleetAnswers, Promise<Inventory>>();
 
 async function inventoryOf(answers: FleetAnswers): Promise<Inventory> {
@@ -154,7 +155,7 @@ export const view: ViewServer = {
       return [await answered(context, async (answers) => foundOf(await answers.find(text)))];
     } catch (error) {
       if (isCode(error, "ambiguous-device")) return [list("Inventory: more than one device matches")];
-      // The list finds parts of names, and reports any other error.
+      // Fall back to a link to the list, which matches partial names and reports other errors itself.
       return hasOthers ? [] : [list("Inventory: search all columns")];
     }
   },

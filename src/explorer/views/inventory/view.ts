@@ -1,10 +1,8 @@
-/** A registrar's devices by their names, with their certificates and refusals. Private: see `registrar-access.ts`. */
-import type {
-  DeviceReport,
-  DeviceState,
-  DeviceStatus,
-  FleetSummary,
-} from "../../../ca/client/registrar/answers/answers.js";
+/**
+ * A registrar's devices by their names, with their certificates and refused requests. This data is private, so requests
+ * need the explorer's access key (`registrar-access.ts`).
+ */
+import type { DeviceReport, DeviceState, DeviceStatus, FleetSummary } from "../../../fleet/answers/answers.js";
 import type { Manifest } from "../../manifest.js";
 
 export const manifest: Manifest = {
@@ -37,7 +35,7 @@ export const TONES: Readonly<Record<DeviceState, "good" | "warning" | "bad" | "n
   revoked: "bad",
 };
 
-/** Time and limits of an answer. */
+/** When an answer was computed, and warnings about missing data. */
 export interface Basis {
   /** Seconds since 1970. */
   readonly asOf: number;
@@ -46,7 +44,7 @@ export interface Basis {
 
 export interface Inventory extends Basis {
   readonly devices: number;
-  /** Null for those that depend on a record which the validators did not return. */
+  /** Device counts by filter. A count is null if validators did not return the data that it needs. */
   readonly counts: Readonly<Record<Selection, number | null>>;
   readonly fleets: readonly FleetSummary[];
 }

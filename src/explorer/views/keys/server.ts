@@ -1,14 +1,16 @@
 /** Lists custody keys, and shows a single one with its versions. */
+import * as v from "../../../base/encoding/schema.js";
 import type { Database } from "../../database.js";
 import type { Page } from "../../lines.js";
 import { readPage } from "../../lists.js";
 import { matching } from "../../parameters.js";
 import { notFound } from "../../query.js";
 import { sourceOf } from "../../records.js";
+import { storedJson } from "../../stored-json.js";
 import type { ViewServer } from "../../view.js";
 import { validatorWithPin } from "../validators/table.js";
 import { type KeyRow, TABLES, applyToKeys, forgetKeysAbove } from "./table.js";
-import { type CustodianLine, type KeyLine, type KeyTotals, manifest } from "./view.js";
+import { type KeyLine, type KeyTotals, manifest } from "./view.js";
 
 /** Maximum number of keys in the result of a search: several customers can use one id. */
 const FOUND = 5;
@@ -29,9 +31,11 @@ const KEY = {
   }),
 };
 
+const CUSTODIANS = v.array(v.object({ pin: v.string(), shares: v.number() }));
+
 function lineOf(database: Database, row: KeyRow): KeyLine {
   const { id, customer, keyId, version, kind, publicKey, threshold, policy, record } = row;
-  const custodians = (JSON.parse(row.custodians) as CustodianLine[]).map((custodian) => {
+  const custodians = storedJson(CUSTODIANS, row.custodians).map((custodian) => {
     const validator = validatorWithPin(database, custodian.pin);
     return validator === undefined ? custodian : { ...custodian, validator };
   });

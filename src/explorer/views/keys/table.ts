@@ -1,4 +1,4 @@
-/** Versions of custody keys from the events of the directory: the current one of each key has no end. */
+/** The table of custody key versions, built from the key directory's events. */
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { ristrettoKey } from "../../../custody/core/threshold-oprf.js";
@@ -26,11 +26,14 @@ CREATE INDEX IF NOT EXISTS custodyKeysByUntil ON custodyKeys (until) WHERE until
 `;
 
 export interface KeyRow extends Omit<KeyLine, "custodians" | "source">, Source {
-  /** JSON: pin and number of shares of each. */
+  /** JSON with each custodian's pin and number of shares. */
   readonly custodians: string;
 }
 
-/** Records from the log itself, since long bytes in decoded arguments are truncated. Empty if they are not valid records. */
+/**
+ * Decodes the key summaries from the raw event log, since long byte strings in `args` are truncated. Empty if they are
+ * invalid.
+ */
 function recordsOf({ name, raw }: IndexedEvent): readonly ShortRecord[] {
   const { records } = INTERFACES.directory.decodeEventLog(name, raw.data, raw.topics) as unknown as { records: string };
   try {
@@ -41,13 +44,13 @@ function recordsOf({ name, raw }: IndexedEvent): readonly ShortRecord[] {
   }
 }
 
-/** As software uses it. */
+/** Returns the public key in the encoding that applications use. */
 function publicKeyOf({ kind, publicKey }: ShortRecord): string {
   try {
     if (kind === "prf") return toHex0x(ristrettoKey(publicKey));
     return toHex0x(kind === "x25519" ? montgomeryCoordinate(publicKey) : publicKey);
   } catch {
-    // Custodians that cheat together can list a key that is not a point.
+    // Show the raw bytes if they are not a curve point. Colluding custodians can get such a key listed.
     return toHex0x(publicKey);
   }
 }
@@ -60,7 +63,7 @@ export function applyToKeys(database: Database, event: IndexedEvent): void {
     const keyId = toHex0x(record.keyId);
     const before = "UPDATE custodyKeys SET until = ? WHERE customer = ? AND keyId = ? AND until IS NULL";
     database.run(before, block, customer, keyId);
-    // One event can change several keys.
+    // One event can change several keys, so its id alone would not give each row a unique id.
     const { last } = database.get<{ last: number | null }>("SELECT max(id) AS last FROM custodyKeys") ?? { last: null };
     database.run(
       "INSERT INTO custodyKeys VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, NULL)",

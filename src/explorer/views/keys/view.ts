@@ -11,7 +11,7 @@ export const manifest: Manifest = {
   paths: ["/keys", "/keys/:customer/:key"],
 };
 
-/** A custodian's key, and the validator that has it. */
+/** A custodian, identified by the pin of its TLS key, and the validator that has this pin, if any. */
 export interface CustodianLine {
   readonly pin: string;
   readonly shares: number;
@@ -27,13 +27,13 @@ export interface KeyLine {
   readonly keyId: string;
   readonly version: number;
   readonly kind: KeyKind;
-  /** As software uses it: for X25519 keys the u-coordinate, for keys that derive others the element of ristretto255. */
+  /** The key as applications encode it: the u-coordinate for X25519, a ristretto255 element for derivation keys. */
   readonly publicKey: string;
   readonly threshold: number;
   readonly custodians: readonly CustodianLine[];
   /** SHA-256 of the policy. */
   readonly policy: string;
-  /** SHA-256 of the complete record. */
+  /** SHA-256 of the key's full record, of which the ledger has only a summary. */
   readonly record: string;
   readonly source: Source;
 }

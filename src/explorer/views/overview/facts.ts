@@ -1,7 +1,12 @@
-/** Collects the evidence for the state of the mesh from the index and from side ports. */
+/**
+ * Collects the facts about the health of the mesh from the index and from side ports. The index is the explorer's
+ * SQLite database of the mesh's blocks, transactions and events.
+ */
+import * as v from "../../../base/encoding/schema.js";
 import type { NamedSuccessor } from "../../../base/ledger/places.js";
+import type { Deadline } from "../../../base/statements/deadlines.js";
 import { NAMED_SUCCESSOR, readMeta } from "../../schema.js";
-import { type RunningMesh, postingInterval } from "../../../committee/client/mesh/running-costs.js";
+import { type RunningMesh, postingInterval } from "../../../committee/client/running-costs.js";
 import { placeInTurn } from "../../../committee/core/turns.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import type { Database } from "../../database.js";
@@ -23,6 +28,7 @@ import {
 } from "../../records.js";
 import { NEWEST_SIGNED } from "../../schema.js";
 import type { IndexStatus } from "../../status.js";
+import { storedJson } from "../../stored-json.js";
 import type { ViewContext } from "../../view.js";
 import { certificateEnd } from "../certificates/ending.js";
 import { certificationOf } from "../certificates/server.js";
@@ -35,16 +41,20 @@ import { schedulesOfFleets } from "../shards/schedule.js";
 import type { Schedule } from "../shards/view.js";
 import { firstClause, isNobody } from "../../wording.js";
 import { type ValidatorRow, isEligible, minimumStake, validatorNow } from "../validators/table.js";
+import { endingsOf } from "./endings.js";
 import { type LowFunds, lowFundsOf } from "./funds.js";
 import { type Outage, type Outages, outagesOf } from "./outages.js";
 import type { Overview, Seat, SilentCandidate } from "./view.js";
 
-/** A seat in office with the evidence of what its member did and missed. */
+/** A seat of the current committee, with what its member has done and missed. */
 export interface SeatFacts extends Omit<Seat, "silent" | "isDown"> {
   readonly outage?: Outage;
   /** The last deadline that it missed in the newest ceremonies, seconds since 1970. */
   readonly missed?: { readonly words: string; readonly time: number };
-  /** Number of heads since its last transaction that it had to post, and others did. */
+  /**
+   * Members post revocation heads in turn. This counts how often, since this member's last transaction, another one had
+   * to post in its turn.
+   */
   readonly missedTurns: number;
 }
 
@@ -53,7 +63,7 @@ export interface OfficeFacts extends Omit<NonNullable<Overview["office"]>, "seat
   /** Invited validators whose seats remained empty, since they did not accept. */
   readonly absent: readonly Absent[];
   readonly silentCandidates: readonly SilentCandidate[];
-  /** Side ports that fail, and do not show a validator to be down. */
+  /** Monitoring ports that are unreachable, although no validator is known to be down because of that. */
   readonly failingPorts: readonly string[];
 }
 
@@ -66,7 +76,7 @@ export interface Absent {
 
 export interface Facts {
   readonly now: number;
-  /** The operator's names. */
+  /** Display names that the operator has given to accounts and fleets. */
   readonly labels: Labels;
   readonly status: IndexStatus;
   /** Start of the mesh, seconds since 1970; undefined before. */
@@ -82,25 +92,32 @@ export interface Facts {
   readonly signature: Seen | undefined;
   readonly head: HeadLine | undefined;
   readonly headSeconds: number;
-  /** Usual interval of heads on the ledger: operators choose how many are posted. */
+  /**
+   * Usual seconds between revocation heads on the ledger. Operators choose how many of the signed heads are posted
+   * there.
+   */
   readonly postedEvery: number;
   readonly headLifetimeSeconds: number;
   readonly certified: boolean;
-  /** Expiry of the root CA's certificate for the keys, seconds since 1970. */
-  readonly certifiedUntil: number | undefined;
+  /** Deadlines of the root and of grants. */
+  readonly endings?: readonly Deadline[];
   readonly successor: string | undefined;
   readonly successorObstacle?: NamedSuccessor["obstacle"];
   /** Status of the fleets' shard maps; empty if there are none. */
   readonly shards: readonly Schedule[];
-  /** As the validators report it. */
+  /** The P-256 issuer's state, as reported by the validators. */
   readonly issuer?: IssuerState | undefined;
   readonly lowFunds?: readonly LowFunds[] | undefined;
 }
 
-/** Maximum count of eligible candidates: more than any committee has seats. */
+/** Eligible candidates are counted only up to this number, which exceeds the seats of any committee. */
 const COUNTED = 64;
-/** Number of newest heads that are evidence: two turns of each member of the largest committee. */
+/** Number of recent heads to examine: two turns for each member of the largest committee. */
 const HEADS = 64;
+
+const SUCCESSOR = v.object({
+  obstacle: v.optional(v.object({ kind: v.oneOf(["false", "newer", "unproven", "ended"]), reason: v.string() })),
+});
 
 export function factsOf(context: ViewContext): Facts {
   const { database, status, views } = context;
@@ -150,9 +167,9 @@ export function factsOf(context: ViewContext): Facts {
     postedEvery,
     headLifetimeSeconds: parameter("headLifetimeSeconds"),
     certified: certification !== undefined,
-    certifiedUntil: certification === undefined ? undefined : certificateEnd(argsOf(certification)),
+    endings: endingsOf(context, certification && certificateEnd(argsOf(certification)), now),
     successor: isWithdrawn ? undefined : textOf(successor.args, "anchor"),
-    successorObstacle: (JSON.parse(readMeta(database, NAMED_SUCCESSOR) ?? "{}") as Partial<NamedSuccessor>).obstacle,
+    successorObstacle: storedJson(SUCCESSOR, readMeta(database, NAMED_SUCCESSOR) ?? "{}").obstacle,
     shards: views.has("shards") ? schedulesOfFleets(database, now) : [],
     issuer: context.health?.issuer(),
     lowFunds: balances && lowFundsOf(balances, mesh, committee, heads.length === 0 ? 0 : postedEvery),
@@ -191,7 +208,7 @@ interface PostedHead {
   readonly root: string;
 }
 
-/** Newest first. */
+/** Returns the recently posted heads, newest first. */
 function headsOf(database: Database): readonly PostedHead[] {
   return database
     .all<EventRow>("SELECT * FROM events WHERE name = 'HeadPosted' ORDER BY id DESC LIMIT ?", HEADS)
@@ -211,8 +228,8 @@ interface Evidence {
 }
 
 /**
- * Members that did not report on the performance of others in this epoch, although some did. Reports need no signature
- * of the swarm, so they also show who is away while too few members are up to sign.
+ * Returns the members that sent no performance report in this epoch although others did. Reports need no threshold
+ * signature, so they reveal who is down even when the committee cannot sign.
  */
 function missedReports(
   database: Database,
@@ -234,7 +251,7 @@ interface Place {
   readonly account: string;
   readonly seat: number;
   readonly seats: number;
-  /** Number of the event with which it took office. */
+  /** The id of the event with which the committee took office. */
   readonly since: number;
 }
 
@@ -251,7 +268,8 @@ function seatOf(
   const words = sound ? "in office" : state === "active" ? "not eligible any more" : state;
   const last = newestBy(database, account);
   const [duty, outage] = [missed.get(account), outages.get(account)];
-  // An event has a higher number than its transaction: by numbers, a member's own head would count as a later one.
+  // Compare by block, not by row id. An event's id exceeds its transaction's, so a head that the member posted itself
+  // would seem later than its last transaction.
   const isLater = ({ id, block }: PostedHead): boolean => id > since && block > (last?.block ?? -1);
   return {
     ...base,
@@ -266,7 +284,10 @@ function seatOf(
   };
 }
 
-/** @param origin the ceremony by which the committee took office */
+/**
+ * Returns the invited validators that left a seat empty by not accepting it.
+ * @param origin the ceremony by which the committee took office
+ */
 function absentFrom(
   database: Database,
   committee: readonly string[],
@@ -322,9 +343,17 @@ function officeOf(
     if ((missed.get(account)?.time ?? 0) < duty.time) missed.set(account, duty);
   }
   const generation = numberOf(args, "generation");
-  const { byAccount: outages, unexplained } = outagesOf(database, reports, { generation, epoch, committee });
+  const {
+    byAccount: outages,
+    conditions,
+    unexplained,
+  } = outagesOf(database, reports, { generation, epoch, committee });
+  const withCondition = <T extends { readonly account: string }>(one: T): T =>
+    conditions.has(one.account) ? { ...one, condition: conditions.get(one.account) } : one;
   const seats = committee.map((account, i) =>
-    seatOf(database, { account, seat: i + 1, seats: n, since: row.id }, { missed, heads, outages, minimum }),
+    withCondition(
+      seatOf(database, { account, seat: i + 1, seats: n, since: row.id }, { missed, heads, outages, minimum }),
+    ),
   );
   const { handoverSeconds } = epochLine(database, row);
   return {
@@ -335,7 +364,7 @@ function officeOf(
       committee,
       ceremonies.find(({ ceremony }) => ceremony === textOf(args, "ceremony")),
     ),
-    silentCandidates: silentCandidatesOf(database, committee, { missed, outages }),
+    silentCandidates: silentCandidatesOf(database, committee, { missed, outages }).map(withCondition),
     failingPorts: unexplained,
     n,
     t,
@@ -357,8 +386,9 @@ function drawOf(database: Database): Facts["draw"] {
 }
 
 /**
- * The median time from a head to the next one with the same list: a change may be posted at once. Undefined for fewer
- * than two such times. @param heads newest first
+ * Returns the median time between consecutive heads with the same revocation list. Heads after a change are ignored,
+ * because they may be posted early. Undefined if there are fewer than two such intervals.
+ * @param heads newest first
  */
 function usualGap(heads: readonly PostedHead[]): number | undefined {
   const gaps = heads.flatMap(({ time, root }, i) =>

@@ -1,5 +1,9 @@
-/** Checks of a mesh by the evidence on the ledger. Each finding describes the state, and the consequence if it is bad. */
+/**
+ * Checks of a mesh by what is recorded on the ledger. Each finding describes the state, and the consequence if it is
+ * bad.
+ */
 import type { Schedule } from "../shards/view.js";
+import { endingFindings } from "./endings.js";
 import type { Facts } from "./facts.js";
 import { fundsFinding } from "./funds.js";
 import { ceremonyFinding } from "./handover.js";
@@ -12,20 +16,19 @@ import {
   portsFinding,
   seatsOf,
   silentCandidatesFinding,
-  tooFewUp,
+  whyUnable,
 } from "./members.js";
 import type { Finding, Level, Seat } from "./view.js";
 import { LATE_SECONDS, capital, fleetNamed, isNobody, membersNamed, span } from "../../wording.js";
 
-const WEEK = 604_800;
 /** Seconds without a block after which the ledger is at a standstill. */
 const STANDSTILL_SECONDS = 120;
-/** Tolerance from the start of a mesh to its first keys. */
+/** Seconds that a new mesh may take to generate its first group keys before that counts as a problem. */
 const FOUNDING_SECONDS = 3_600;
 
 /**
- * Time from which on the next signature on the ledger is overdue, after one at `time`: at the latest when the newest head
- * expires, if the usual interval has passed twice by then.
+ * Returns when the signature after the one at `time` is overdue: after twice the usual interval plus a tolerance. The
+ * tolerance ends early if the newest head expires.
  */
 export function overdueFrom({ postedEvery, head }: Facts, time: number): number {
   const due = time + 2 * postedEvery;
@@ -36,11 +39,11 @@ export function isAtStandstill({ now, status }: Facts): boolean {
   return status.phase === "live" && now - status.blockTime > STANDSTILL_SECONDS;
 }
 
-/** Titles of the findings that decide what is said first. */
+/** Titles of the findings that can lead the health summary. */
 export const LEDGER = "Ledger";
 export const SIGNATURES = "Signatures";
 
-/** Worst first; among equals, in the order of their importance. */
+/** Returns the findings, sorted by severity and then by importance. */
 export function findingsOf(facts: Facts): Finding[] {
   const signed = signing(facts);
   const all = [
@@ -54,6 +57,7 @@ export function findingsOf(facts: Facts): Finding[] {
     portsFinding(facts),
     keys(facts),
     list(facts),
+    ...endingFindings(facts.endings ?? [], facts.now),
     ...issuerFindings(facts),
     candidates(facts),
     shards(facts),
@@ -65,17 +69,17 @@ export function findingsOf(facts: Facts): Finding[] {
 
 const NO_SERVICE = "Until this is resolved, there are no certificates, revocations or handovers.";
 
-/** Judged by side ports and by the newest signature on the ledger, whatever duties members missed. */
+/** Checks whether the committee can sign, from validators' health reports and the newest signature on the ledger. */
 function signing(facts: Facts): Finding | undefined {
   const { office, signature, head, now, postedEvery, status } = facts;
   if (office === undefined) return undefined;
   const title = SIGNATURES;
-  const up = tooFewUp(facts);
-  if (up !== undefined)
+  const why = whyUnable(facts);
+  if (why !== undefined)
     return {
       level: "bad",
       title,
-      detail: `The committee cannot sign: ${up === 0 ? "none" : `only ${up}`} of ${office.n} members ${up > 1 ? "are" : "is"} up, and ${office.t} are needed. ${NO_SERVICE}`,
+      detail: `The committee cannot sign: ${why}. ${NO_SERVICE}`,
       brief: "cannot sign",
       path: "/validators",
       remedy: checkValidators(awayFrom(office)),
@@ -85,7 +89,7 @@ function signing(facts: Facts): Finding | undefined {
   const { time, hash } = signature.source;
   const path = `/transactions/${hash}`;
   const age = span(Math.max(0, now - time));
-  // Nothing can be posted while there are no blocks.
+  // No signature can be posted while the chain is halted, so in that case judge by the last block's time.
   if (Math.min(now, isAtStandstill(facts) ? status.blockTime : now) <= overdueFrom(facts, time))
     return { level: "good", title, detail: `Signing works: last signature ${age} ago.`, path };
   if (head === undefined)
@@ -106,8 +110,8 @@ function signing(facts: Facts): Finding | undefined {
 }
 
 /**
- * Members that may be down while the swarm does not sign: the silent ones, or all if that does not explain it, beginning
- * with the one that was not seen for the longest time.
+ * Returns the members that may be causing a signing outage: the silent members or, if those do not explain it, all
+ * members, least recently seen first.
  */
 function suspects({ office }: Facts): readonly { readonly endpoint: string }[] {
   if (office === undefined) return [];
@@ -141,7 +145,10 @@ function chain(facts: Facts): Finding {
   return { level: "good", title, detail: `Block ${status.block}, ${span(age)} ago.`, path: `/blocks/${status.block}` };
 }
 
-/** @param isSigning false if signatures are overdue */
+/**
+ * Reports whether a committee is in office, and whether any of its seats are empty or no longer eligible.
+ * @param isSigning false if signatures are overdue
+ */
 function committee({ office, began, now, labels }: Facts, isSigning: boolean): Finding | undefined {
   const title = "Committee";
   if (began === undefined)
@@ -161,7 +168,8 @@ function committee({ office, began, now, labels }: Facts, isSigning: boolean): F
       detail: `Only ${t + margin} of ${n} members are still eligible, but ${t} are needed for a signature: it takes members that are leaving, jailed or slashed.`,
       path: "/validators",
     };
-  // With silent members or overdue signatures, their findings say how many more may fail.
+  // If members are silent or signatures are overdue, the findings about those problems already say how many more
+  // members may fail.
   const isComplete = isSigning && seatsOf(office).every(({ silent }) => silent === undefined);
   if (lost.length + empty.length > 0) {
     const are = (some: readonly unknown[]): string => (some.length === 1 ? "is" : "are");
@@ -192,7 +200,7 @@ function committee({ office, began, now, labels }: Facts, isSigning: boolean): F
 
 const CERTIFY = "Run `swarmkeep mesh certify` with the root CA.";
 
-function keys({ office, certified, certifiedUntil, now }: Facts): Finding | undefined {
+function keys({ office, certified }: Facts): Finding | undefined {
   if (office === undefined) return undefined;
   const title = "Group keys";
   const which = `generation ${office.generation}`;
@@ -201,22 +209,6 @@ function keys({ office, certified, certifiedUntil, now }: Facts): Finding | unde
       level: "warning",
       title,
       detail: `The root CA has not certified the keys of ${which} yet: devices do not accept them.`,
-      path: "/certificates",
-      remedy: CERTIFY,
-    };
-  if (certifiedUntil !== undefined && certifiedUntil < now)
-    return {
-      level: "bad",
-      title,
-      detail: `The root CA's certificate for ${which} expired ${span(now - certifiedUntil)} ago: devices refuse the keys.`,
-      path: "/certificates",
-      remedy: CERTIFY,
-    };
-  if (certifiedUntil !== undefined && certifiedUntil < now + WEEK)
-    return {
-      level: "warning",
-      title,
-      detail: `The root CA's certificate for ${which} expires in ${span(certifiedUntil - now)}.`,
       path: "/certificates",
       remedy: CERTIFY,
     };
@@ -250,8 +242,13 @@ function list(facts: Facts): Finding | undefined {
       path,
     };
   const isLate = now > overdueFrom(facts, head.issued);
-  // Without any signature, that is the finding.
-  if (isLate && signature !== undefined && now <= overdueFrom(facts, signature.source.time))
+  // Report late heads only if the committee can sign; otherwise the finding about signatures covers them.
+  if (
+    isLate &&
+    whyUnable(facts) === undefined &&
+    signature !== undefined &&
+    now <= overdueFrom(facts, signature.source.time)
+  )
     return {
       level: "warning",
       title,
@@ -291,7 +288,8 @@ function shards({ shards: all, now, labels }: Facts): Finding | undefined {
       path: many ? "/shards" : `/shards/${one.fleetId}/0`,
     };
   };
-  // The generator is probably not running: it can still be started while the current version is valid.
+  // Find fleets whose next version of shards is overdue. Their generator is probably not running, and can still be
+  // started in time while the current version is valid.
   const late = all.filter(({ current, turn }) => current !== undefined && (turn?.at ?? 0) < now);
   if (late.length > 0) {
     const { fleets, ...place } = told(late);

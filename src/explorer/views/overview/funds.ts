@@ -5,7 +5,7 @@ import {
   fundsOf,
   memberGas,
   postingInterval,
-} from "../../../committee/client/mesh/running-costs.js";
+} from "../../../committee/client/running-costs.js";
 import type { Balances } from "../../funds-reader.js";
 import type { Labels } from "../../labels.js";
 import { capital, membersNamed } from "../../wording.js";
@@ -17,7 +17,10 @@ export interface LowFunds extends Pick<Funds, "daysLeft" | "warning"> {
   readonly seat: number;
 }
 
-/** Returns the emptiest first. @param postedEvery seconds between heads on the ledger; 0 if it has none */
+/**
+ * Returns the validators with low balances, the emptiest first.
+ * @param postedEvery seconds between heads on the ledger; 0 if it has none
+ */
 export function lowFundsOf(
   { gasPrice, byAccount }: Balances,
   mesh: RunningMesh,

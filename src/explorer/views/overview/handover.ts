@@ -14,7 +14,7 @@ function failuresIn({ list }: CeremonyStory): readonly Failure[] {
   return list.find((attempt) => attempt.failures.length > 0)?.failures ?? [];
 }
 
-/** First step if members were late. */
+/** Returns advice for the operator if members missed deadlines. */
 function remedyOf(running: CeremonyStory, { office }: Facts): { readonly remedy?: string } {
   const late = new Set(failuresIn(running).map(({ account }) => account));
   const members = office?.seats.filter(({ account }) => late.has(account)) ?? [];
@@ -24,7 +24,7 @@ function remedyOf(running: CeremonyStory, { office }: Facts): { readonly remedy?
 /** The newest failures: "seats 4 and 6 did not accept in time"; undefined if there are none. */
 function reasonOf(running: CeremonyStory, { office, labels }: Facts): string | undefined {
   const failures = failuresIn(running);
-  // No failure of a member explains this one.
+  // Mention a missed activation separately, because no member's failure explains it.
   const last = running.list.find(({ cause }) => cause !== undefined);
   const unexplained = last?.cause === NOT_ACTIVATED ? [`in attempt ${last.attempt}, ${NOT_ACTIVATED}`] : [];
   if (failures.length + unexplained.length === 0) return undefined;
@@ -48,14 +48,14 @@ function phaseOf({ phase, attempts, deadline }: CeremonyStory, now: number): str
   return `attempt ${attempts}, phase ${phase}, ${left}`;
 }
 
-/** The first step of the handover that is missing on the ledger. */
+/** Describes the first step of the handover that has not happened on the ledger yet. */
 function missingStep({ draw, candidates: { eligible, seats } }: Facts, epoch: number): string {
   if (eligible < seats) return `only ${eligible} validators are eligible for ${seats} seats`;
   if (draw?.epoch !== epoch) return "the weights for its draw have not been locked";
   return draw.hasBeacon ? "its key ceremony has not started" : "the beacon for its draw has not been posted";
 }
 
-/** After the end of an epoch, until the next committee is in office. */
+/** Reports on the handover between the end of an epoch and the next committee taking office. */
 function handoverFinding(facts: Facts, running: CeremonyStory | undefined): Finding | undefined {
   const { office, now } = facts;
   if (office?.until === undefined || now <= office.until) return undefined;

@@ -1,6 +1,6 @@
 /**
- * The state of a mesh, judged by the evidence on the ledger: the newest signature of the swarm, and what was last seen
- * of each member. All pages and the API show this result.
+ * The state of a mesh, judged by what is recorded on the ledger: the newest signature of the swarm, and what was last
+ * seen of each member. All pages and the API show this result.
  */
 import type { Facts } from "./facts.js";
 import { LEDGER, SIGNATURES, findingsOf, isAtStandstill, overdueFrom } from "./findings.js";
@@ -19,7 +19,7 @@ const TITLES: Readonly<Record<Level, string>> = {
   bad: "The mesh is not healthy",
 };
 
-/** Nothing is known of the time since the node became unavailable. */
+/** While the node is unavailable, evaluates the facts as of the last known block. */
 function asKnown(facts: Facts): Facts {
   const { problem, blockTime } = facts.status;
   return problem === undefined ? facts : { ...facts, now: blockTime };
@@ -65,15 +65,15 @@ function titleOf({ status, began, office }: Facts, level: Level): string {
   return TITLES[level];
 }
 
-/** Findings of the verdict: whether the swarm signs, the most severe problem, who is away, and a late handover. */
+/** Selects the findings for the summary: signing, the most severe problem, unavailable members, and a late handover. */
 function toldOf(facts: Facts, findings: readonly Finding[]): readonly Finding[] {
   const { status, office } = facts;
   const named = (title: string): Finding | undefined => findings.find((finding) => finding.title === title);
-  // A ledger at a standstill explains missing signatures. Before the first keys, the ceremony is the news.
+  // Lead with a halted ledger, which explains missing signatures, or with the ceremony if there are no keys yet.
   const lead = isAtStandstill(facts) ? LEDGER : office === undefined ? "Ceremony" : SIGNATURES;
   const hidden = status.problem === undefined ? [lead] : [lead, LEDGER];
   const others = findings.filter((finding) => !hidden.includes(finding.title) && isProblem(finding));
-  // Who is away explains missing signatures; expired heads are only a consequence.
+  // Prefer causes (unavailable members) over consequences (expired heads).
   const isCause = ({ title }: Finding): boolean => MEMBERS.has(title);
   const causes = named(SIGNATURES)?.level === "bad" ? others.filter(isCause) : [];
   const problems =
@@ -88,7 +88,7 @@ function remedyOf({ status }: Facts, findings: readonly Finding[]): Pick<Health,
   return remedy === undefined || status.problem !== undefined ? {} : { remedy };
 }
 
-/** What happens after the node became unavailable. */
+/** The consequences of an unavailable ledger node. */
 function nextOf({ status: { phase, chainId }, headLifetimeSeconds }: Facts): string {
   if (phase === "wrong-network") return `The explorer continues when the node serves chain ${chainId} again.`;
   if (phase === "no-mesh") return "The explorer continues when the node has the mesh again.";
@@ -98,7 +98,7 @@ function nextOf({ status: { phase, chainId }, headLifetimeSeconds }: Facts): str
   );
 }
 
-/** Overdue ones have a finding that is at least a warning. */
+/** Returns the mesh's deadlines. Each overdue deadline also has a finding of at least warning level. */
 export function deadlinesOf(given: Facts): Deadline[] {
   const facts = asKnown(given);
   const { ceremony, office, head, headLifetimeSeconds, postedEvery, shards, now, labels } = facts;

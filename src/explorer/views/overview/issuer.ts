@@ -1,5 +1,6 @@
 /** Findings about the P-256 issuer and the roots' CRLs, by the validators' `/health`. */
-import { DEADLINE_NAMES, type RootDeadline } from "../../../ca/core/issuer/root-deadlines.js";
+import { DEADLINES } from "../../../base/statements/deadlines.js";
+import type { RootDeadline } from "../../../ca/core/issuer/root-deadlines.js";
 import { capital, span } from "../../wording.js";
 import type { Facts } from "./facts.js";
 import type { Finding } from "./view.js";
@@ -7,7 +8,7 @@ import type { Finding } from "./view.js";
 const ISSUER = "P-256 issuer";
 
 function deadlineFinding({ subject, ends, warnsFrom }: RootDeadline, now: number): Finding | undefined {
-  const { name, command } = DEADLINE_NAMES[subject];
+  const { name, command, stops } = DEADLINES[subject];
   const title = subject === "root-crl" ? "Root CRL" : ISSUER;
   if (now < warnsFrom) return undefined;
   const remedy = `Run \`swarmkeep ${command}\` with the root CA.`;
@@ -16,13 +17,10 @@ function deadlineFinding({ subject, ends, warnsFrom }: RootDeadline, now: number
     return { level: "warning", title, detail: `${capital(problem)}.`, brief: problem.replace(/^the /, ""), remedy };
   }
   const problem = ends === 0 ? "no P-256 issuer is certified" : `${name} expired ${span(now - ends)} ago`;
-  const refused = subject.endsWith("crl")
-    ? "software that checks whole chains refuses them"
-    : "there are no valid twins";
   return {
     level: "bad",
     title,
-    detail: `${capital(problem)}: ${refused}.`,
+    detail: `${capital(problem)}: ${stops}.`,
     brief: problem.replace(/^the /, ""),
     remedy,
   };

@@ -1,12 +1,15 @@
 /**
- * Members in office by what was last seen of them. A missed duty counts until the next transaction: a member that was
- * late is not down.
+ * Derives each member's status from its latest activity. A missed duty marks a member as silent only until its next
+ * transaction, since a late member is not down.
  */
 import type { Facts, OfficeFacts, SeatFacts } from "./facts.js";
 import type { Finding, Level, Seat } from "./view.js";
 import { LATE_SECONDS, capital, isNobody, listed, membersNamed, span } from "../../wording.js";
 
-/** A single missed turn may only mean that another member was faster. */
+/**
+ * Number of missed turns to post a revocation head after which a member counts as silent. A single one may only mean
+ * that another member was faster.
+ */
 const MISSED_TURNS = 2;
 
 function silenceOf({ seen, missed, missedTurns }: SeatFacts): string | undefined {
@@ -17,8 +20,10 @@ function silenceOf({ seen, missed, missedTurns }: SeatFacts): string | undefined
 export function seatsOf({ seats }: OfficeFacts): Seat[] {
   return seats.map((one) => {
     const { missed: _, missedTurns: __, outage, ...seat } = one;
-    if (outage !== undefined) return { ...seat, silent: outage.words, isDown: true };
-    const silent = one.sound ? silenceOf(one) : undefined;
+    // Do not flag a member whose only problem is that it cannot reach a quorum.
+    if (seat.condition?.cause === "quorum") return seat;
+    if (outage !== undefined) return { ...seat, silent: outage.words, ...(!outage.isWaiting && { isDown: true }) };
+    const silent = one.sound && seat.condition?.state !== "signs" ? silenceOf(one) : undefined;
     return silent === undefined ? seat : { ...seat, silent };
   });
 }
@@ -26,7 +31,7 @@ export function seatsOf({ seats }: OfficeFacts): Seat[] {
 /** Maximum number of endpoints that a remedy names. */
 const NAMED = 5;
 
-/** First step if validators do not perform their duties. */
+/** Returns advice for the operator about validators that miss their duties. */
 export function checkValidators(validators: readonly { readonly endpoint: string }[]): string {
   const endpoints = validators.flatMap(({ endpoint }) => (endpoint === "" ? [] : endpoint));
   const more = endpoints.length > NAMED ? [`${endpoints.length - NAMED} more`] : [];
@@ -42,7 +47,7 @@ export function awayFrom(office: OfficeFacts): readonly { readonly endpoint: str
   ];
 }
 
-/** "no other may fail", "2 more may fail" */
+/** Formats the remaining fault tolerance: "no other may fail", "2 more may fail". */
 export function mayFail(spare: number): string {
   return `${spare <= 0 ? "no other" : `${spare} more`} may fail`;
 }
@@ -52,7 +57,10 @@ export function spareOf({ margin }: OfficeFacts, seats: readonly Seat[]): number
   return margin - seats.filter(({ sound, silent }) => sound && silent !== undefined).length;
 }
 
-/** @param signing "good" if the ledger has a recent signature, "bad" if one is overdue */
+/**
+ * Reports the members that are down or silent.
+ * @param signing "good" if the ledger has a recent signature, "bad" if one is overdue
+ */
 export function membersFinding({ office, now, labels }: Facts, signing: Level | undefined): Finding | undefined {
   if (office === undefined) return undefined;
   const seats = seatsOf(office);
@@ -63,7 +71,8 @@ export function membersFinding({ office, now, labels }: Facts, signing: Level | 
   const spare = spareOf(office, seats);
   const [it, is] = isOne ? ["it", "it is"] : ["them", "they are"];
   const isDown = silent.every((seat) => seat.isDown);
-  let rest = isDown ? mayFail(spare) : `if ${is} down, ${mayFail(spare)}`;
+  const isKnown = silent.every((seat) => seat.isDown || seat.condition !== undefined);
+  let rest = isKnown ? mayFail(spare) : `if ${is} down, ${mayFail(spare)}`;
   if (spare >= 0 && signing === "bad") rest = `at least ${spare + 1} more cannot sign or post`;
   if (spare < 0)
     rest =
@@ -77,18 +86,21 @@ export function membersFinding({ office, now, labels }: Facts, signing: Level | 
     : silent.some((seat) => seat.isDown)
       ? "are down or silent"
       : "missed their last duties";
-  const what = isOne ? String(first.silent) : several;
+  const what = isOne ? String(first.silent) : isKnown && !isDown ? "do not sign" : several;
   return {
     level: "warning",
     title: isOne ? "Member" : "Members",
-    detail: `${capital(membersNamed(silent, labels))} ${what}${isDown ? "" : `, ${last}`}: ${rest}.`,
-    brief: `${membersNamed(silent)} ${isDown ? "down" : "silent"}`,
+    detail: `${capital(membersNamed(silent, labels))} ${what}${isKnown ? "" : `, ${last}`}: ${rest}.`,
+    brief: `${membersNamed(silent)} ${isDown ? "down" : isKnown ? "not signing" : "silent"}`,
     path: isOne ? `/validators/${first.account}` : "/validators",
     remedy: checkValidators(awayFrom(office)),
   };
 }
 
-/** Candidates that may be down, unless empty seats show that. The committee does not depend on them. */
+/**
+ * Reports candidates without a seat that may be down, except those already reported for leaving a seat empty. Signing
+ * does not depend on them.
+ */
 export function silentCandidatesFinding({ office, labels }: Facts): Finding | undefined {
   const silent = office?.silentCandidates.filter(
     ({ account }) => !office.absent.some((one) => one.account === account),
@@ -115,17 +127,25 @@ export function silentCandidatesFinding({ office, labels }: Facts): Finding | un
 }
 
 /**
- * Number of members that may sign if side ports show that these are too few; otherwise undefined. A later signature on
- * the ledger refutes ports that do not answer.
+ * Says why the committee cannot sign, if the members' reports show that. An unreachable member is not counted as down
+ * if the committee has signed since it stopped answering.
  */
-export function tooFewUp({ office, signature }: Facts): number | undefined {
+export function whyUnable({ office, signature }: Facts): string | undefined {
+  if (office?.seats.some(({ outage }) => outage !== undefined) !== true) return undefined;
   const signed = signature?.source.time ?? 0;
-  const up = office?.seats.filter(
+  const signing = office.seats.filter(
     ({ account, outage }) =>
       !isNobody(account) && (outage === undefined || signed > (outage.since ?? Infinity) + LATE_SECONDS),
   );
-  const hasOutage = office?.seats.some(({ outage }) => outage !== undefined) === true;
-  return hasOutage && up !== undefined && up.length < office.t ? up.length : undefined;
+  const waiting = office.seats.filter(({ outage }) => outage?.isWaiting);
+  // If only one member is polled, its report of a missing quorum may be the only evidence.
+  const isTold =
+    waiting.some(({ condition }) => condition?.cause === "quorum") &&
+    signing.every(({ condition }) => condition === undefined);
+  if (signing.length >= office.t && !isTold) return undefined;
+  const up = signing.length + waiting.length;
+  if (up >= office.t) return `seat ${waiting[0]?.seat} ${waiting[0]?.outage?.words}`;
+  return `${up === 0 ? "none" : `only ${up}`} of ${office.n} members ${up > 1 ? "are" : "is"} up, and ${office.t} are needed`;
 }
 
 export function portsFinding({ office }: Facts): Finding | undefined {

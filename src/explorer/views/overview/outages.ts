@@ -1,28 +1,33 @@
-/** Validators that do not sign according to their side ports, which show that long before the ledger does. */
+/** Validators that do not sign according to their own reports, which show that long before the ledger does. */
+import { type Condition, conditionOf, describeCondition, isWell } from "../../../committee/core/condition.js";
 import type { Database } from "../../database.js";
 import type { Report } from "../../health-reader.js";
 import { newestBy } from "../../records.js";
 import { LATE_SECONDS } from "../../wording.js";
 
 export interface Outage {
-  /** Follows the validator's name in a sentence. */
+  /** Describes the outage; displayed after the validator's name. */
   readonly words: string;
   /** Since when it has not answered, seconds since 1970; undefined if it answers, and reports the fault itself. */
   readonly since?: number;
+  /** Set if the validator is running but waiting for other members. */
+  readonly isWaiting?: true;
 }
 
 export interface Outages {
   readonly byAccount: ReadonlyMap<string, Outage>;
-  /** Addresses that fail, and do not show a validator to be down. */
+  /** The state of each validator that reports one, or does not answer. */
+  readonly conditions: ReadonlyMap<string, Condition>;
+  /** Unreachable addresses that cannot be attributed to a validator's outage. */
   readonly unexplained: readonly string[];
 }
 
-/** More than the addresses that an explorer accepts. */
+/** Query limit, which exceeds the number of validator addresses that an explorer accepts. */
 const MOST_VALIDATORS = 65;
 
 /**
- * An address that has never answered names no account. If there are as many of them as active validators without an
- * address, they are taken to be theirs.
+ * Guesses the accounts behind side ports that have never answered, and so never named theirs. This is done only if
+ * their number equals the number of active validators without a known side port.
  */
 function withAccounts(database: Database, reports: readonly Report[]): readonly Report[] {
   const nameless = reports.filter(({ account, awaySince }) => account === undefined && awaySince !== undefined);
@@ -37,7 +42,10 @@ function withAccounts(database: Database, reports: readonly Report[]): readonly 
   return reports.map((report) => ({ ...report, ...others[nameless.indexOf(report)] }));
 }
 
-/** @param term the committee in office */
+/**
+ * Determines from the health reports which validators do not sign, and why.
+ * @param term the committee in office
+ */
 export function outagesOf(
   database: Database,
   reports: readonly Report[],
@@ -45,19 +53,30 @@ export function outagesOf(
 ): Outages {
   const byAccount = new Map<string, Outage>();
   const unexplained: string[] = [];
+  const conditions = new Map<string, Condition>();
   const named = withAccounts(database, reports);
-  for (const { address, account = "", awaySince, refusal, withoutShare } of named) {
+  for (const { address, account = "", awaySince, isRegistered, isPassing, condition, refusal, withoutShare } of named) {
     if (awaySince !== undefined) {
-      // With a later transaction or another address it runs, and only this way to its side port is broken.
+      // A later transaction, or an answer at another address, shows that the validator runs and only this port is
+      // unreachable.
       const runs =
         (newestBy(database, account)?.time ?? 0) > awaySince + LATE_SECONDS ||
         named.some((other) => other.account === account && other.awaySince === undefined);
-      if (account === "" || runs) unexplained.push(address);
-      else byAccount.set(account, { words: "does not answer", since: awaySince });
+      if (account === "" || (runs && !isRegistered)) unexplained.push(address);
+      else {
+        byAccount.set(account, { words: "does not answer", since: awaySince });
+        conditions.set(account, conditionOf("network", "it does not answer"));
+      }
+    } else if (condition !== undefined) {
+      const { state, cause, reason } = condition;
+      conditions.set(account, { state, cause, reason });
+      if (isWell(condition) || isPassing) byAccount.delete(account);
+      else
+        byAccount.set(account, { words: describeCondition(condition), ...(state === "waits" && { isWaiting: true }) });
     } else if (refusal !== undefined) byAccount.set(account, { words: `does not sign (${refusal})` });
     else if (withoutShare?.generation === term.generation && withoutShare.epoch === term.epoch) {
       if (term.committee.includes(account)) byAccount.set(account, { words: "has no share of the group keys" });
     }
   }
-  return { byAccount, unexplained };
+  return { byAccount, conditions, unexplained };
 }

@@ -21,7 +21,7 @@ import {
 } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
 import { Table } from "../../web/table.js";
-import { Absence, Sign, Unbroken } from "./parts.js";
+import { PresenceBadge, Sign, Unbroken } from "./parts.js";
 import { isNobody } from "../../wording.js";
 import type { Overview } from "./view.js";
 
@@ -42,7 +42,8 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
   const { office, deadlines, totals, recent, parameters, meshId, genesis, asOf } = overview;
   const state = useHealth();
   const isStale = state?.isStale === true;
-  // The newest answer, as in the verdict above: a validator may fail while there are no blocks.
+  // Prefer the regularly polled health, which the banner above shows too. The overview is reloaded only with new
+  // blocks, and a validator may fail while there are none.
   const health = state?.health ?? overview.health;
   return (
     <>
@@ -103,31 +104,33 @@ function Shown({ overview }: { overview: Overview }): JSX.Element {
             <Empty>No committee is in office yet: the key ceremony has to succeed first.</Empty>
           ) : (
             <ol class={isStale ? "seats outdated" : "seats"}>
-              {health.seats.map(({ seat, account, endpoint, scope, sound, words, silent, isDown, seen }) => (
-                <li key={seat} class={sound && !isDown ? "" : "unsound"}>
-                  <span class="seat">{seat}</span>
-                  <span>
-                    {isNobody(account) ? "nobody accepted this seat" : <Link kind="validator" value={account} />}
-                    <span class="quiet block">
-                      {isNobody(account)
-                        ? "until the next handover"
-                        : `${endpoint === "" ? "no endpoint" : endpoint} · ${scope === "" ? "no scope" : scope}`}
-                      {seen === undefined ? null : (
-                        <>
-                          {" "}
-                          · seen <Time at={seen.source.time} ago />
-                        </>
-                      )}
-                      {silent === undefined ? "" : ` · ${silent}`}
+              {health.seats.map(
+                ({ seat, account, endpoint, scope, sound, words, silent, isDown, condition, seen }, i, seats) => (
+                  <li key={seat} class={sound && !isDown ? "" : "unsound"}>
+                    <span class="seat">{seat}</span>
+                    <span>
+                      {isNobody(account) ? "nobody accepted this seat" : <Link kind="validator" value={account} />}
+                      <span class="quiet block">
+                        {isNobody(account)
+                          ? "until the next handover"
+                          : `${endpoint === "" ? "no endpoint" : endpoint} · ${scope === "" ? "no scope" : scope}`}
+                        {seen === undefined ? null : (
+                          <>
+                            {" "}
+                            · seen <Time at={seen.source.time} ago />
+                          </>
+                        )}
+                        {(condition?.reason ?? silent) === undefined ? "" : ` · ${condition?.reason ?? silent}`}
+                      </span>
                     </span>
-                  </span>
-                  {silent !== undefined ? (
-                    <Absence silent={silent} isDown={isDown} />
-                  ) : (
-                    <Badge tone={sound ? "good" : "bad"}>{words}</Badge>
-                  )}
-                </li>
-              ))}
+                    {silent !== undefined || (sound && condition !== undefined) ? (
+                      <PresenceBadge of={seats[i] ?? {}} />
+                    ) : (
+                      <Badge tone={sound ? "good" : "bad"}>{words}</Badge>
+                    )}
+                  </li>
+                ),
+              )}
             </ol>
           )}
         </Card>
@@ -200,7 +203,7 @@ const LABELS: Readonly<Record<string, string>> = {
   rewardBps: "Paid out of the reward pool each epoch",
 };
 
-/** Values that have a meaning of their own. */
+/** Descriptions of special parameter values. */
 const MEANINGS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   admission: { 0: "by the committee", 1: "open to every account with a stake" },
   finalityBlocks: { 0: "as the chain reports it" },
@@ -216,7 +219,7 @@ function Parameter({ name, value }: { name: string; value: string }): JSX.Elemen
   return <Value value={value} name={name} />;
 }
 
-/** Whether the mesh works, by the evidence; greyed out if it is not current. */
+/** Shows whether the mesh works; greyed out if that information is outdated. */
 function State(): JSX.Element {
   const state = useHealth();
   if (state === undefined) return <Loading what="the state of the mesh" />;

@@ -5,7 +5,7 @@ import { useHealth } from "../../web/health.js";
 import { span } from "../../web/format.js";
 import { Badge, Countdown, Time } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
-import type { Level, Overview } from "./view.js";
+import type { Level, Overview, Seat } from "./view.js";
 
 const SIGNS: Readonly<Record<Level | "stale", string>> = { good: "✓", note: "i", warning: "!", bad: "✕", stale: "?" };
 const SPOKEN: Readonly<Record<Level | "stale", string>> = {
@@ -44,7 +44,7 @@ export function Rotation({ office }: { office: NonNullable<Overview["office"]> }
   );
 }
 
-/** A text whose shortened addresses look like all others, and are not broken across lines. */
+/** Renders a text with its shortened addresses in monospace, and without line breaks inside them. */
 export function Unbroken({ text }: { text: string }): JSX.Element {
   const parts = text.split(/(0x[0-9a-f]{6}…[0-9a-f]{4})/);
   return <>{parts.map((part, i) => (i % 2 === 0 ? part : <span class="mono unbroken">{part}</span>))}</>;
@@ -72,22 +72,23 @@ export function HealthLine(): JSX.Element | null {
   );
 }
 
-/** Marks a validator that is down, or may be. */
-export function Absence({ silent, isDown }: { silent: string; isDown: true | undefined }): JSX.Element {
+type Presence = Pick<Seat, "silent" | "isDown" | "condition">;
+const TONES = { signs: "good", waits: "warning", refuses: "bad", unreachable: "bad" } as const;
+
+/** Shows the state that a validator reports; without a report, that it is down or may be. */
+export function PresenceBadge({ of: { silent, isDown, condition } }: { of: Presence }): JSX.Element {
   return (
-    <Badge tone={isDown ? "bad" : "warning"}>
-      <span title={silent}>{isDown ? "down" : "silent"}</span>
+    <Badge tone={condition ? TONES[condition.state] : isDown ? "bad" : "warning"}>
+      <span title={condition?.reason ?? silent}>{condition?.state ?? (isDown ? "down" : "silent")}</span>
     </Badge>
   );
 }
 
-/** Returns why a validator is down, or may be; undefined if nothing shows that. */
-export function useAbsence(
-  account: string,
-): { readonly silent: string; readonly isDown: true | undefined } | undefined {
+/** Returns what is known about whether a validator's process runs; undefined if nothing is. */
+export function usePresence(account: string): Presence | undefined {
   const { seats = [], silentCandidates = [] } = useHealth()?.health ?? {};
-  const { silent, isDown } = [...seats, ...silentCandidates].find((one) => one.account === account) ?? {};
-  return silent === undefined ? undefined : { silent, isDown };
+  const found = [...seats, ...silentCandidates].find((one) => one.account === account);
+  return (found?.silent ?? found?.condition) === undefined ? undefined : found;
 }
 
 /**
@@ -104,7 +105,8 @@ export function SeatBadge({
   seat: number;
   isExplained?: boolean;
 }): JSX.Element {
-  const absence = useAbsence(account);
+  const presence = usePresence(account);
+  const absence = presence?.condition?.reason ?? presence?.silent;
   return (
     <>
       {seat > 0 ? (
@@ -114,8 +116,8 @@ export function SeatBadge({
       ) : null}{" "}
       {absence !== undefined && isExplained ? (
         <span class="quiet">
-          {absence.silent}
-          {absence.isDown ? "" : ", and may be down"}
+          {absence}
+          {presence?.isDown || presence?.condition ? "" : ", and may be down"}
         </span>
       ) : null}
     </>

@@ -25,7 +25,8 @@ function overviewOf(context: ViewContext): Overview {
   const { fleets, devices } = fleetTotals(database);
   const today = Math.floor(now / DAY);
   const cost = costOf(database, today);
-  // Steps of single seats are summarised by their ceremony, and would displace its result.
+  // Omit routine postings, and individual members' ceremony steps, which would push the ceremony's result out of this
+  // short list.
   const recent = database.all<EventRow>(
     `SELECT * FROM events INDEXED BY eventsTold WHERE name NOT IN ('HeadPosted', 'CheckpointPosted')
      AND name NOT IN ('Accepted', 'Dealt', 'Acknowledged') ORDER BY id DESC LIMIT ?`,

@@ -1,4 +1,5 @@
-/** Summary of the mesh: its health by the evidence of the ledger and of side ports, and any problems. */
+/** Summary of the mesh: its health according to the ledger and the validators' side ports, and any problems. */
+import type { Condition } from "../../../committee/core/condition.js";
 import type { EventLine, Seen, Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 import type { CeremonyLine } from "../ceremonies/view.js";
@@ -17,7 +18,7 @@ export interface Finding {
   readonly brief?: string;
   /** Page with details. */
   readonly path?: string;
-  /** What an operator should do first. */
+  /** The first step that an operator should take. */
   readonly remedy?: string;
 }
 
@@ -26,14 +27,16 @@ export interface Seat {
   readonly account: string;
   readonly endpoint: string;
   readonly scope: string;
-  /** Whether it is still eligible: active, with enough stake. */
+  /** Whether the member is still eligible: active, with enough stake. */
   readonly sound: boolean;
   readonly words: string;
-  /** Why it may be down: what its side port shows, or what it missed since its last transaction; undefined if nothing. */
+  /** Evidence that the member may be down, from its health report or from duties missed since its last transaction. */
   readonly silent?: string;
-  /** Set if its side port shows that it does not sign. */
+  /** The state from the member's `/health`; undefined if the explorer does not poll it. */
+  readonly condition?: Condition;
+  /** Set if it refuses to sign, or does not answer. */
   readonly isDown?: true;
-  /** Its newest transaction. */
+  /** The validator's newest transaction. */
   readonly seen?: Seen;
 }
 
@@ -41,7 +44,8 @@ export interface Seat {
 export interface SilentCandidate {
   readonly account: string;
   readonly endpoint: string;
-  /** What it missed. */
+  readonly condition?: Condition;
+  /** Describes the outage or the missed duty. */
   readonly silent: string;
   readonly isDown?: true;
 }
@@ -51,7 +55,7 @@ export interface Deadline {
   /** Seconds since 1970. */
   readonly at: number;
   readonly path: string;
-  /** Whether it passed longer ago than its tolerance; a finding then explains it. */
+  /** Whether the due time was missed by more than the tolerance. A finding then explains the delay. */
   readonly isOverdue: boolean;
 }
 
@@ -61,11 +65,11 @@ export interface Health {
   readonly title: string;
   /** Title of the most severe finding that is a warning or bad. */
   readonly problem?: string;
-  /** The problems of `words` in a few words: "Seats 4 and 6 silent". */
+  /** A short form of `words`, such as "Seats 4 and 6 silent". */
   readonly brief?: string;
-  /** Whether the swarm signs, the most severe problem, and those of members and handover. */
+  /** A summary: whether the committee signs, the most severe problem, and problems with members or the handover. */
   readonly words: string;
-  /** What an operator should do first about the problem. */
+  /** The first step that an operator should take about the problem. */
   readonly remedy?: string;
   /** Worst first. */
   readonly findings: readonly Finding[];
@@ -87,7 +91,7 @@ export interface Overview {
   readonly meshId: string;
   readonly genesis?: Source;
   readonly health: Health;
-  /** Those of `health`. */
+  /** The same as `health.findings`. */
   readonly findings: readonly Finding[];
   readonly office?: {
     readonly generation: number;

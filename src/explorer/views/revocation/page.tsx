@@ -75,7 +75,7 @@ export function Page({ path, parameters }: PageProps): JSX.Element {
   return path === "/revocation" ? <All /> : <Change id={parameters["id"] ?? ""} />;
 }
 
-/** A registrar's holds and releases have no reason on the ledger. */
+/** Shows the reason for a change. The ledger records none for a registrar's holds and releases. */
 function Reason({ change: { reason } }: { change: ChangeLine }): JSX.Element {
   return reason === "" ? <span class="quiet">the registrar gives none</span> : <>{capital(reason)}</>;
 }

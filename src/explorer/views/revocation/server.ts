@@ -60,7 +60,7 @@ export function newestHead(database: Database): { readonly head: HeadLine; reado
 
 const COORDINATES = ["x0Hi", "x0Lo", "x1Hi", "x1Lo", "y0Hi", "y0Lo", "y1Hi", "y1Lo"];
 
-/** Converts the signature from the ledger's point to 96 bytes. */
+/** Converts a head's BLS signature from the ledger's uncompressed coordinates to the compressed 96 bytes. */
 function signatureOf(args: Args): Uint8Array {
   const words = COORDINATES.map((name) => toBeHex(BigInt(textOf(args, "signature", name)), 32).slice(2)).join("");
   return g2FromEip2537(hexToBytes(words)).toBytes();
@@ -127,7 +127,7 @@ function changeLine(database: Database, row: ChangeRow): ChangeLine {
   return { id, kind, devices, ...order };
 }
 
-/** Devices of a change in one word of the list, and so of one batch. */
+/** Describes the devices that a change affects within one bitmap word. They all belong to the same batch. */
 function devicesLine(database: Database, entry: Entry): ChangedDevices {
   const count = bitsOf(entry.mask);
   const fleetId = batchOfDevice(database, WORD_BITS * entry.word)?.fleetId;

@@ -1,4 +1,4 @@
-/** The bitmap with its history: each version of a word, and each change with its transaction. */
+/** Tables for the revocation list and its history: each version of a word, and each change with its transaction. */
 import { WORD_BITS, drlPosition } from "../../../ca/core/drl.js";
 import type { Database } from "../../database.js";
 import { type Entry, bitsOf, entriesOf, isIn } from "../../entries.js";
@@ -42,9 +42,9 @@ export interface ChangeRow extends Source {
   readonly id: number;
   readonly kind: ChangeLine["kind"];
   readonly reason: string;
-  /** Number of its devices. */
+  /** The number of affected devices. */
   readonly devices: number;
-  /** 1 if contracts copied it from their predecessor. */
+  /** 1 if the change was copied from the previous contracts during a move, otherwise 0. */
   readonly isCopy: number;
 }
 
@@ -63,7 +63,8 @@ export function applyToList(database: Database, event: IndexedEvent): void {
   const reason = kind === "revoked" ? reasonName(args["reason"]) : isOfAttestation ? ATTESTATION_REASONS[kind] : "";
   const entries = [...entriesOf(rawEntries(event))];
   const devices = entries.reduce((sum, { mask }) => sum + bitsOf(mask), 0);
-  // A device may be revoked again, and a move of the mesh repeats all revocations.
+  // Count only devices that were not revoked before: a device may be revoked twice, and a move to new contracts repeats
+  // all revocations.
   let newlyRevoked = 0;
   for (const { word, mask } of entries) {
     database.run("INSERT INTO drlMasks VALUES (?, ?, ?)", id, word, mask);
@@ -98,7 +99,10 @@ export function applyToList(database: Database, event: IndexedEvent): void {
   database.run("INSERT INTO drlChanges VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", ...row);
 }
 
-/** Entries from the log itself, since long bytes in decoded arguments are truncated. ABI: offset, length, bytes. */
+/**
+ * Extracts the changed words from the raw event log, since long byte strings in `args` are truncated. The ABI encoding
+ * is offset, length, bytes.
+ */
 function rawEntries({ raw: { data } }: IndexedEvent): string {
   const length = Number(`0x${data.slice(2 + 64, 2 + 128)}`);
   return `0x${data.slice(2 + 128, 2 + 128 + 2 * length)}`;
@@ -111,12 +115,18 @@ export function forgetListAbove(database: Database, block: number): void {
   database.run("UPDATE drlWords SET until = NULL WHERE until > ?", block);
 }
 
-/** Devices of a change, by word. @param id number of its event */
+/**
+ * Devices of a change, by word.
+ * @param id row id of its event
+ */
 export function entriesOfChange(database: Database, id: number, limit: number): readonly Entry[] {
   return database.all<Entry>("SELECT word, mask FROM drlMasks WHERE id = ? ORDER BY word LIMIT ?", id, limit);
 }
 
-/** @param id number of the change's event */
+/**
+ * Whether a change of the revocation list affects this device.
+ * @param id row id of the change's event
+ */
 export function isChangeOfDevice(database: Database, id: number, index: number): boolean {
   const row = database.get<Entry>(
     "SELECT word, mask FROM drlMasks WHERE id = ? AND word = ?",
@@ -126,7 +136,7 @@ export function isChangeOfDevice(database: Database, id: number, index: number):
   return row !== undefined && isIn(row, index);
 }
 
-/** Batches begin with a word of their own, so each word has devices of one fleet. */
+/** Returns whether a change affects a fleet. Batches are word-aligned, so each bitmap word belongs to one fleet. */
 export function isChangeOfFleet(database: Database, id: number, fleetId: number): boolean {
   return database
     .all<{ word: number }>("SELECT word FROM drlMasks WHERE id = ?", id)
@@ -142,7 +152,7 @@ export function changesOfDevice(database: Database, index: number): DeviceDetail
   return rows.filter((row) => isIn(row, index)).map((row) => orderOf(database, row));
 }
 
-/** A change with its origin, without its devices. */
+/** Describes a change and who requested it, without listing its devices. */
 export function orderOf(database: Database, row: ChangeRow): Omit<ChangeLine, "devices"> {
   const { id, kind, reason, devices: count } = row;
   const sender = senderOf(database, row);
@@ -151,13 +161,14 @@ export function orderOf(database: Database, row: ChangeRow): Omit<ChangeLine, "d
 
 function originOf(database: Database, row: ChangeRow, by = ""): Pick<ChangeLine, "origin" | "registrar"> {
   if (row.isCopy === 1) return { origin: "move" };
-  // Only holds because of attestation have a reason.
+  // A hold or release carries a reason only if attestation caused it.
   if (row.kind !== "revoked" && row.reason !== "") return { origin: "attestation" };
   const [first] = entriesOfChange(database, row.id, 1);
   const registrar = registrarOfDevice(database, WORD_BITS * (first?.word ?? 0), row.id);
   if (row.kind !== "revoked" || by === registrar)
     return { origin: "registrar", ...(registrar === undefined ? {} : { registrar }) };
-  // A device asks only for itself.
+  // The registrar did not send this. A device can revoke only itself, so a change to several devices must come from the
+  // operators' proposal.
   if (row.devices > 1) return { origin: "proposal" };
   const isValidator = database.get("SELECT 1 FROM validators WHERE account = ? LIMIT 1", by) !== undefined;
   return { origin: isValidator ? "device" : "either" };
@@ -200,7 +211,10 @@ export function* wordsAt(
   }
 }
 
-/** Numbers of refused devices: of the whole list, or of a fleet, whose batches begin with words of their own. */
+/**
+ * Counts the revoked and held devices in the mesh, or in one fleet. Whole words can be summed, because no word is
+ * shared between fleets.
+ */
 export function countsNow(database: Database, fleetId?: number): { readonly revoked: number; readonly held: number } {
   const sums = "SELECT sum(revokedBits) AS revoked, sum(heldBits) AS held";
   type Sums = { readonly revoked: number | null; readonly held: number | null };

@@ -1,4 +1,4 @@
-/** The distributed revocation list: its heads, its changes, and proofs for devices. */
+/** The device revocation list: its heads, its changes, and proofs for devices. */
 import type { Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 import type { Sentence } from "../../sentence.js";
@@ -25,9 +25,9 @@ export interface HeadLine {
 }
 
 /**
- * Origin of a change, judged by its sender. A registrar sends its transaction itself, and a device hands it to a validator.
- * From any other account it is a `proposal` of the operators, or `either` if it has one device. `move`: copied from
- * earlier contracts.
+ * Who requested a change, inferred from the transaction's sender. Registrars send their own transactions, and
+ * validators send those of devices. Any other sender means an operators' `proposal`, or `either` (proposal or device)
+ * if one device is affected. `move` means that the change was copied from earlier contracts.
  */
 export type Origin = "registrar" | "proposal" | "device" | "either" | "attestation" | "move";
 
@@ -38,14 +38,14 @@ export interface ChangeLine {
   readonly count: number;
   readonly reason: string;
   readonly origin: Origin;
-  /** The registrar of its devices, if that ordered it. */
+  /** The devices' registrar, if the registrar requested the change. */
   readonly registrar?: string;
   /** Account that sent the transaction, which need not be the one that ordered it. */
   readonly by?: string;
   readonly source: Source;
 }
 
-/** Devices of a change in one word of the list. */
+/** The devices that a change affects within one word of the revocation bitmap. */
 export interface ChangedDevices {
   readonly word: number;
   readonly devices: Sentence;
@@ -65,7 +65,7 @@ export interface RevocationSummary {
 export interface Proof {
   readonly index: number;
   readonly head: HeadLine;
-  /** The protocol's revocation proof (docs/protocol.md, section 6), in hexadecimal. */
+  /** The protocol's revocation proof (docs/protocol/certificates.md, section 6), in hexadecimal. */
   readonly proof: string;
   readonly listed: boolean;
 }

@@ -16,7 +16,7 @@ export const STATE_TONES: Readonly<Record<RoundState, "good" | "note" | "warning
   "too few reports": "warning",
 };
 
-/** Formats "12 of 15". */
+/** Shows a quality or reputation value on its scale: "12 of 15". */
 export function Class({ value }: { value: number }): JSX.Element {
   return (
     <>

@@ -48,7 +48,7 @@ interface Sums {
   readonly claimed: bigint;
 }
 
-/** Total payments, unclaimed rewards and claims; wei. */
+/** Returns the reward pool's totals in wei: paid in, owed to validators, and already claimed. */
 export function poolNow(database: Database): Sums {
   const row = database.get<{ paidIn: string; owed: string; claimed: string }>(
     "SELECT paidIn, owed, claimed FROM pool ORDER BY id DESC LIMIT 1",
@@ -94,7 +94,10 @@ export function applyToService(database: Database, event: IndexedEvent): void {
   }
 }
 
-/** The sample is in the event that started the round. */
+/**
+ * Stores the qualities that a round of measurements produced. The event `RoundOpened` says which candidates they belong
+ * to.
+ */
 function takeQualities(database: Database, event: IndexedEvent): void {
   const [opened] = newestAbout(database, "RoundOpened", "epoch", textOf(event.args, "epoch"), 1, event.id);
   if (opened === undefined) return;
@@ -116,14 +119,14 @@ function changeRating(
   const { quality, reputation } = { ...before, ...change };
   if (quality === before.quality && reputation === before.reputation) return;
   database.run("INSERT INTO ratings VALUES (?, ?, ?, ?, ?)", account, id, block, quality, reputation);
-  // A copy, by which the list of validators is sorted.
+  // Copy the ratings into the validators table, so that the list can be sorted by them.
   const sql = "UPDATE validators SET quality = ?, reputation = ? WHERE account = ? AND until IS NULL";
   database.run(sql, quality, reputation, account);
 }
 
 /**
- * Removes ratings from blocks above `block`, and restores their copies in the list of validators, whose versions have to
- * be restored before.
+ * Removes ratings from blocks above `block`, and resets their copies in the table `validators`. That table has to be
+ * rolled back first.
  */
 export function restoreRatings(database: Database, block: number): void {
   database.run("DELETE FROM ratings WHERE block > ?", block);
@@ -153,7 +156,7 @@ function takeAmount(database: Database, { id, block, name, args }: IndexedEvent)
   put(isEarned ? { paidIn, owed: owed + amount, claimed } : { paidIn, owed: owed - amount, claimed: claimed + amount });
 }
 
-/** Keeps the ratings, which `restoreRatings` removes. */
+/** Removes earnings and pool totals from blocks above `block`. Ratings are removed separately, by `restoreRatings`. */
 export function forgetServiceAbove(database: Database, block: number): void {
   for (const table of ["earnings", "pool"]) database.run(`DELETE FROM ${table} WHERE block > ?`, block);
 }

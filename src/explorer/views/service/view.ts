@@ -1,4 +1,7 @@
-/** Performance of candidates: measurements by the committee, reputation, and rewards. */
+/**
+ * Performance of candidates: measurements by the committee, reputation, and rewards. In each epoch's round, members
+ * measure a sample of the candidates, commit to their reports, and then reveal them.
+ */
 import type { Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 
@@ -32,7 +35,7 @@ export interface RoundLine {
   readonly sampled: number;
   readonly committed: number;
   readonly reported: number;
-  /** Transaction of its last step. */
+  /** The transaction of the round's latest step. */
   readonly source: Source;
 }
 
@@ -46,9 +49,9 @@ export interface RoundDetail extends RoundLine {
 export interface SeatMeasured {
   readonly seat: number;
   readonly account: string;
-  /** Whether it revealed its report. */
+  /** Whether the member revealed its report. */
   readonly reported: boolean;
-  /** Class of its participation. */
+  /** How reliably the member performed its duties, according to the others' reports. */
   readonly participated: number;
 }
 
@@ -64,7 +67,7 @@ export interface RoundOf {
 
 export interface Rating {
   readonly account: string;
-  /** Classes, 0 to 15. */
+  /** Quality and reputation, each on a scale from 0 to 15. */
   readonly quality: number;
   readonly reputation: number;
 }

@@ -1,7 +1,7 @@
 /** Components for shard maps: current version, next rotation, limits. */
 import type { ComponentChildren, JSX } from "preact";
 
-import type { MapStatus } from "../../../shards/ledger/shard-book.js";
+import type { MapStatus } from "../../../shards/ledger/shard-map-state.js";
 import { presentViews, useData } from "../../web/data.js";
 import { count, plural, span } from "../../web/format.js";
 import { Badge, Card, Countdown, Empty, Facts, From, Link, Loaded, Time } from "../../web/parts.js";
@@ -38,7 +38,7 @@ export function nameOf(whose: Whose): string {
   return whose.subject === "0" ? fleet : `device ${count(deviceOf(whose))} of ${fleet}`;
 }
 
-/** Same as `nameOf`, with links. */
+/** Shows whose shard map this is ("fleet 1", "device 7 of fleet 1"), with links. */
 export function Subject({ of: whose }: { of: Whose }): JSX.Element {
   const fleet = <Link kind="fleet" value={String(whose.fleetId)} label={`fleet ${whose.fleetId}`} />;
   if (whose.subject === "0") return fleet;
@@ -123,7 +123,7 @@ export function Term({ of: { validFrom, validUntil, graceSeconds } }: { of: Vers
 
 type Limits = ShardsOf["limits"];
 
-/** Absent if there are no limits. */
+/** Lists the limits; renders nothing if there are none. */
 export function LimitList({ limits }: { limits: Limits }): JSX.Element | null {
   if (limits.length === 0) return null;
   return (

@@ -1,5 +1,8 @@
-/** Determines the current version of a subject's shards by the rules of `IShardMap`, and the time of the next one. */
-import { type MapStatus, SERVED, limitConcerns, mapStatus } from "../../../shards/ledger/shard-book.js";
+/**
+ * Determines the current version of a subject's shards by the rules of `IShardMap`, and the time of the next one. A
+ * map's subject is a whole fleet or a single device.
+ */
+import { type MapStatus, SERVED, limitConcerns, mapStatus } from "../../../shards/ledger/shard-map-state.js";
 import { SCHEME } from "../../../shards/keys/splitting.js";
 import type { Database } from "../../database.js";
 import { sourceOf } from "../../records.js";
@@ -39,7 +42,7 @@ export function versionLine(database: Database, row: VersionRow, now: number): V
   };
 }
 
-/** Returns undefined if the subject has no map. */
+/** Returns a map's current and newest versions, and when the next one is due; undefined if the subject has no map. */
 export function scheduleOf(database: Database, fleetId: number, subject: string, now: number): Schedule | undefined {
   const rows = database.all<VersionRow>(
     "SELECT * FROM shardVersions WHERE fleetId = ? AND subject = ? AND until IS NULL ORDER BY version DESC LIMIT ?",
@@ -80,7 +83,10 @@ export function schedulesOfFleets(database: Database, now: number): readonly Sch
   return rows.flatMap(({ fleetId }) => scheduleOf(database, fleetId, "0", now) ?? []);
 }
 
-/** The map in force for a device: its own while a version of it is valid, otherwise its fleet's. */
+/**
+ * Returns the schedule of the device's own shard map if that map has a valid version, and otherwise the fleet's
+ * schedule.
+ */
 export function scheduleOfDevice(
   database: Database,
   fleetId: number,
@@ -96,8 +102,8 @@ export function limitOf({ kind, name, ends, ...row }: LimitRow): Limit {
 }
 
 /**
- * Limits that exclude a device from its shards: its own first, then those of scopes in its fleet; without a device only
- * the latter.
+ * Returns the limits that exclude a device from its shards: device limits first, then the fleet's scope limits. Without
+ * `index`, returns only the scope limits.
  */
 export function limitsOn(
   database: Database,

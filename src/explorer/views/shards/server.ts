@@ -47,7 +47,7 @@ const HASH = /^(?:0x)?([0-9a-f]{64})$/i;
 /** Maximum number of maps with the same root in a search. */
 const SAME_ROOT = 5;
 
-/** A shard map of the newest rotation. */
+/** The route parameters that identify a shard map. Their examples come from the newest rotation. */
 const WHOSE = {
   fleet: wholeNumber("number of the fleet", { example: fromEvent("MapRotated", "fleetId") }),
   subject: matching("0 for the map of the whole fleet, or the index of a device + 1", {
@@ -127,8 +127,8 @@ function searchHash({ database }: ViewContext, hash: string): readonly Found[] {
     path: `/shards/${fleetId}/${subject}/${version}`,
   }));
   if (maps.length > 0) return maps;
-  // The ledger does not list shards, but determines the holders of any id. Hashes that are known otherwise are not
-  // treated as ids.
+  // Any hash could be a shard's id, since the ledger lists no shards and only determines the holders for a given id. So
+  // offer that lookup unless the hash is a known transaction, block or pin.
   const isKnown =
     database.get("SELECT 1 FROM transactions WHERE hash = ?", `0x${hash}`) ??
     database.get("SELECT 1 FROM blocks WHERE hash = ?", `0x${hash}`) ??

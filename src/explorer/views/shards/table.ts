@@ -1,4 +1,7 @@
-/** Versions of shard maps, limits and offered holders with their history: the current state of each has no end. */
+/**
+ * Tables for shard map versions, limits and offered holders, with their history. Current rows have a null `until`. A
+ * map's subject is a whole fleet or a single device.
+ */
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { type Holder, decodeHolders } from "../../../shards/core/shard-map.js";
 import { INTERFACES } from "../../../base/ledger/contracts.js";
@@ -9,7 +12,9 @@ import { field, numberOf, sourceOf, textOf } from "../../records.js";
 import type { IndexedEvent } from "../../view.js";
 import type { LimitLine, OfferLine, VersionTerms } from "./view.js";
 
-/** Subjects are texts, since the swarm may use any 64-bit number, and numbers in JavaScript have 53 bits. */
+/**
+ * The column `subject` is text, since the contract allows any 64-bit number and JavaScript numbers have only 53 bits.
+ */
 export const TABLES = `
 CREATE TABLE IF NOT EXISTS shardVersions (
   id INTEGER PRIMARY KEY, fleetId INTEGER NOT NULL, subject TEXT NOT NULL, version INTEGER NOT NULL, block INTEGER NOT NULL,
@@ -50,9 +55,9 @@ export interface VersionRow extends VersionTerms, Source {
   readonly kind: "rotated" | "shortened" | "invalidated" | "holders";
   readonly scheme: number;
   readonly invalidated: number;
-  /** CBOR from the ledger, as written by the registrar. */
+  /** The holder list in CBOR, as the registrar wrote it to the ledger. It may be invalid. */
   readonly holders: Uint8Array;
-  /** Numbers of the events that published it and that last set its holders. */
+  /** The ids of the events that published the version and that last set its holders. */
   readonly putId: number;
   readonly holdersId: number;
 }
@@ -94,13 +99,13 @@ export function holdersOfRow({ holders }: Pick<VersionRow, "holders">): readonly
   }
 }
 
-/** Holders from the log itself, since long bytes in decoded arguments are truncated. */
+/** Extracts the holder list from the raw event log, since long byte strings in `args` are truncated. */
 function rawHolders({ name, raw }: IndexedEvent): Uint8Array {
   const { holders } = INTERFACES.shards.decodeEventLog(name, raw.data, raw.topics) as unknown as { holders: string };
   return fromHex0x(holders);
 }
 
-/** What events change. */
+/** The fields of a version that events can change. */
 type State = Omit<VersionRow, keyof Source | "id" | "fleetId" | "subject" | "version" | "kind">;
 
 export function applyToShards(database: Database, event: IndexedEvent): void {
@@ -180,7 +185,7 @@ function putVersion(
 ): void {
   const { id, block, time, hash } = event;
   const { fleetId, subject } = named(event);
-  // Not always version 1: a snapshot lacks those that ended long ago.
+  // The first known version may not be version 1, because snapshots omit versions that expired long ago.
   const known = "SELECT 1 FROM shardVersions WHERE fleetId = ? AND subject = ? LIMIT 1";
   const isFirst = database.get(known, fleetId, subject) === undefined;
   database.run(

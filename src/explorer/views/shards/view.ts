@@ -1,6 +1,6 @@
 /** Shard maps: current versions, their validity, holders and limits. */
 import type { ShardMapTerms } from "../../../shards/core/shard-map.js";
-import type { MapStatus } from "../../../shards/ledger/shard-book.js";
+import type { MapStatus } from "../../../shards/ledger/shard-map-state.js";
 import type { Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 
@@ -26,7 +26,10 @@ export interface VersionTerms
   readonly root: string;
 }
 
-/** Current state of a version, including changes of its validity and its end by an earlier next version. */
+/**
+ * A version's current state. Its validity reflects any shortening, and ends when the next version begins if that is
+ * earlier.
+ */
 export interface VersionLine extends VersionTerms {
   readonly status: MapStatus;
   readonly scheme: "segments" | "Shamir";
@@ -51,7 +54,10 @@ export interface Schedule extends Whose {
   readonly latest: VersionLine;
   /** The newest version that devices can use; undefined if there is none. */
   readonly current?: VersionLine;
-  /** Undefined if the newest version was invalidated: the next one is due immediately. */
+  /**
+   * When the next version begins or is due. Undefined if the newest version was invalidated, so that the next is due
+   * immediately.
+   */
   readonly turn?: Turn;
 }
 
@@ -59,7 +65,7 @@ export interface Schedule extends Whose {
 export interface HolderLine {
   readonly tlsPin: string;
   readonly endpoint: string;
-  /** Owner of the key according to the ledger; undefined if there is none. */
+  /** The validator or device that has this TLS key according to the ledger; undefined if there is none. */
   readonly who?: { readonly kind: "validator" | "device"; readonly value: string };
 }
 
@@ -84,9 +90,9 @@ export interface OfferLine {
 }
 
 export interface VersionDetail extends VersionLine {
-  /** In the order of the list; undefined if it is invalid. */
+  /** The holders in the ledger's order; undefined if the list on the ledger is invalid. */
   readonly keepers: readonly HolderLine[] | undefined;
-  /** Transaction that last set them. */
+  /** The transaction that last set the holders. */
   readonly keepersSource: Source;
 }
 
@@ -95,7 +101,7 @@ export interface ShardsOf {
   readonly fleetId: number;
   /** The device's own map, or its fleet's; undefined if there is none. */
   readonly schedule?: Schedule;
-  /** Limit of the device itself first, then those of scopes in its fleet. */
+  /** The device's own limit, followed by the fleet's scope limits. */
   readonly limits: readonly (Limit & {
     /** Whether it currently excludes the affected devices from the version in force. */
     readonly bites: boolean;

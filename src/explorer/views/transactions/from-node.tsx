@@ -1,4 +1,7 @@
-/** The page of a transaction that the index lacks. Without the contract's ABI, input and logs are shown as bytes. */
+/**
+ * The page of a transaction that the explorer does not store, and reads from the node. Without the contract's ABI,
+ * input and logs are shown as bytes.
+ */
 import type { JSX } from "preact";
 
 import { useData } from "../../web/data.js";

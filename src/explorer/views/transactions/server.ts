@@ -2,6 +2,8 @@
  * Lists the mesh's transactions, newest first, shows a single one with its events, and any other of the chain as the
  * node reports it.
  */
+import * as v from "../../../base/encoding/schema.js";
+import { readAnswer } from "../../../base/ledger/answers.js";
 import { LedgerError } from "../../../base/ledger/errors.js";
 import { revertError } from "../../../base/ledger/reverts.js";
 import { Chain } from "../../chain.js";
@@ -31,7 +33,7 @@ async function fromNode(context: ViewContext, hash: string): Promise<NodeTransac
   const mined = {
     ...inclusion,
     gasPrice: gasPrice.toString(),
-    // The receipt of a failed deployment has an address too.
+    // Report the address only on success: the receipt of a failed deployment names one too.
     created: ok ? created : null,
     logs: logs.slice(0, MOST).map((log) => ({ ...log, data: shownBytes(log.data) })),
     logCount: logs.length,
@@ -39,9 +41,15 @@ async function fromNode(context: ViewContext, hash: string): Promise<NodeTransac
   return { ...sent, mined };
 }
 
+const SENT = v.object(v.each(["from", "to", "input", "value", "gas", "blockNumber"], v.nullish(v.string())));
+
 /** Determines why a transaction failed: the node repeats its call on the previous block. */
 async function reasonOf({ endpoint }: ViewContext, hash: string): Promise<string> {
-  const transaction = (await endpoint.send("eth_getTransactionByHash", [hash])) as Record<string, string> | null;
+  const transaction = readAnswer(
+    v.nullable(SENT),
+    await endpoint.send("eth_getTransactionByHash", [hash]),
+    endpoint.label,
+  );
   if (transaction === null) throw notFound(`transaction ${hash} at the node`);
   const { from, to, input, value, gas, blockNumber } = transaction;
   const before = `0x${(BigInt(blockNumber ?? "0x1") - 1n).toString(16)}`;
@@ -51,7 +59,7 @@ async function reasonOf({ endpoint }: ViewContext, hash: string): Promise<string
   } catch (error) {
     if (!(error instanceof LedgerError) || error.code !== "rpc") throw error;
     const { data, message } = error.details as { readonly data?: string; readonly message?: string };
-    // Such as a state that the node no longer has, which for geth is after 128 blocks.
+    // The replay itself failed, for example because the node has pruned the state. geth does so after 128 blocks.
     if (data === undefined && !/revert/i.test(String(message))) return `the node cannot repeat it: ${message}`;
     return shownText(revertError(data, "carry out the call").message);
   }

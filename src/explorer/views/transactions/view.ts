@@ -9,7 +9,7 @@ export const manifest: Manifest = {
   title: "Transactions",
   group: "Ledger",
   order: 80,
-  // The last path is that of EIP-3091.
+  // The last path is the standard one by which wallets link to explorers (EIP-3091).
   paths: ["/transactions", "/transactions/:hash", "/tx/:hash"],
 };
 
@@ -23,7 +23,7 @@ export interface NodeTransaction extends PlainTransaction {
 export interface Execution extends Pick<TransactionLine, "block" | "time" | "ok" | "gasUsed" | "gasPrice"> {
   /** Address of the contract that the transaction deployed. */
   readonly created: string | null;
-  /** The first logs of `logCount`. */
+  /** The first logs; `logCount` is their total number. */
   readonly logs: readonly ChainLog[];
   readonly logCount: number;
 }

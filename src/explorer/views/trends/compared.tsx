@@ -8,7 +8,7 @@ import type { Activity } from "./view.js";
 export interface Measure<T> {
   readonly title: string;
   readonly of: (one: T) => JSX.Element | string;
-  /** For the difference; undefined if there is none. */
+  /** Returns the numeric value from which the difference is computed, if there is one. */
   readonly number?: (one: T) => number | undefined;
 }
 

@@ -1,9 +1,9 @@
-/** Two epochs side by side; their numbers are in the address. */
+/** Compares two epochs, whose numbers are in the URL. */
 import type { JSX } from "preact";
 
 import { type Loaded as Answer, useData } from "../../web/data.js";
 import { count, span } from "../../web/format.js";
-import type { ListPlace } from "../../web/list-place.js";
+import type { ListParameters } from "../../web/list-parameters.js";
 import { Card, Failed, Loading, Time } from "../../web/parts.js";
 import { COSTS, Compared, type Measure, SERVICE, seconds } from "./compared.js";
 import type { EpochTrend } from "./view.js";
@@ -24,7 +24,7 @@ const MEASURES: readonly Measure<EpochTrend>[] = [
   ...SERVICE,
 ];
 
-export function Epochs({ newest, place }: { newest: number; place: ListPlace }): JSX.Element {
+export function Epochs({ newest, place }: { newest: number; place: ListParameters }): JSX.Element {
   const chosen = (name: string, otherwise: number): string => place.get(name) || String(otherwise);
   const [one, two] = [chosen("first", Math.max(1, newest - 1)), chosen("second", newest)];
   const first = useData<EpochTrend>(`/trends/epochs/${encodeURIComponent(one)}`);

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { Bars, type BarsProps, thousands } from "../../web/bars.js";
 import { useData } from "../../web/data.js";
 import { count, ether, plural, span } from "../../web/format.js";
-import { useListPlace } from "../../web/list-place.js";
+import { useListParameters } from "../../web/list-parameters.js";
 import { Card, Empty, Facts, Folded, Link, Loaded, Time, Title } from "../../web/parts.js";
 import { type Column, Table } from "../../web/table.js";
 import { Downloads } from "../../web/toolbar.js";
@@ -16,7 +16,7 @@ const ETHER = 1e18;
 
 interface Chart extends Pick<BarsProps, "label" | "isWhole"> {
   readonly title: string;
-  /** Undefined for durations, which are shown in a suitable unit. */
+  /** Formats the values on the axis. Undefined for durations, whose unit is chosen automatically. */
   readonly format?: BarsProps["format"];
   readonly value: (line: TrendLine) => number | undefined;
   readonly empty: string;
@@ -69,7 +69,7 @@ const CHARTS: readonly Chart[] = [
 
 const NO_REQUESTS = "Validators have answered no certificate requests while the explorer read their metrics.";
 
-/** Only if the explorer reads the metrics of validators. */
+/** Charts that are shown only if the explorer reads validators' metrics. */
 const REQUEST_CHARTS: readonly Chart[] = [
   {
     title: "Certificate requests",
@@ -122,7 +122,7 @@ const MISSED: readonly Column<MissedLine>[] = [
 ];
 
 export function Page(): JSX.Element {
-  const place = useListPlace({ names: ["period", "first", "second"] });
+  const place = useListParameters({ names: ["period", "first", "second"] });
   const given = place.get("period");
   const period = given in PERIODS ? (given as Period) : "week";
   const trends = useData<Trends>(`/trends?period=${period}`);
@@ -205,11 +205,11 @@ function Changes({ sums: { now, before }, period }: { sums: Trends["sums"]; peri
   );
 }
 
-/** Costs of the period, and of an average day without those that do not recur. */
+/** Shows the period's total cost, and the daily average excluding one-off costs. */
 function Costs({ lines, period }: { lines: readonly TrendLine[]; period: Period }): JSX.Element {
   const wei = (key: "wei" | "oneOffWei"): bigint => lines.reduce((sum, line) => sum + BigInt(line[key]), 0n);
   const gas = (key: "gas" | "oneOffGas"): number => lines.reduce((sum, line) => sum + line[key], 0);
-  // A mesh that is younger than the period has no costs before its first transaction.
+  // Average only from the first interval with a transaction, since the mesh may be younger than the period.
   const used = lines.slice(lines.findIndex(({ transactions }) => transactions > 0));
   const { step } = PERIODS[period];
   const days = Math.max(1, Math.round((used.length * step) / 86_400));

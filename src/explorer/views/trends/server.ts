@@ -20,7 +20,7 @@ import {
   manifest,
 } from "./view.js";
 
-/** More than any block's number. */
+/** A sentinel above every block number. */
 const NO_BLOCK = 2 ** 32;
 /** Maximum number of validators in the list of missed duties. */
 const MOST_VALIDATORS = 200;
@@ -30,7 +30,7 @@ const PARAMETERS: Parameters = {
   format: oneOf("returns the entries as a file", ["csv", "json"]),
 };
 
-/** The newest block counts, also if the chain's clock is ahead of the explorer's. */
+/** Returns the current time, or the newest block's time if the chain's clock is ahead. */
 function presentOf({ now, status }: ViewContext): number {
   return Math.max(Math.floor(now()), status().blockTime);
 }
@@ -54,7 +54,11 @@ function trendsOf({ database, requests }: ViewContext, period: Period, now: numb
   });
 }
 
-/** @param stop end of the period, which may be shorter than its length. @param end first block after it */
+/**
+ * Sums the mesh's activity over one period.
+ * @param stop end of the period, which may be shorter than its length.
+ * @param end first block after it
+ */
 function sumOf(database: Database, period: Period, start: number, stop: number, end: number): PeriodSum {
   const rows = rowsOfBlocks(blockSince(database, start), end);
   const { step, count } = PERIODS[period];
@@ -113,7 +117,7 @@ export const view: ViewServer = {
         const { database } = context;
         const start = startOf(query.required("period") as Period, presentOf(context));
         const [first] = rowsOfBlocks(blockSince(database, start), 0);
-        // SQLite takes the other columns from the row with the maximum.
+        // With `max(time)`, SQLite takes `duty` from the same row, so it is the most recently missed duty.
         const items = database.all<MissedLine>(
           `SELECT account, count(*) AS missed, duty, max(time) AS time FROM missedDuties WHERE id >= ?
            GROUP BY account ORDER BY missed DESC, account LIMIT ?`,

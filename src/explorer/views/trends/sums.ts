@@ -10,9 +10,9 @@ export interface Intervals {
   readonly start: number;
   readonly step: number;
   readonly count: number;
-  /** End of the last one, which may be shorter. */
+  /** The end of the last interval, which may be shorter than the others. */
   readonly stop: number;
-  /** Row ids of these blocks, from `first` to before `end`. */
+  /** The range of row ids in these intervals' blocks, from `first` up to but excluding `end`. */
   readonly rows: readonly [first: number, end: number];
 }
 
@@ -49,7 +49,7 @@ export function activityIn(database: Database, intervals: Intervals): Activity[]
     stop,
     rows: [first, end],
   } = intervals;
-  // No table may have a column of this name: GROUP BY would take that one.
+  // No queried table may have a column named `interval`, because GROUP BY would use it instead of this alias.
   const interval = `(time - ${start}) / ${step} AS interval`;
   const isOneOff = `purpose IN (${ONE_OFF.map((purpose) => `'${purpose}'`).join(", ")})`;
   const costs = database.all<CostRow>(
@@ -98,7 +98,7 @@ export function activityIn(database: Database, intervals: Intervals): Activity[]
   });
 }
 
-/** The rows of blocks from one block to before another. */
+/** Returns the range of row ids for the blocks from `first` up to but excluding `end`. */
 export function rowsOfBlocks(first: number, end: number): Intervals["rows"] {
   return [rowNumber(first, 0, "transaction"), rowNumber(end, 0, "transaction")];
 }

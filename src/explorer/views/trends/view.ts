@@ -15,7 +15,7 @@ export type Period = keyof typeof PERIODS;
 export interface Costs {
   readonly transactions: number;
   readonly gas: number;
-  /** Wei, as text. */
+  /** The fees in wei, as decimal text. */
   readonly wei: string;
   /** The part that does not recur: founding the mesh, joining and leaving, and registering devices. */
   readonly oneOffGas: number;
@@ -24,9 +24,9 @@ export interface Costs {
 
 /** Activity in an interval or an epoch. */
 export interface Activity extends Costs {
-  /** Committees that took office. */
+  /** Number of committees that took office. */
   readonly ceremonies: number;
-  /** Average time from the start of their ceremonies. */
+  /** Average seconds from the start of a ceremony until its committee took office. */
   readonly ceremonySeconds?: number;
   readonly missedDuties: number;
   /** Registered devices. */
@@ -60,7 +60,7 @@ export interface Trends extends Page<TrendLine> {
 export interface MissedLine {
   readonly account: string;
   readonly missed: number;
-  /** The last one. */
+  /** The most recently missed duty. */
   readonly duty: string;
   readonly time: number;
 }
@@ -68,7 +68,7 @@ export interface MissedLine {
 export interface EpochTrend extends Activity {
   readonly epoch: number;
   readonly time: number;
-  /** Undefined while it lasts. */
+  /** Undefined until the epoch ends. */
   readonly until?: number;
   readonly seats: number;
 }

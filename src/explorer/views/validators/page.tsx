@@ -8,7 +8,7 @@ import { HISTORY_COLUMNS, historyKey } from "../../web/history.js";
 import { Badge, Card, Empty, Facts, From, Hex, Link, Loaded, Name, Time, Title, Words } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import type { DrawsOf, Explanation } from "../draws/view.js";
-import { Absence, HealthLine, SeatBadge, useAbsence } from "../overview/parts.js";
+import { HealthLine, PresenceBadge, SeatBadge, usePresence } from "../overview/parts.js";
 import { Class, Service } from "../service/parts.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
 import type { CeremonyPart, Slash, ValidatorCounts, ValidatorDetail, ValidatorLine, ValidatorState } from "./view.js";
@@ -25,10 +25,15 @@ export function Page({ path, parameters }: PageProps): JSX.Element {
   return path === "/validators" ? <All /> : <One account={parameters["account"] ?? ""} />;
 }
 
-/** The state of its registration, unless it may be down. */
+/** Shows the validator's process state if known, and otherwise its registration state. */
 function State({ account, state }: Pick<ValidatorLine, "account" | "state">): JSX.Element {
-  const absence = useAbsence(account);
-  return absence === undefined ? <Badge tone={TONES[state]}>{state}</Badge> : <Absence {...absence} />;
+  const presence = usePresence(account);
+  const isLeaving = state !== "active" && presence?.silent === undefined;
+  return presence === undefined || isLeaving ? (
+    <Badge tone={TONES[state]}>{state}</Badge>
+  ) : (
+    <PresenceBadge of={presence} />
+  );
 }
 
 const NOT_RATED = <span class="quiet">not rated yet</span>;
@@ -162,7 +167,7 @@ const DRAWS: readonly Column<Explanation>[] = [
   { title: "Result", width: 6, cell: ({ words }) => words },
 ];
 
-/** Absent if the mesh draws no committees. */
+/** Shows a validator's draws; renders nothing if the mesh draws no committees. */
 function Draws({ account }: { account: string }): JSX.Element | null {
   const isPresent = presentViews.value?.has("draws") === true;
   const draws = useData<DrawsOf>(isPresent ? `/draws-of/${account}` : undefined);
@@ -222,7 +227,7 @@ function One({ account }: { account: string }): JSX.Element {
                   one.withdrawable > 0 && ["Stake can be withdrawn from", <Time at={one.withdrawable} />],
                   ["Endpoint", one.endpoint === "" ? "not registered yet" : one.endpoint],
                   ["Scope", one.scope === "" ? "none" : one.scope],
-                  ["Operator", <Operator value={one.operator} />],
+                  ["Operator", one.operatorName ?? <Operator value={one.operator} />],
                   one.tlsPin !== "" && ["TLS key (SHA-256)", <Hex value={one.tlsPin} />],
                   ["Last change", <From source={one.source} />],
                   [
@@ -272,7 +277,7 @@ function One({ account }: { account: string }): JSX.Element {
   );
 }
 
-/** A hash, or the device that is the candidate. */
+/** Shows the operator's name hash, or a link to the device if the candidate is a gateway. */
 function Operator({ value }: { value: string }): JSX.Element {
   const index = deviceOfOperator(value);
   return index === undefined ? (

@@ -1,4 +1,6 @@
 /** Lists validators, and shows a single one: its part in each ceremony, why it had no seat, and slashes. */
+import { id } from "ethers";
+
 import type { Database } from "../../database.js";
 import type { Page } from "../../lines.js";
 import { readPage } from "../../lists.js";
@@ -44,7 +46,7 @@ import {
   manifest,
 } from "./view.js";
 
-/** `office` stands for members of the committee in office. */
+/** The values of the state filter. `office` selects the current committee's members. */
 const STATES = ["all", "office", "active", "admitted", "exiting", "exited"] as const;
 /** Number of ceremonies on a validator's page. */
 const CEREMONIES = 20;
@@ -118,7 +120,10 @@ export function partIn(database: Database, account: string, detail: CeremonyStor
   return { ...of, seat: 0, words: `not invited: ${whyNot(database, account, detail, seats)}`, failed: false };
 }
 
-/** Only the first key generation invites eligible validators in the order of the list, up to the number of seats. */
+/**
+ * Explains why a validator had no seat in a ceremony. A resharing invites the drawn candidates; only the first key
+ * generation invites them in the order of the registry, up to the number of seats.
+ */
 function whyNot(database: Database, account: string, { kind, started, list }: CeremonyStory, seats: number): string {
   const reason = obstacleAt(database, account, started.block);
   if (reason !== undefined) return reason;
@@ -144,8 +149,10 @@ function detailOf(context: ViewContext, account: string): ValidatorDetail {
     CEREMONIES,
   );
   const ceremonies = numbers.flatMap((event) => ceremonyOf(database, textOf(argsOf(event), "ceremony")) ?? []);
+  const label = context.labels.get(account);
   return {
     ...lineOf(database, row, seatsNow(database)),
+    ...(label !== undefined && id(label) === row.operator ? { operatorName: label } : {}),
     tlsPin: row.tlsPin,
     withdrawable: row.withdrawable,
     eligible: isEligible(database, row, minimum),
@@ -196,7 +203,7 @@ export const view: ViewServer = {
           sql: `SELECT * FROM validators WHERE until IS NULL ${condition}`,
           values,
           isOfAccount: ({ account }, _, wanted) => account === wanted,
-          // Gateways are devices of a fleet.
+          // A validator belongs to a fleet if it runs on a gateway, which is one of that fleet's devices.
           isOfFleet: (row, _, fleetId) => batchOf(row)?.fleetId === fleetId,
           key: "position",
           counts: "rows",

@@ -1,4 +1,4 @@
-/** Validators with their history: the current version of each has no end. */
+/** The validators table, with a row for each change. A validator's current row has a null `until`. */
 import { deviceOfOperator } from "../../../base/statements/device-operator.js";
 import { inGwei } from "../../fees.js";
 import type { Database } from "../../database.js";
@@ -46,10 +46,12 @@ export interface ValidatorRow {
   readonly withdrawable: number;
   /** Seconds since 1970; 0 if it is not jailed. */
   readonly jailedUntil: number;
-  /** Classes, 0 to 15; up to date in the current version only. */
+  /** Quality and reputation, from 0 to 15. Up to date only in the validator's current row. */
   readonly quality: number;
   readonly reputation: number;
-  /** Number of its newest transaction; 0 if there is none. Up to date in the current version only. */
+  /**
+   * Row id of the validator's newest transaction; 0 if there is none. Up to date only in the validator's current row.
+   */
   readonly seen: number;
 }
 
@@ -79,7 +81,7 @@ export function minimumStake(database: Database): bigint {
   return BigInt(genesis === undefined ? 0 : textOf(genesis.args, "parameters", "minimumStake") || 0);
 }
 
-/** Same rule as in the registry. */
+/** Whether a validator can be selected for the committee, by the same rule as in the registry contract. */
 export function isEligible(
   database: Database,
   { state, stake, jailedUntil, operator }: Pick<ValidatorRow, "state" | "stake" | "jailedUntil" | "operator">,
@@ -110,14 +112,14 @@ type Change = Partial<
   Pick<ValidatorRow, "state" | "operator" | "stake" | "endpoint" | "scope" | "tlsPin" | "withdrawable" | "jailedUntil">
 >;
 
-/** Changes of an event; undefined if it does not change a validator. */
+/** Returns the fields of a validator that an event changes; undefined if it changes none. */
 function changeBy({ name, args }: IndexedEvent, state: string | undefined): Change | undefined {
   const contact = { endpoint: textOf(args, "endpoint"), scope: textOf(args, "scope"), tlsPin: textOf(args, "tlsPin") };
   switch (name) {
     case "ValidatorAdmitted":
       return { operator: textOf(args, "operator") };
     case "ValidatorRemoved":
-      // An active one has just begun its exit.
+      // Only a validator that never registered exits at once. An active validator has just begun to exit.
       return state === "admitted" ? { state: "exited" } : undefined;
     case "ValidatorRegistered":
       return { state: "active", stake: textOf(args, "stake"), ...contact };
@@ -163,7 +165,7 @@ export function applyToValidators(database: Database, event: IndexedEvent): void
     ...before,
     ...change,
   };
-  // Former versions do not depend on the number of blocks that are indexed at once.
+  // Reset `seen` in the superseded row, so that history does not depend on how many blocks were indexed at once.
   database.run("UPDATE validators SET until = ?, seen = 0 WHERE account = ? AND until IS NULL", block, account);
   database.run(
     "INSERT INTO validators VALUES (?, ?, ?, ?, ?, ?, NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",

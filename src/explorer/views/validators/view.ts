@@ -16,26 +16,26 @@ export interface ValidatorLine {
   readonly account: string;
   readonly state: ValidatorState;
   readonly operator: string;
-  /** Wei. */
+  /** The stake in wei. */
   readonly stake: string;
   readonly endpoint: string;
   readonly scope: string;
   /** Seat in the committee in office; 0 for none. */
   readonly seat: number;
-  /** Classes, 0 to 15. */
+  /** Quality and reputation, each on a scale from 0 to 15. */
   readonly quality: number;
   readonly reputation: number;
-  /** Whether these are results; a newcomer has initial values. */
+  /** Whether quality and reputation were measured, as opposed to a newcomer's initial values. */
   readonly isRated: boolean;
-  /** Transaction of its last change. */
+  /** The transaction that last changed the validator's registration. */
   readonly source: Source;
-  /** Its newest transaction of any kind. */
+  /** The validator's newest transaction of any kind. */
   readonly seen?: Seen;
 }
 
 export interface Slash {
   readonly offence: string;
-  /** Wei. */
+  /** The slashed amount and the remaining stake, in wei. */
   readonly amount: string;
   readonly left: string;
   readonly source: Source;
@@ -52,6 +52,8 @@ export interface CeremonyPart {
 }
 
 export interface ValidatorDetail extends ValidatorLine {
+  /** The name whose hash is `operator`, if the explorer was given it. */
+  readonly operatorName?: string;
   readonly tlsPin: string;
   /** Time from which its stake can be withdrawn, seconds since 1970; 0 before it leaves. */
   readonly withdrawable: number;

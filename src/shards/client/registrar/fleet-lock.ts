@@ -6,15 +6,18 @@ import { join } from "node:path";
 
 import { makeFolder, sweepTemporaries } from "../../../base/runtime/atomic-file.js";
 import { waitForLock } from "../../../base/runtime/lock.js";
-import { fleetOfFile } from "../../../ca/client/registrar/registrar-folder.js";
+import { fleetOfFile } from "../../../fleet/registrar-folder.js";
 
-/** Longer than a round of challenges; a version of a large fleet can take hours. */
+/**
+ * How long to wait for the lock. This outlasts a check that all holders still have their shards, but not generation for
+ * a large fleet, which can take hours.
+ */
 const PATIENCE_MILLISECONDS = 60_000;
 
 /**
  * Runs `work` while no other process changes the fleet's files.
  * @param folder the registrar's folder `shards`
- * @throws SwarmkeepError `folder-locked` after a minute; the signal's reason
+ * @throws SwarmkeepError `folder-locked` after a minute; the signal's abort reason
  */
 export async function withFleetLock<T>(
   folder: string,

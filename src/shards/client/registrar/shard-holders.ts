@@ -27,16 +27,18 @@ import { readOffers } from "../../../committee/client/offers.js";
 
 /** Validity of a request signed by the registrar, in seconds. */
 const LIFETIME_SECONDS = 600;
-/** Rows in one delivery, well below the limit of a megabyte. */
+/**
+ * Maximum number of shards or entries, and of bytes, in one delivery. Both stay well below a holder's limit of 1 MiB.
+ */
 const DELIVERY_ROWS = 2_048;
 const DELIVERY_BYTES = 700_000;
 /** Bytes of CBOR around a shard. */
 const ROW_OVERHEAD = 56;
 const PROBE_MILLISECONDS = 3_000;
-/** Timeout of a challenge: a slower holder counts as unavailable. */
+/** Timeout of a challenge, in which a holder has to return sample shards. A slower holder counts as unavailable. */
 const CHALLENGE_MILLISECONDS = 5_000;
 const MAXIMUM_ANSWER_BYTES = 1 << 20;
-/** Attempts with a busy holder, and the longest accepted Retry-After. */
+/** Maximum attempts with a busy holder, and the cap on its Retry-After. */
 const ATTEMPTS = 8;
 const MAXIMUM_WAIT_SECONDS = 15;
 
@@ -68,7 +70,7 @@ export async function reachableHolders(holders: readonly Holder[]): Promise<read
         await client.request(request);
         return true;
       } catch (error) {
-        // A busy holder is available.
+        // An error response, such as from a busy holder, still shows that it is reachable.
         return error instanceof RemoteError;
       } finally {
         client.close();
@@ -85,9 +87,15 @@ function clientOf({ endpoint, tlsPin: pin }: Holder): Client {
 
 export interface OpenHolders {
   readonly list: readonly Holder[];
-  /** Sends each row to all holders of its id. @throws SwarmkeepError `holder-away` */
+  /**
+   * Sends each shard or entry to the `replicas` holders that its id selects.
+   * @throws SwarmkeepError `holder-away`
+   */
   deliver(name: MapName, replicas: number, rows: readonly ShardRow[]): Promise<void>;
-  /** @throws SwarmkeepError `holder-away` */
+  /**
+   * Sends shards or entries to one holder.
+   * @throws SwarmkeepError `holder-away`
+   */
   deliverTo(holder: Holder, name: MapName, rows: readonly ShardRow[]): Promise<void>;
   /** Requests shards by id, and the number of shards of the version that the holder has stored. */
   sample(holder: Holder, name: MapName, ids: readonly Uint8Array[]): Promise<ShardAnswer>;

@@ -20,7 +20,7 @@ import { type EntryFile, type Run, openEntryFile, runFolder, saveRun } from "./s
 import { type OpenHolders, type ShardRow, openHolders, reachableHolders, registeredHolders } from "./shard-holders.js";
 import { type RootRecipient, rootRecipients } from "./shard-roots.js";
 import { type Generator, countOf, entryIdOf, sealedRootRows } from "./shard-runs.js";
-import { batchesOfFleet } from "../../../committee/client/mesh/mesh-state.js";
+import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
 
 /** Shards that a holder has to return in one challenge. */
 const SAMPLE = 8;
@@ -155,9 +155,9 @@ interface Copying {
 export interface Wanted {
   readonly id: Uint8Array;
   readonly device: number;
-  /** @throws the reason if it is invalid */
+  /** Verifies a copy that a holder returned. May throw if the copy is invalid. */
   readonly isGood: (shown: Uint8Array) => boolean;
-  /** Remaining holders that have it, in the order of the requests. */
+  /** The remaining holders that should have it, in the order in which to ask them. */
   readonly from: readonly Holder[];
 }
 
@@ -179,7 +179,10 @@ async function copyShards(copying: Copying, chunk: readonly Uint8Array[]): Promi
   await Promise.all([...rows].map(([holder, own]) => open.deliverTo(holder, run, own)));
 }
 
-/** Seals roots again instead of copying them: a copy cannot be verified, and the generator can create them. */
+/**
+ * Encrypts devices' root secrets afresh for their new holders. They are not copied from another holder, because only
+ * the device can decrypt and so verify them.
+ */
 async function sealedAnew(copying: Copying, chunk: readonly Uint8Array[]): Promise<readonly ShardRow[]> {
   const { generator, run, recipient } = copying;
   const { meshId } = generator.ledger.mesh;
@@ -216,7 +219,11 @@ async function movingOf(copying: Copying, encoded: Uint8Array): Promise<Moving[]
   });
 }
 
-/** Returns the device's opening key, if its version has them. A copy is valid if it opens under the device's root. */
+/**
+ * Returns the id and validity check of the device's opening key, if its version has one. That key lets the registrar
+ * decrypt the device's sealed data, and holders store it like a shard. A copy is valid if it decrypts under the device
+ * root.
+ */
 async function openingRows(
   { source, ledger }: Generator,
   { device, version, salt }: ShardEntry,
@@ -234,7 +241,10 @@ async function openingRows(
   return [{ id, isGood }];
 }
 
-/** Returns a valid copy of each, in order, from the first holder that has one. @throws SwarmkeepError `shards-lost` */
+/**
+ * Fetches each wanted item from the first holder with a valid copy, and returns them in order. @throws SwarmkeepError
+ * `shards-lost`
+ */
 export async function goodCopies(
   open: OpenHolders,
   run: Run,

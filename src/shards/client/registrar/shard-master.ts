@@ -1,10 +1,11 @@
 /**
- * The master of a registrar's shards, from which all roots, chains and key streams are derived (docs/protocol.md, section 20.1). It is
- * generated once, in a sealed file of the registrar's folder, or inside a PKCS#11 token, which it never leaves; the folder then has its place:
+ * The master of a registrar's shards, from which all roots, chains and key streams are derived
+ * (docs/protocol/shards.md, section 20.1). It is generated once, in a sealed file of the registrar's folder, or inside
+ * a PKCS#11 token, which it never leaves; the folder then records where it is:
  *
  * ```
  * shards/master.sealed   the master
- * shards/token.json      or: module, token and label of the key, and the name of the master, which detects another key
+ * shards/token.json      or its PKCS#11 module, token and label, with a fingerprint that detects a wrong key
  * ```
  */
 import { randomBytes } from "node:crypto";
@@ -14,10 +15,10 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { readPin } from "../../../base/runtime/passphrase.js";
-import { type TokenPlace, createTokenKey, openTokenKey } from "../../../base/runtime/pkcs11.js";
+import { type TokenKeyLocation, createTokenKey, openTokenKey } from "../../../base/runtime/pkcs11.js";
 import { hmac, wipe } from "../../../base/runtime/kdf.js";
 import { KEY_LENGTH, type KeySource, masterName } from "../../keys/derivation.js";
-import type { RegistrarFolder } from "../../../ca/client/registrar/registrar-folder.js";
+import type { RegistrarFolder } from "../../../fleet/registrar-folder.js";
 import { formatTokenFile, parseTokenFile } from "../../../committee/client/token-file.js";
 
 const PURPOSE = "shard master";
@@ -42,12 +43,16 @@ export async function createMaster(registrar: RegistrarFolder): Promise<void> {
 }
 
 /**
- * Creates the master inside a token, or uses an existing key with that label that was generated inside, such as after
- * an interruption or with a lost folder.
+ * Creates the master inside a PKCS#11 token. If the token already has a key with that label that it generated itself,
+ * that key is used, as is needed after an interruption or the loss of the folder.
  * @returns whether it was created
- * @throws SwarmkeepError `shard-master-exists`, and those of the token
+ * @throws SwarmkeepError `shard-master-exists`, and errors from the token
  */
-export async function createTokenMaster(registrar: RegistrarFolder, place: TokenPlace, pin: string): Promise<boolean> {
+export async function createTokenMaster(
+  registrar: RegistrarFolder,
+  place: TokenKeyLocation,
+  pin: string,
+): Promise<boolean> {
   await expectNone(registrar);
   const isNew = await createTokenKey(place, pin);
   const source = await openTokenKey(place, pin);
@@ -68,7 +73,7 @@ async function expectNone(registrar: RegistrarFolder): Promise<void> {
   await registrar.folder.folder("shards");
   for (const path of [pathOf(registrar), tokenPathOf(registrar)]) {
     if ((await readIfPresent(path)) === undefined) continue;
-    throw new SwarmkeepError("this registrar already has a master for shards", {
+    throw new SwarmkeepError("this registrar already has a master secret for shards", {
       kind: "usage",
       code: "shard-master-exists",
       advice: "Continue to use it: deployed devices could not use another master.",
@@ -80,7 +85,7 @@ async function expectNone(registrar: RegistrarFolder): Promise<void> {
 /**
  * Returns the master; undefined if there is none. Closing it erases it, or ends the session with the token.
  * @param pin called if the master is in a token
- * @throws SwarmkeepError `sealed-file-damaged`, `folder-damaged`, `wrong-master`, and those of the token
+ * @throws SwarmkeepError `sealed-file-damaged`, `folder-damaged`, `wrong-master`, and errors from the token
  */
 export async function findMaster(
   registrar: RegistrarFolder,
@@ -102,11 +107,14 @@ export async function findMaster(
   });
 }
 
-/** @throws SwarmkeepError `no-shard-master`, and those of `findMaster` */
+/**
+ * Returns the master, which must exist.
+ * @throws SwarmkeepError `no-shard-master`, and errors from `findMaster`
+ */
 export async function openMaster(registrar: RegistrarFolder, pin?: () => Promise<string>): Promise<KeySource> {
   const master = await findMaster(registrar, pin);
   if (master !== undefined) return master;
-  throw new SwarmkeepError("this registrar has no master for shards yet", {
+  throw new SwarmkeepError("this registrar has no master secret for shards yet", {
     kind: "usage",
     code: "no-shard-master",
     advice: "Create one with `swarmkeep shards init`.",

@@ -1,7 +1,7 @@
 /**
- * Compares a generator's folder with the newest version on the ledger. A folder from an old backup lacks that version,
- * or has another attempt under its number: its settings are then read from the ledger, and its entries from the holders,
- * each verified against the map's root.
+ * Reconciles the registrar's folder with the newest shard version on the ledger. A folder restored from a backup may
+ * lack that version, or contain a different attempt at it. The settings are then read from the ledger, and the entries
+ * are fetched from the holders and verified against the map's root.
  */
 import { keccak256 } from "ethers";
 
@@ -15,9 +15,10 @@ import { type PlacedEntry, checkEntry, decodeEntry, decodePlacedEntry } from "..
 import { holdersOf } from "../../keys/placement.js";
 import { retentionOf } from "../../keys/retention.js";
 import type { Scheme } from "../../keys/splitting.js";
+import { newestVersion } from "./newest-version.js";
 import {
   type Run,
-  type ShardOrder,
+  type ShardSettings,
   keptRuns,
   openEntryFile,
   readRun,
@@ -28,37 +29,39 @@ import {
 import { openHolders } from "./shard-holders.js";
 import { type Wanted, goodCopies } from "./shard-keeping.js";
 import { type Generator, countOf, deviceAt, entryIdOf } from "./shard-runs.js";
-import { FIRST_ORDER, orderOfRun } from "./shard-settings.js";
-import { readMeshState } from "../../../committee/client/mesh/mesh-state.js";
+import { FIRST_SETTINGS, settingsOfRun } from "./shard-settings.js";
+import { readMeshState } from "../../../committee/client/mesh-state.js";
 
 /** Entries that are fetched over one set of connections. */
 const AT_ONCE = 16 * MAXIMUM_IDS;
 
 export interface VersionInForce {
   readonly version: number;
-  /** Its settings when it was created: `shorten` does not change them. */
-  readonly order: ShardOrder;
-  /** Number of its devices. */
+  /** The version's original settings, unaffected by a later shortening of its validity. */
+  readonly order: ShardSettings;
+  /** Number of devices in the version. */
   readonly devices: number;
-  /** Undefined if neither the folder nor the holders have all its entries. */
+  /**
+   * The version's generation state in the folder; undefined if neither the folder nor the holders have all its entries.
+   */
   readonly run: Run | undefined;
   /** Whether this call has read the entries from the holders. */
   readonly isRecovered: boolean;
 }
 
 /**
- * Returns a fleet's newest version, and brings the folder up to it; undefined before the first. The caller holds the
- * fleet's lock.
+ * Returns a fleet's newest version, if any, after updating the folder to match it. The caller must hold the fleet's
+ * lock.
  */
 export async function versionInForce(generator: Generator, fleetId: number): Promise<VersionInForce | undefined> {
   const { ledger, folder } = generator;
-  const version = Number(await ledger.contracts.shards.latestVersion(fleetId, 0));
+  const version = await newestVersion(ledger, fleetId);
   if (version === 0) return undefined;
   const name = { fleetId, subject: 0, version };
   const path = runFolder(folder, name);
   const found = (run: Run, isRecovered = false): VersionInForce => ({
     version,
-    order: orderOfRun(run),
+    order: settingsOfRun(run),
     devices: countOf(run),
     run: run.isOnLedger ? run : undefined,
     isRecovered,
@@ -71,7 +74,8 @@ export async function versionInForce(generator: Generator, fleetId: number): Pro
 
   const posted = await postedRun(generator, name);
   if (stored?.root === posted.root && stored.generated === countOf(stored)) {
-    // The process ended before it recorded its transaction, or holders were replaced after the backup.
+    // Update the stored run from the ledger: the process stopped before recording its transaction, or holders were
+    // replaced after the backup.
     const { holders, validFrom } = posted;
     return found(await saveRun(path, { ...stored, holders, validFrom, placed: stored.generated, isOnLedger: true }));
   }
@@ -80,8 +84,8 @@ export async function versionInForce(generator: Generator, fleetId: number): Pro
 }
 
 /**
- * Returns a version as the ledger's events describe it. They lack the one-time keys, which are those of the folder's
- * newest version, and the devices, which are those registered before it.
+ * Reconstructs a version from the ledger's events. Events omit the one-time key settings, which are taken from the
+ * folder's newest version, and the devices, which are assumed to be those registered earlier.
  * @throws LedgerError `bad-answer`
  */
 async function postedRun({ ledger, folder }: Generator, name: MapName): Promise<Run> {
@@ -98,7 +102,7 @@ async function postedRun({ ledger, folder }: Generator, name: MapName): Promise<
     (one) => one.blockNumber <= blockNumber,
   );
   return {
-    ...(known === undefined ? FIRST_ORDER : orderOfRun(known)),
+    ...(known === undefined ? FIRST_SETTINGS : settingsOfRun(known)),
     fleetId,
     subject: 0,
     version,
@@ -118,7 +122,9 @@ async function postedRun({ ledger, folder }: Generator, name: MapName): Promise<
   };
 }
 
-/** Stores the holders' entries of a version. If one is missing, the result is incomplete, and `run.json` is not written. */
+/**
+ * Stores the holders' entries of a version. If one is missing, the result is incomplete, and `run.json` is not written.
+ */
 async function recovered(generator: Generator, posted: Run): Promise<Run> {
   let run = posted;
   try {
@@ -130,7 +136,8 @@ async function recovered(generator: Generator, posted: Run): Promise<Run> {
     run = { ...run, oneTimeKeys: oneTime.count, oneTimeType: oneTime.type, retainSeconds: retentionOf(salt), devices };
     await storeEntries(generator, run);
   } catch (error) {
-    // The ledger accepts any bytes as holders, also from a thief of the previous registrar's key.
+    // Treat a malformed holder list as unrecoverable. The ledger accepts any bytes there, even from a thief of a
+    // previous registrar's key.
     if (error instanceof Refusal || (error instanceof SwarmkeepError && error.code === "shards-lost")) return run;
     throw error;
   }
@@ -152,7 +159,10 @@ async function storeEntries(generator: Generator, run: Run): Promise<void> {
   }
 }
 
-/** @throws SwarmkeepError `shards-lost` */
+/**
+ * Fetches `count` entries from the holders, starting at position `from`, and verifies them against the map's root.
+ * @throws SwarmkeepError `shards-lost`
+ */
 async function fetchEntries(generator: Generator, run: Run, from: number, count: number): Promise<PlacedEntry[]> {
   const { meshId } = generator.ledger.mesh;
   const holders = openHolders(generator, decodeHolders(fromHex0x(run.holders)));

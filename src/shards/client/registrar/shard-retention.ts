@@ -1,9 +1,9 @@
 /**
- * The registrar's secrets for opening sealed data (docs/protocol.md, section 20.10), in its folder `shards`:
+ * The registrar's secrets for opening sealed data (docs/protocol/shards.md, section 20.10), in its folder `shards`:
  *
  * ```
  * retained-FLEET.sealed        the chain, and the secret and end of each retained version
- * envelopes-FLEET-VERSION.bin  message keys of each device, for a version whose data has no envelopes
+ * envelopes-FLEET-VERSION.bin  each device's wrapped message keys, if the version's data lacks them
  * ```
  */
 import { randomBytes } from "node:crypto";
@@ -45,17 +45,10 @@ export interface RetentionAccess {
   readonly meshId: Uint8Array;
 }
 
-/** A fleet's key, and the versions whose entries are still in the folder. */
+/** The key that decrypts a fleet's sealed data, and the versions whose entries are still in the folder. */
 export interface Retention {
   readonly key: FleetKey;
   readonly runs: readonly Run[];
-}
-
-/** Versions for which a rotation, or the one after it, erases the registrar's only means of opening. */
-export interface RetentionEnding {
-  readonly fleetId: number;
-  readonly erasedNow: readonly number[];
-  readonly erasedNext: readonly number[];
 }
 
 const retainedPath = (folder: string, fleetId: number): string => join(folder, `retained-${fleetId}.sealed`);
@@ -72,8 +65,9 @@ export async function fleetsIn(folder: string): Promise<readonly number[]> {
 }
 
 /**
- * Reads a fleet's key, completed in memory with the versions in the folder that it lacks: those generated without
- * opening keys, and those generated after its backup. The caller erases it.
+ * Reads the key that decrypts a fleet's sealed data. Versions that are in the folder but not in the key file are added
+ * in memory: those from older software, which generated no opening keys (the per-device keys with which the registrar
+ * decrypts sealed data), and those newer than a file restored from a backup. The caller must erase the key.
  * @param now seconds since 1970
  * @throws SwarmkeepError `sealed-file-damaged`
  */
@@ -89,7 +83,7 @@ export async function readRetention(access: RetentionAccess, fleetId: number, no
   for (const run of runs) {
     const { version, retainSeconds } = run;
     const known = versions.get(version);
-    // The secret of its opening keys was lost with another folder.
+    // Skip a version whose secret existed only in another copy of the folder, and cannot be recovered.
     if (known === undefined && retainSeconds !== undefined) continue;
     // The registrar set no time for a version without opening keys, so the default starts when it is first retained.
     const until =
@@ -115,7 +109,10 @@ async function readStored(sealer: Sealer, folder: string, fleetId: number): Prom
   }
 }
 
-/** Moves the chain to version `next`, and retains the secrets of the versions before it. */
+/**
+ * Advances the hash chain that yields each version's secret up to version `next`, and retains the secrets of the
+ * versions that it passes.
+ */
 function advanced<T extends Retained>(retained: T, next: number, until: number): T {
   const versions = [...retained.versions];
   let { chain } = retained;
@@ -128,11 +125,15 @@ function advanced<T extends Retained>(retained: T, next: number, until: number):
   return { ...retained, next: Math.max(next, retained.next), chain, versions };
 }
 
-/** Stores a key, and the rows that it needs once the entries are removed. The caller holds the fleet's lock. */
+/**
+ * Stores a fleet's key, and the wrapped per-device keys ("rows") that it needs after the entries are removed. The
+ * caller must hold the fleet's lock.
+ */
 export async function saveRetention(access: RetentionAccess, { key, runs }: Retention): Promise<void> {
   const { sealer, folder } = access;
   const stored = await readStored(sealer, folder, key.fleetId);
-  // Rows come first: a version that is in the sealed file has them, and rows without it are written again.
+  // Write the rows before the key file, so that every version in that file has its rows. After a crash in between, they
+  // are rewritten.
   for (const run of runs.filter(({ retainSeconds }) => retainSeconds === undefined)) {
     const path = rowsPath(folder, key.fleetId, run.version);
     const isStored = existsSync(path) && stored?.versions.some(({ version }) => version === run.version) === true;
@@ -147,8 +148,9 @@ export async function saveRetention(access: RetentionAccess, { key, runs }: Rete
 }
 
 /**
- * Returns the key with its stored rows, and with those of `runs` computed from their entries.
- * @param only the device, if no other's rows are needed
+ * Returns the key with each version's wrapped per-device keys, read from disk or, for `runs`, computed from the
+ * entries.
+ * @param only computes the rows of this device only
  */
 export async function withRows(
   access: RetentionAccess,
@@ -168,7 +170,10 @@ export async function withRows(
   return { ...key, versions };
 }
 
-/** Rebuilds each device's seed from the master and the salt in its entry, and keeps only the message keys. */
+/**
+ * Rebuilds each device's seed from the master and the salt in its entry, and keeps only the keys that encrypt its
+ * sealed data.
+ */
 async function rowsOf(access: RetentionAccess, key: FleetKey, run: Run, only?: number): Promise<Uint8Array> {
   const { folder, source, meshId } = access;
   const { version } = run;
@@ -192,13 +197,14 @@ async function rowsOf(access: RetentionAccess, key: FleetKey, run: Run, only?: n
   return Buffer.concat(rows);
 }
 
-/** Returns undefined if the ratchet has overwritten it. */
+/** Returns a version's ratchet state, or undefined if a later version has overwritten it. */
 async function chainOf({ sealer, folder, source, meshId }: RetentionAccess, run: Run): Promise<Uint8Array | undefined> {
   const stored = await storedChain(sealer, folder, run);
   if (stored.version === run.version) return stored.chain;
   wipe(stored.chain);
   if (run.retainSeconds !== undefined) return undefined;
-  // The chains of versions without opening keys have no random part.
+  // Versions without opening keys used no randomness in the ratchet, so their state can be recomputed from the master
+  // secret.
   let chain: Uint8Array = new Uint8Array(KEY_LENGTH);
   for (let period = 1; period <= run.version; period++) chain = await nextChain(source, meshId, period, chain);
   return chain;
@@ -212,13 +218,9 @@ export function secretOf({ versions }: Retained, version: number): RetainedVersi
 
 /**
  * Stores the secret of a version that is about to be generated, before any device depends on it.
- * @returns the key, which the caller erases, and the versions whose retention ends
+ * @returns the key, which the caller erases
  */
-export async function beginVersion(
-  access: RetentionAccess,
-  run: Run,
-  now: number,
-): Promise<{ readonly key: FleetKey; readonly ending: RetentionEnding }> {
+export async function beginVersion(access: RetentionAccess, run: Run, now: number): Promise<FleetKey> {
   const { fleetId, version, validSeconds, graceSeconds, retainSeconds } = run;
   const retention = await readRetention(access, fleetId, now);
   const end = now + validSeconds + graceSeconds;
@@ -229,16 +231,16 @@ export async function beginVersion(
     retainedUntil(end, Math.max(retainSeconds ?? 0, DEFAULT_RETAIN_SECONDS)),
   );
   const moved = advanced(reached, version + 1, until);
-  // An interrupted attempt has stored the secret already, perhaps with other settings.
+  // Always set the expiry: an interrupted attempt may have stored this version with another retention.
   const key = { ...moved, versions: moved.versions.map((one) => (one.version === version ? { ...one, until } : one)) };
   await saveRetention(access, { ...retention, key });
-  const endedBy = (time: number): number[] => key.versions.filter((one) => one.until <= time).map((one) => one.version);
-  const erasedNow = endedBy(now).filter((ended) => ended < version);
-  const erasedNext = endedBy(end).filter((ended) => !erasedNow.includes(ended));
-  return { key, ending: { fleetId, erasedNow, erasedNext } };
+  return key;
 }
 
-/** Erases versions with their entries and rows. The secrets go last, so that the next rotation repeats an interrupted call. */
+/**
+ * Erases versions with their entries and rows. The secrets go last, so that an interrupted erasure is repeated when the
+ * next version is generated.
+ */
 export async function eraseVersions(access: RetentionAccess, key: FleetKey, erased: readonly number[]): Promise<void> {
   if (erased.length === 0) return;
   const { fleetId } = key;

@@ -1,27 +1,31 @@
 /**
- * Devices without a shard root from the factory: the generator seals the root to the identity keys in the manifest
- * (docs/protocol.md, section 20.9), and delivers it with the shards.
+ * Serves devices that did not get their device root in the factory. The generator encrypts each root to the device's
+ * identity key in the manifest (docs/protocol/shards.md, section 20.9), and delivers it with the shards.
  */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { DeviceKey } from "../../../base/encoding/cose-key.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
-import { SHARD_ROOT_FILE } from "../../../ca/client/device/keystore.js";
+import { SHARD_ROOT_FILE } from "../../../ca/client/provisioning/keystore.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { readIfPresent } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { decodeRecord, deliveryPath, manifestOf, openBatchFolder } from "../../../ca/client/registrar/batch-folder.js";
+import { decodeRecord, deliveryPath, manifestOf, openBatchFolder } from "../../../fleet/batch-folder.js";
 import type { Batch } from "../../../base/ledger/projection.js";
 
-/** Returns the identity key of a device; undefined if it has its root, or belongs to no batch of this folder. */
+/**
+ * Returns the identity key to which a device's root secret is encrypted. Undefined if the device already has its root,
+ * or is in none of this folder's batches.
+ */
 export type RootRecipient = (device: number) => DeviceKey | undefined;
 
 /**
+ * Reads the fleet's batches, and returns the lookup of the identity key to which each device's root is encrypted.
  * @param batches the folder of the registrar's batches
  * @param appended the fleet's batches on the ledger
- * @throws SwarmkeepError `batch-damaged`, also if the keys differ from the manifest on the ledger: someone who changed them would get the
- * devices' roots
+ * @throws SwarmkeepError `batch-damaged`, also if the keys differ from the manifest on the ledger: someone who changed
+ *   them would get the devices' roots
  */
 export async function rootRecipients(
   batches: string,
@@ -32,14 +36,15 @@ export async function rootRecipients(
     [];
   for (const name of (await readdir(batches).catch(() => [])).filter((one) => !one.startsWith("."))) {
     const { facts, file, records: read } = await openBatchFolder(join(batches, name));
-    // The ledger has a batch before `fleet register` records that in its folder, and a backup may be older than both.
+    // Match by manifest, not by the folder's registration record: `fleet register` writes that last, and a backup may
+    // predate it.
     const listed = appended.find(
       ({ manifestRoot, base }) => manifestRoot === toHex0x(facts.manifestRoot) && Number(base) === facts.base,
     );
     if (listed === undefined && facts.registered?.fleetId !== fleetId) continue;
     const hasRoots = (await readIfPresent(file(...deliveryPath(0), SHARD_ROOT_FILE))) !== undefined;
     const given = hasRoots ? facts.deliveries : 0;
-    if (given >= facts.count) continue;
+    if (given >= facts.count || facts.firstBoot !== undefined) continue;
     const records = await read();
     const root = manifestOf(records, facts.base, facts.deviceClass).root();
     const onLedger = (listed ?? appended.find(({ batch }) => Number(batch) === facts.registered?.batch))?.manifestRoot;

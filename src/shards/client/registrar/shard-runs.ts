@@ -27,11 +27,13 @@ import { MAXIMUM_ONE_TIME_KEYS } from "../../keys/one-time-keys.js";
 import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS } from "../../keys/retention.js";
 import { sealRoot, sealedRootId } from "../../keys/sealed-root.js";
 import { checkSharing } from "../../keys/splitting.js";
-import { type MeshLedger, blockTime, expectSettled } from "../../../committee/client/ledger.js";
+import { type MeshLedger, blockTime, assertNotMoving } from "../../../committee/client/ledger.js";
+import { newestVersion } from "./newest-version.js";
+import { type RetentionEnding, giveNotice, readChainMoment } from "./erasure-notices.js";
 import {
   type EntryFile,
   type Run,
-  type ShardOrder,
+  type ShardSettings,
   chainFor,
   keptRuns,
   openEntryFile,
@@ -48,15 +50,15 @@ import {
   reachableHolders,
   registeredHolders,
 } from "./shard-holders.js";
-import { type RetentionEnding, beginVersion, eraseVersions, secretOf } from "./shard-retention.js";
+import { beginVersion, eraseVersions, secretOf } from "./shard-retention.js";
 import { type RootRecipient, rootRecipients } from "./shard-roots.js";
-import { batchesOfFleet } from "../../../committee/client/mesh/mesh-state.js";
+import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
 
 /** Devices in one chunk. */
 const CHUNK = 256;
 /** Versions kept on disk: the active one, and the previous one, which may be in its grace period. */
 const KEPT_VERSIONS = 2;
-/** Part of a version's validity after which the next one is due. */
+/** Fraction of a version's lifetime after which the next version is due. */
 export const ROTATE_AT = 0.8;
 export const MAXIMUM_REPLICAS = 16;
 
@@ -66,7 +68,10 @@ export interface Generator extends HolderAccess {
   /** The registrar's folder `shards`. */
   readonly folder: string;
   readonly source: KeySource;
-  /** The folder of the registrar's batches, for devices that get their root sealed. */
+  /**
+   * The folder of the registrar's batches. It has the identity keys to which device roots are encrypted, for devices
+   * that did not get theirs in the factory.
+   */
   readonly batches: string;
   readonly onProgress?: (done: number, total: number, what: "shards" | "entries") => void;
 }
@@ -85,26 +90,28 @@ export async function devicesOf(ledger: MeshLedger, fleetId: number): Promise<[n
 
 /**
  * Creates the next version of a fleet's map, or continues an interrupted one. The caller holds the fleet's lock.
- * @param onEnding called before any shard is created, if this rotation or the next erases retained versions
- * @throws SwarmkeepError `holder-away`, `too-few-holders`, `no-such-fleet`, `bad-order`, those of the ledger;
+ * @param onEnding called before any shard is created, if retained versions are erased now or soon
+ * @throws SwarmkeepError `holder-away`, `too-few-holders`, `no-such-fleet`, `bad-order`, errors from the ledger;
  * ShardError `bad-scheme`
  */
 export async function generateShards(
   generator: Generator,
-  order: ShardOrder,
-  onEnding?: (ending: RetentionEnding) => void,
+  order: ShardSettings,
+  onEnding: (ending: RetentionEnding) => void = () => undefined,
 ): Promise<Run> {
   const { ledger, folder, sealer, source } = generator;
-  checkOrder(order);
-  const version = Number(await ledger.contracts.shards.latestVersion(order.fleetId, 0)) + 1;
+  checkSettings(order);
+  const version = (await newestVersion(ledger, order.fleetId)) + 1;
   const name = { fleetId: order.fleetId, subject: 0, version };
   const path = runFolder(folder, name);
   let run = await resumable(path, order);
   run ??= await newRun(generator, order, version);
   const access = { sealer, folder, source, meshId: ledger.mesh.meshId };
-  // Before the ratchet moves and entries are removed: versions without opening keys need both to be retained.
-  const { key, ending } = await beginVersion(access, run, await blockTime(ledger.endpoint));
-  if (ending.erasedNow.length + ending.erasedNext.length > 0) onEnding?.(ending);
+  const now = await readChainMoment(ledger.endpoint);
+  // Do this before advancing the ratchet and removing old entries. For a version from older software, the keys to its
+  // sealed data can be rebuilt only from its ratchet state and entries.
+  const key = await beginVersion(access, run, now.time);
+  const erased = await giveNotice(folder, run, key.versions, now, onEnding);
   const entries = await openEntryFile(path, run);
   const holders = openHolders(generator, decodeHolders(fromHex0x(run.holders)));
   let chain: Uint8Array | undefined;
@@ -116,7 +123,7 @@ export async function generateShards(
     run = await saveRun(path, { ...run, validFrom: await blockTime(ledger.endpoint) });
     await putOnLedger(generator, run);
     run = await saveRun(path, { ...run, isOnLedger: true });
-    await eraseVersions(access, key, ending.erasedNow);
+    await eraseVersions(access, key, erased);
   } finally {
     wipeFleetKey(key);
     wipe(chain);
@@ -128,7 +135,7 @@ export async function generateShards(
   return run;
 }
 
-function checkOrder(order: ShardOrder): void {
+function checkSettings(order: ShardSettings): void {
   const { scheme, threshold, shards, replicas, oneTimeKeys, validSeconds } = order;
   checkSharing({ scheme, threshold, shards });
   for (const [what, value, minimum, maximum] of [
@@ -148,17 +155,17 @@ function checkOrder(order: ShardOrder): void {
 }
 
 /**
- * Returns the interrupted run of a version if it has the same settings and all its holders respond; otherwise its shards
- * are created again.
+ * Returns the interrupted run of a version if it has the same settings and all its holders respond; otherwise its
+ * shards are created again.
  */
-async function resumable(path: string, order: ShardOrder): Promise<Run | undefined> {
+async function resumable(path: string, order: ShardSettings): Promise<Run | undefined> {
   const run = await readRun(path);
   if (run === undefined || !isDeepStrictEqual(run, { ...run, ...order })) return undefined;
   const holders = decodeHolders(fromHex0x(run.holders));
   return (await reachableHolders(holders)).length === holders.length ? run : undefined;
 }
 
-async function newRun({ ledger }: Generator, order: ShardOrder, version: number): Promise<Run> {
+async function newRun({ ledger }: Generator, order: ShardSettings, version: number): Promise<Run> {
   const devices = await devicesOf(ledger, order.fleetId);
   const registered = await registeredHolders(ledger, order.fleetId);
   const holders = await reachableHolders(registered);
@@ -243,7 +250,7 @@ export async function sealedRootRows(
   return [{ id: sealedRootId(context), device: context.device, bytes }];
 }
 
-/** Delivers each device's entry, with its path to the root, to the holders of its id. */
+/** Delivers each device's entry, with its Merkle path, to the holders that the entry's id selects. */
 async function placeAll({ generator, path, entries, holders }: Work, begun: Run): Promise<Run> {
   const { ledger, source, onProgress } = generator;
   const total = countOf(begun);
@@ -293,7 +300,7 @@ export async function entryIdOf(
 }
 
 async function putOnLedger({ ledger, sender }: Generator, run: Run): Promise<void> {
-  expectSettled(ledger);
+  assertNotMoving(ledger);
   const { root, version, scheme, threshold, shards, replicas, validFrom, validSeconds, graceSeconds } = run;
   const validUntil = validFrom + validSeconds;
   const rotationSeconds = Math.max(1, Math.floor(validSeconds * ROTATE_AT));

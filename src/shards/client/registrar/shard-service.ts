@@ -1,22 +1,22 @@
 /**
  * Automatic rotation and maintenance of shards. Creates the next version before the current one ends, or immediately if
- * that was shortened or invalidated or devices joined the fleet. Challenges holders, and replaces one that fails twice
- * in a row.
+ * that was shortened or invalidated or devices joined the fleet. Challenges holders to return sample shards, and
+ * replaces one that fails twice in a row.
  */
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { Allowance } from "../../../base/ledger/spending/allowance.js";
 import { type Holder, decodeHolders } from "../../core/shard-map.js";
 import { type Clock, pause, seconds, systemClock } from "../../../base/runtime/clock.js";
 import type { KeySource } from "../../keys/derivation.js";
-import { type RegistrarFolder, batchesFolder } from "../../../ca/client/registrar/registrar-folder.js";
+import { type RegistrarFolder, batchesFolder } from "../../../fleet/registrar-folder.js";
 import { withLedger, withSender } from "../../../committee/client/ledger.js";
 import { withFleetLock } from "./fleet-lock.js";
 import type { Run } from "./shard-folder.js";
 import { checkHolders, replaceHolders } from "./shard-keeping.js";
 import { type VersionInForce, versionInForce } from "./shard-recovery.js";
-import type { RetentionEnding } from "./shard-retention.js";
+import type { RetentionEnding } from "./erasure-notices.js";
 import { type Generator, ROTATE_AT, devicesOf, generateShards } from "./shard-runs.js";
-import { type OrderChanges, nextOrder } from "./shard-settings.js";
+import { type SettingsChanges, nextSettings } from "./shard-settings.js";
 
 export type ShardEvent =
   | { readonly event: "rotated"; readonly run: Run }
@@ -34,8 +34,9 @@ const FAILURES = 2;
 export type GeneratorTurn = <T>(work: (generator: Generator) => Promise<T>, signal?: AbortSignal) => Promise<T>;
 
 /**
- * Each turn opens the ledger again, since the mesh may have moved to other contracts, or an endpoint failed.
- * @param limits those of `shards run`; a single command has none
+ * Returns a function that runs work under the fleet's lock. It reconnects to the ledger each time, since the mesh may
+ * have moved to new contracts or an endpoint may have failed.
+ * @param limits the daily fee limit of `shards run`; one-off commands pass none
  */
 export function generatorTurns(
   registrar: RegistrarFolder,
@@ -65,13 +66,13 @@ export function generatorTurns(
 export interface ServiceOptions {
   readonly turn: GeneratorTurn;
   /** Settings of new versions that differ from those of the version in force. */
-  readonly changes: OrderChanges;
+  readonly changes: SettingsChanges;
   readonly clock: Clock;
   readonly intervalSeconds: number;
   readonly onEvent: (event: ShardEvent) => void;
 }
 
-/** Findings about one version. */
+/** Monitoring state for the current version. */
 interface Watch {
   version: number;
   isReported: boolean;
@@ -79,7 +80,9 @@ interface Watch {
   readonly failures: Map<string, number>;
 }
 
-/** Runs until `signal` is aborted, and holds no lock between its steps. A failed step is repeated at the next interval. */
+/**
+ * Runs until `signal` is aborted, and holds no lock between its steps. A failed step is repeated at the next interval.
+ */
 export async function keepShards(options: ServiceOptions, signal: AbortSignal): Promise<void> {
   const watch: Watch = { version: 0, isReported: false, failures: new Map() };
   while (!signal.aborted) {
@@ -105,7 +108,7 @@ async function look(generator: Generator, { changes, clock, onEvent }: ServiceOp
     const warn = (ending: RetentionEnding): void => onEvent({ event: "retention-ending", ending });
     return onEvent({
       event: "rotated",
-      run: await generateShards(generator, nextOrder(inForce?.order, changes), warn),
+      run: await generateShards(generator, nextSettings(inForce?.order, changes), warn),
     });
   }
   const { run } = inForce;
@@ -123,7 +126,10 @@ async function look(generator: Generator, { changes, clock, onEvent }: ServiceOp
   onEvent({ event: "holders-replaced", holders: decodeHolders(fromHex0x(holders)) });
 }
 
-/** Reports once that a version was not created with this folder. */
+/**
+ * Reports, once per version, that the ledger's newest version is missing from this folder or had to be recovered from
+ * the holders.
+ */
 function report(inForce: VersionInForce, watch: Watch, onEvent: ServiceOptions["onEvent"]): void {
   const { version, run, isRecovered } = inForce;
   if (version !== watch.version) {

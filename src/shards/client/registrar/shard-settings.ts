@@ -2,10 +2,10 @@
 import { DEFAULT_ONE_TIME_KEYS } from "../../keys/one-time-keys.js";
 import { SCHEME } from "../../keys/splitting.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
-import type { Run, ShardOrder } from "./shard-folder.js";
+import type { Run, ShardSettings } from "./shard-folder.js";
 
 /** Settings of a fleet's first version. */
-export const FIRST_ORDER: Omit<ShardOrder, "fleetId"> = {
+export const FIRST_SETTINGS: Omit<ShardSettings, "fleetId"> = {
   scheme: SCHEME.shamir,
   threshold: 3,
   shards: 5,
@@ -16,10 +16,10 @@ export const FIRST_ORDER: Omit<ShardOrder, "fleetId"> = {
   graceSeconds: 3_600,
 };
 
-export type OrderChanges = Pick<ShardOrder, "fleetId"> & Partial<ShardOrder>;
+export type SettingsChanges = Pick<ShardSettings, "fleetId"> & Partial<ShardSettings>;
 
 /** Returns the settings with which a version was created. */
-export function orderOfRun(run: Run): ShardOrder {
+export function settingsOfRun(run: Run): ShardSettings {
   const { fleetId, scheme, threshold, shards, replicas, oneTimeKeys, oneTimeType, validSeconds, graceSeconds } = run;
   const times = {
     validSeconds,
@@ -29,12 +29,16 @@ export function orderOfRun(run: Run): ShardOrder {
   return { fleetId, scheme, threshold, shards, replicas, oneTimeKeys, oneTimeType, ...times };
 }
 
-/** @param inForce undefined before the first version */
-export function nextOrder(inForce: ShardOrder | undefined, changes: OrderChanges): ShardOrder {
-  const before = inForce ?? FIRST_ORDER;
+/**
+ * Returns the current version's settings with the registrar's changes applied.
+ * @param inForce undefined before the first version
+ */
+export function nextSettings(inForce: ShardSettings | undefined, changes: SettingsChanges): ShardSettings {
+  const before = inForce ?? FIRST_SETTINGS;
   const order = { ...before, ...changes };
   if (changes.threshold !== undefined) return order;
   if (order.scheme === SCHEME.segments) return { ...order, threshold: order.shards };
-  // The threshold of segments is their number, not a choice to keep.
-  return before.scheme === SCHEME.segments ? { ...order, threshold: FIRST_ORDER.threshold } : order;
+  // The scheme `segments` needs all shards, so its threshold equals the shard count. Reset it to the default when
+  // switching to Shamir's scheme.
+  return before.scheme === SCHEME.segments ? { ...order, threshold: FIRST_SETTINGS.threshold } : order;
 }

@@ -1,14 +1,15 @@
 /** Reports whether a device gets shards, by the rules that holders apply. */
 import { scopesOverlap } from "../../../base/statements/scope.js";
-import type { ShardStanding } from "../../../ca/client/registrar/answers/answers.js";
-import { SERVED, type ShardBook } from "../../ledger/shard-book.js";
+import type { ShardStanding } from "../../../fleet/answers/answers.js";
+import { SERVED, type ShardMapState } from "../../ledger/shard-map-state.js";
 
 /**
- * Returns the newest version that has begun, or else the first; null if the fleet has none.
- * @param device its `scope` is undefined if it is not known, and then only limits of the device count
+ * Returns a device's status in the newest version that has started, or else in the first. Returns null if the fleet has
+ * no version.
+ * @param device if its `scope` is undefined, limits on scopes are ignored
  */
 export function shardStanding(
-  book: ShardBook,
+  book: ShardMapState,
   device: { readonly fleet: number; readonly index: number; readonly scope: string | undefined },
   now: number,
 ): ShardStanding | null {

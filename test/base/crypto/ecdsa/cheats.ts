@@ -12,8 +12,8 @@ import {
   decodeEcdsaRequest,
   encodeEcdsaRequest,
   type KeyDealing,
-  type KeyOrder,
-  type NonceOrder,
+  type SharingRequest,
+  type NonceRequest,
   type Request,
   type Step,
 } from "../../../../src/base/crypto/ecdsa/messages.js";
@@ -111,7 +111,7 @@ export function termKeysOf(committee: Committee, seats = committee.seats): Promi
   return Promise.all(seats.map((seat) => ask(committee, seat, "termKey", {})));
 }
 
-export async function nonceOrderOf(committee: Committee, subject = random(20)): Promise<NonceOrder> {
+export async function nonceOrderOf(committee: Committee, subject = random(20)): Promise<NonceRequest> {
   const signers = await termKeysOf(committee, committee.seats.slice(0, committee.term.t));
   return { key: keyIdOf(committee.key), digest: sha256(subject), subject, signers };
 }
@@ -120,7 +120,7 @@ export async function nonceOrderOf(committee: Committee, subject = random(20)): 
 export async function handoverOf(
   from: Committee,
   to: Committee,
-): Promise<{ order: KeyOrder; dealings: [KeyDealing, KeyDealing] }> {
+): Promise<{ order: SharingRequest; dealings: [KeyDealing, KeyDealing] }> {
   [from.next, to.previous] = [to, from.key];
   const order = { previous: keyIdOf(from.key), subject: random(4), receivers: await termKeysOf(to) };
   return { order, dealings: [await ask(from, 1, "dealKey", order), await ask(from, 2, "dealKey", order)] };
@@ -131,13 +131,13 @@ const verified = new WeakMap<object, TermKey>();
 /** An owner that a test leads step by step. Its signers are the first t seats. */
 export class Attempt {
   readonly committee: Committee;
-  readonly order: NonceOrder;
+  readonly order: NonceRequest;
   readonly dealings: readonly Dealing[];
   readonly orderDigest: Uint8Array;
   readonly keys: readonly TermKey[];
   readonly nonce: readonly Point[];
 
-  constructor(committee: Committee, order: NonceOrder, dealings: readonly Dealing[]) {
+  constructor(committee: Committee, order: NonceRequest, dealings: readonly Dealing[]) {
     const { term } = committee;
     this.committee = committee;
     this.order = order;
@@ -153,7 +153,7 @@ export class Attempt {
   }
 
   /** Runs the first round. */
-  static async begin(committee: Committee, given?: NonceOrder): Promise<Attempt> {
+  static async begin(committee: Committee, given?: NonceRequest): Promise<Attempt> {
     const order = given ?? (await nonceOrderOf(committee));
     const answers = await Promise.all(order.signers.map((_, i) => ask(committee, i + 1, "dealNonce", order)));
     return new Attempt(

@@ -16,14 +16,14 @@ import { LedgerSource } from "../../../../src/base/ledger/source.js";
 import type { SwarmkeepError } from "../../../../src/base/runtime/errors.js";
 import { formatMeshFile, parseMeshFile } from "../../../../src/base/runtime/mesh-file.js";
 import {
-  abandonedPlace,
+  abandonedLedger,
   expectNoFalseSuccessor,
-  expectSettled,
+  assertNotMoving,
   withLedger,
 } from "../../../../src/committee/client/ledger.js";
-import { NO_SUCCESSOR, SUCCESSOR } from "../../../../src/committee/client/proposals/kinds/successor.js";
+import { NO_SUCCESSOR, SUCCESSOR } from "../../../../src/operator/proposals/kinds/successor.js";
 import { openMeshSource } from "../../../../src/committee/node/chain/mesh-source.js";
-import { ShardBook } from "../../../../src/shards/ledger/shard-book.js";
+import { ShardMapState } from "../../../../src/shards/ledger/shard-map-state.js";
 import { isPausedByMove, type PauseOptions } from "../../../../src/committee/node/office/move-pause.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { claimMove, impostorOf, lookAlikeOf, store, withForgedList } from "../../../contracts/false-successors.js";
@@ -54,7 +54,7 @@ const codeOf = (work: Promise<unknown>) =>
     (error: SwarmkeepError) => error.code,
   );
 const fileWith = (more: object) => parseMeshFile(formatMeshFile({ ...moving.file, ...more }), "mesh.json");
-const registrarsGet = (more = {}) => codeOf(withLedger(fileWith(more), async (ledger) => expectSettled(ledger)));
+const registrarsGet = (more = {}) => codeOf(withLedger(fileWith(more), async (ledger) => assertNotMoving(ledger)));
 const replaceKeys = () => from.ceremony.install(officeOf(from, 2n, 2n, secretOf(8n)));
 const dropLogs = () => (proxy.lie = ({ method }, result) => (method === "eth_getLogs" ? [] : result));
 
@@ -119,7 +119,7 @@ async function projected(first = 0, evidence: MoveEvidence = {}): Promise<Projec
   known.next = { anchor: next.anchor.target as string, addresses: undefined };
   const history = new MeshHistory({ source, places: known, mesh: fileWith(evidence) });
   const logs = await history.logs(first, (await source.finalised()).number).finally(() => source.close());
-  const projection = new Projection().register(ShardBook);
+  const projection = new Projection().register(ShardMapState);
   for (const log of logs) projection.apply(history.decode(log));
   return projection;
 }
@@ -379,7 +379,7 @@ describeMove("2 -> 3", release2, release3, () => {
 describeMove("1 -> 4", release1, newest, () => {
   it("cannot be left as abandoned, since no other can follow", async () => {
     await from.on.networkHelpers.time.increase(31n * DAY);
-    const abandoned = withLedger(moving.file, (ledger) => abandonedPlace(ledger, next.anchor.target as string));
+    const abandoned = withLedger(moving.file, (ledger) => abandonedLedger(ledger, next.anchor.target as string));
     expect(await codeOf(abandoned)).to.equal("not-abandoned");
   });
 
@@ -494,7 +494,7 @@ describeMove("3 -> 4", release3, newest, () => {
     await adoptAll(from, next);
     await register(next, 0);
     const abandoned = () =>
-      codeOf(withLedger(moving.file, (ledger) => abandonedPlace(ledger, next.anchor.target as string)));
+      codeOf(withLedger(moving.file, (ledger) => abandonedLedger(ledger, next.anchor.target as string)));
     expect(await abandoned()).to.equal("not-abandoned");
     expect(await shown(next, NO_SUCCESSOR)).to.contain("-> none");
     const nobody = { anchor: from.anchor.attach(NO_SUCCESSOR.nextAnchor) };

@@ -57,7 +57,7 @@ describe("the transactions that daemons send unasked", () => {
   });
 
   it("have no sender without an allowance, outside the code of commands and of development chains", () => {
-    const commands = /(^|\/)cli\/|^(demo|local)\/|^committee\/client\/(mesh\/|dev-account)|\/deployment\.ts$/;
+    const commands = /^(cli|commands|demo|local|operator\/mesh)\/|^committee\/client\/dev-account|\/deployment\.ts$/;
     const makers = sources.filter(
       ({ name, text }) =>
         !commands.test(name) && /withSender\(|new (Transaction|Shared)Sender\(|\.send\("eth_send/.test(text),

@@ -27,3 +27,12 @@ function isOldTransaction(method: string, result: unknown, first: number): boole
   const isLookUp = method === "eth_getTransactionByHash" || method === "eth_getTransactionReceipt";
   return isLookUp && Number((result as { blockNumber?: string } | null)?.blockNumber ?? NaN) < first;
 }
+
+/** Returns no receipts, and omits the logs that `isHidden` selects wherever a filter names contracts. */
+export function hideLogs(proxy: Proxy, isHidden: (log: { readonly topics: readonly string[] }) => boolean): void {
+  proxy.lie = ({ method, params }, result) => {
+    if (/Receipts?$/.test(method)) return null;
+    if (method !== "eth_getLogs" || !("address" in (params[0] as object))) return result;
+    return (result as { topics: string[] }[]).filter((log) => !isHidden(log));
+  };
+}

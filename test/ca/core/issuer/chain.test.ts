@@ -5,7 +5,13 @@ import { expect } from "chai";
 import { decodeCbor, encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { derBitString, derSequence } from "../../../../src/base/encoding/der.js";
 import { signatureAlgorithm } from "../../../../src/base/encoding/public-key-info.js";
-import { isIssuedBy } from "../../../../src/base/encoding/x509/x509.js";
+import {
+  isIssuedBy,
+  encodeTbsCertificate,
+  decodeX509Certificate,
+  encodeX509Certificate,
+  caExtensions,
+} from "../../../../src/base/encoding/x509/x509.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import {
   type CertifiedIssuer,
@@ -103,6 +109,20 @@ describe("the issuer chain", () => {
       wantedAgain: "malformed",
       wantedEarlier: "malformed",
     });
+  });
+
+  it("is refused if an issuer may certify further CAs", async () => {
+    const { root } = made.chain;
+    const { serial, subject, notBefore, notAfter } = issuer.certificate;
+    const { key } = plainKey(101);
+    const withExtensions = (extensions: readonly Uint8Array[]): Promise<string> => {
+      const fields = { serial, subject, notBefore, notAfter, key, issuer: root.subject, issuerKeyType: key.type };
+      const tbs = encodeTbsCertificate({ ...fields, extensions });
+      const certificate = decodeX509Certificate(encodeX509Certificate(tbs, key.type, made.second.sign(tbs)), "issuer");
+      return signed({ issuers: [{ ...issuer, certificate }] });
+    };
+    expect(await withExtensions(caExtensions(key, 0, root.subjectKeyId as Uint8Array))).to.equal("done");
+    expect(await withExtensions(caExtensions(key, 1, root.subjectKeyId as Uint8Array))).to.equal("wrong-kind");
   });
 
   it("has a root's CRL of at most 256 entries, which fits its limit", async () => {

@@ -4,7 +4,7 @@ import { subjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-i
 import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { TWIN } from "../../../../src/ca/core/issuer/twin-frame.js";
 import { scopeDomain } from "../../../../src/base/encoding/x509/x509-names.js";
-import { serverCertificateToSign } from "../../../../src/ca/core/acme/server-certificate.js";
+import { serverCertificateToSign } from "../../../../src/ca/core/x509/server-certificate.js";
 import { crlTwinToSign } from "../../../../src/ca/core/issuer/crl-twin.js";
 import {
   type TwinIssuer,

@@ -1,4 +1,5 @@
 import { decodeCrlTwin } from "../../../../src/ca/core/issuer/crl-twin.js";
+import * as batch from "../../../../src/ca/core/issuer/step-batch.js";
 import * as api from "../../../../src/ca/core/issuer/twin-api.js";
 import { decodeOriginal, judgedCertificate } from "../../../../src/ca/core/issuer/twin.js";
 import { type FuzzTarget, fuzzTarget } from "../../../fuzz-target.js";
@@ -21,13 +22,20 @@ export async function twinTargets(): Promise<FuzzTarget[]> {
     fuzzTarget("decodeCrlTwin", lists, decodeCrlTwin),
     message("decodeTwinRequest", { certificate }, api.decodeTwinRequest, api.encodeTwinRequest),
     message("decodeTwinAnswer", { twin: certificate, issuer: 2 }, api.decodeTwinAnswer, api.encodeTwinAnswer),
-    message<api.LeafOrder>(
-      "decodeLeafOrder",
+    message<api.LeafTwinRequest>(
+      "decodeLeafTwinRequest",
       { certificate, uriName: true, addresses: false },
-      api.decodeLeafOrder,
-      api.encodeLeafOrder,
+      api.decodeLeafTwinRequest,
+      api.encodeLeafTwinRequest,
     ),
-    message("decodeListOrder", order, api.decodeListOrder, api.encodeListOrder),
+    message("decodeListTwinRequest", order, api.decodeListTwinRequest, api.encodeListTwinRequest),
     message("decodeListResult", { ...order, issuer: 1, signature }, api.decodeListResult, api.encodeListResult),
+    message<Uint8Array[]>("decodeSteps", [certificate, signature], batch.decodeSteps, batch.encodeSteps),
+    message<batch.StepResult[]>(
+      "decodeStepResults",
+      [{ status: 200, body: signature }],
+      (bytes) => batch.decodeStepResults(bytes, 1),
+      batch.encodeStepResults,
+    ),
   ];
 }

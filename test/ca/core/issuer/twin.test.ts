@@ -6,7 +6,7 @@ import { derTime } from "../../../../src/base/encoding/der.js";
 import { subjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
 import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
-import { serverCertificateToSign } from "../../../../src/ca/core/acme/server-certificate.js";
+import { serverCertificateToSign } from "../../../../src/ca/core/x509/server-certificate.js";
 import { decodeCrlTwin, verifyCrlTwin } from "../../../../src/ca/core/issuer/crl-twin.js";
 import { crlTwinPath } from "../../../../src/ca/core/issuer/twin-api.js";
 import { originalCrlUrl, twinCrlUrl } from "../../../../src/ca/core/issuer/twin-frame.js";

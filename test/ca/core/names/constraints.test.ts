@@ -13,8 +13,8 @@ import { MAXIMUM_NAME_SPACES, readOwnNames } from "../../../../src/base/encoding
 import { createCrossCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
 import { isPermittedBy } from "../../../../src/base/encoding/x509/x509-root-use.js";
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
-import { generateDeviceKey, softwareIdentity } from "../../../../src/ca/client/device/identity.js";
-import { serverCertificateToSign } from "../../../../src/ca/core/acme/server-certificate.js";
+import { generateDeviceKey, softwareIdentity } from "../../../../src/ca/client/provisioning/identity.js";
+import { serverCertificateToSign } from "../../../../src/ca/core/x509/server-certificate.js";
 import { createIssuerCertificate } from "../../../../src/ca/core/issuer/issuer-certificate.js";
 import { originalOf } from "../../../../src/ca/core/issuer/twin.js";
 import { meshAuthority, permittedHosts } from "../../../../src/ca/core/x509/x509-authority.js";

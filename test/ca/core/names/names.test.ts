@@ -8,8 +8,8 @@ import { checkedNameSpace, covers } from "../../../../src/base/encoding/x509/nam
 import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { endpointHosts } from "../../../../src/base/net/endpoint.js";
 import { isScope } from "../../../../src/base/statements/scope.js";
-import { changedNameSpaces, expectRangesRead } from "../../../../src/ca/client/names/permitting.js";
-import { mergeSerials, readSerialTable } from "../../../../src/ca/client/registrar/serial-numbers.js";
+import { changedNameSpaces, expectRangesRead } from "../../../../src/operator/names/permitting.js";
+import { mergeSerials, readSerialTable } from "../../../../src/fleet/serial-numbers.js";
 import { expectOwnNames, isDevicePattern, ownNamesOf } from "../../../../src/ca/core/names/device-names.js";
 import {
   expectGrantable,
@@ -20,7 +20,7 @@ import {
 } from "../../../../src/ca/core/names/name-grants.js";
 import { expectServerNames } from "../../../../src/ca/core/names/server-names.js";
 import { hostTexts, hostsToName } from "../../../../src/ca/core/names/validator-hosts.js";
-import { namesOf } from "../../../../src/ca/node/acme/identifiers.js";
+import { namesOf } from "../../../../src/acme/node/identifiers.js";
 import { namedHosts } from "../../../../src/ca/node/issuing/authority.js";
 import { codeOf, codeOfCall } from "../../../errors.js";
 

@@ -11,6 +11,8 @@ import { chainKind } from "../../../../src/ca/core/issuer/document-kinds.js";
 import { rootDeadlines } from "../../../../src/ca/core/issuer/root-deadlines.js";
 import { issuerHealth } from "../../../../src/ca/node/issuer/health.js";
 import { RootDocument } from "../../../../src/ca/node/issuer/root-document.js";
+import { carryRecords, mergeCarried } from "../../../../src/ca/node/replication/carrying.js";
+import type { RecordStore } from "../../../../src/ca/node/replication/record-store.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 import { madeChain, plainKey } from "../../core/issuer/made-chain.js";
@@ -43,6 +45,20 @@ describe("a document of a root in validators", () => {
     expect([changes, (await open("a")).current()?.sequence]).to.deep.equal([[2], 2]);
     await writeFile(join(folder, "a"), forged.encoded);
     expect(await codeOf(open("a"))).to.equal("root-document-damaged");
+  });
+
+  it("is kept by a restore, unless it was signed under a clock that was ahead", async () => {
+    const earlier = await scratchFolder();
+    await writeFile(join(earlier, kind.file), newer.encoded);
+    const document = await open(kind.file);
+    for (const [time, sequence] of [
+      [now - 365 * 86_400, undefined],
+      [now, 2],
+    ] as const) {
+      await carryRecords(earlier, folder);
+      await mergeCarried(folder, [document.store as RecordStore<unknown>], time);
+      expect(document.current()?.sequence).to.equal(sequence);
+    }
   });
 
   it("has its end and a failed handover in health and metrics, and nothing in a mesh without it", async () => {

@@ -16,11 +16,14 @@ import { memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.
 import { Projection } from "../../../../src/base/ledger/projection.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
-import { MemberCertificates } from "../../../../src/ca/node/issuing/member-certificates.js";
+import { MemberCertificates, memberTopic } from "../../../../src/ca/node/issuing/member-certificates.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
+import { encodeMemberRequest, FROST_KIND } from "../../../../src/committee/core/member-messages.js";
+import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import { NOW, makeCrossCertificate, makeRoot, memberFields, meshId, signX509, trust } from "../../core/fixtures.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { applierTo } from "../../../base/ledger/support/events.js";
+import { codeOf } from "../../../errors.js";
 
 const authority = meshAuthority({ meshId, keys: trust.keys, crlUrl: undefined });
 const { account, expires } = memberFields();
@@ -96,6 +99,44 @@ describe("the credentials of a validator", () => {
     own.advance(undefined, signal);
     expect(own.credentials.chain).to.deep.equal([stored, crossCertificate]);
     expect(told).to.deep.equal([[stored], [stored, crossCertificate]]);
+  });
+
+  it("are certified only for the account of the asking seat, and for its registered key", async () => {
+    const projection = new Projection();
+    const apply = applierTo(projection);
+    apply("anchor", "GenesisAccepted", { meshId: hexlify(meshId), parameters: { certificatePeriodSeconds: 3_600n } });
+    apply("anchor", "KeysCertified", {
+      generation: 1n,
+      certificate: hexlify(await makeCrossCertificate(await makeRoot())),
+    });
+    const contact = { tlsPin: hexlify(identity.pin), endpoint: "127.0.0.1:7443", scope: memberFields().scope };
+    apply("registry", "ValidatorRegistered", { account: hexlify(account), ...contact, stake: 1n });
+    const accounts = new Map([
+      [1, hexlify(account)],
+      [2, `0x${"ee".repeat(20)}`],
+    ]);
+    const office = { projection, committee: { generation: 1, accounts }, finalised: { timestamp: NOW } };
+    const issued = await IssuedStore.open(await scratchFolder());
+    const topic = memberTopic({
+      signingStatus: { inOffice: () => office } as unknown as SigningStatus,
+      meshId,
+      issued,
+      inheritance: { learn: async () => undefined },
+      nowSeconds: () => NOW,
+    });
+    const request = encodeMemberRequest({
+      account,
+      period: Math.floor(NOW / 3_600),
+      k: 0,
+      notBefore: NOW,
+      expires: NOW + 600,
+    });
+    const ask = (seat: number, { spki }: TlsIdentity) =>
+      codeOf(() => topic({ kind: FROST_KIND.member, number: 0, seat, tlsKey: spki, request }));
+    const other = await tlsIdentity(await generateTlsKey());
+    const codes = [await ask(1, identity), await ask(2, identity), await ask(1, other)];
+    await issued.close();
+    expect(codes).to.deep.equal(["done", "not-a-member", "not-a-member"]);
   });
 
   it("are a self-issued certificate after the keys that signed the last one were replaced", async () => {

@@ -5,12 +5,12 @@ import { COSE_ALG, JOIN_METHOD } from "../../../../src/base/statements/cose.js";
 import { REQUEST_KIND, signRequest } from "../../../../src/ca/core/request.js";
 import { enrolmentOf } from "../../../../src/ca/core/x509/csr-proofs.js";
 import { decodeCertificateRequest } from "../../../../src/ca/core/x509/pkcs10.js";
-import { issue } from "../../../../src/ca/node/issuing/issuing.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 import { NOW, ed25519Holder } from "../../core/fixtures.js";
-import { type EstWorld, context, estWorld } from "../est/est-world.js";
+import { type EstWorld, context, estWorld } from "../../../est/node/est-world.js";
 import { fourMembers } from "../four-members.js";
+import { issue } from "../../../../src/ca/node/issuing/agent-requests.js";
 
 describe("a device that was put off until its period had ended", () => {
   const holder = ed25519Holder("put off");

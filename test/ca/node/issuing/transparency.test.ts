@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { MerkleStream, merkleRoot } from "../../../../src/base/crypto/merkle.js";
 import { decodeCbor, encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
-import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
+import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import { HealthStatements, MAXIMUM_DIGESTS } from "../../../../src/ca/node/issuing/transparency.js";
 import { bytesOf, claimEntry, digits } from "../../../../src/ca/record/entries.js";
 import { closedLater, removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
@@ -34,7 +34,7 @@ describe("health statements", () => {
   });
 
   it("cover own signatures of a period in order of device, and their digests can be read after later ones", async () => {
-    const book = closedLater(await IssuedBook.open(await scratchFolder()));
+    const book = closedLater(await IssuedStore.open(await scratchFolder()));
     const sign = (index: number, period = 7) => book.claim({ index, period, k: 0 }, Uint8Array.of(index));
     for (const index of [5, 1, 3]) await sign(index);
     await sign(4, 8);

@@ -4,7 +4,7 @@ import { createHash, createPublicKey } from "node:crypto";
 import { expect } from "chai";
 
 import { refused } from "../../../../src/base/statements/errors.js";
-import type { RecordEvent, RecordPart } from "../../../../src/ca/client/registrar/fleet-record.js";
+import type { RecordEvent, RecordPart } from "../../../../src/fleet/fleet-record.js";
 import { entryOfFacts } from "../../../../src/ca/node/record/certificate-log.js";
 import { RECORD_KEPT, claimEntry, hexOf } from "../../../../src/ca/record/entries.js";
 import { decodeRecordQuery, encodeRecordPage } from "../../../../src/ca/record/pages.js";
@@ -79,6 +79,10 @@ describe("a registrar's record of certificates", () => {
     await record.certificatesOf(255);
     const request = seen as Parameters<typeof answer>;
     expect(await codeOf(mesh.at(2).answer(...request))).to.equal("not-registrar");
+    const { now } = mesh.clock;
+    Object.assign(mesh.clock, { now: () => now() - 3_600_000 });
+    expect(await codeOf(answer(...request)), "valid for too long").to.equal("clock-skew");
+    Object.assign(mesh.clock, { now });
     await mesh.time.advance(600_000);
     expect(await codeOf(answer(...request))).to.equal("clock-skew");
     expect((await record.certificatesOf(255)).items, "with a new signature").to.have.length(1);
@@ -220,7 +224,8 @@ describe("a registrar's record of certificates", () => {
     for (const number of [1, 2])
       await refuse(mesh, number, 7, refusal("quota-exceeded", "too many \u001b[2J certificates"));
     for (let i = 1; i <= 20; i++) await refuse(mesh, 1, 7, refusal(`reason-${i}`), false, NOW + i);
-    for (const error of [refusal("serial-taken"), new Error("a fault")]) await refuse(mesh, 1, 7, error);
+    for (const error of [refusal("serial-taken"), refusal("wrong-period"), new Error("a fault")])
+      await refuse(mesh, 1, 7, error);
     const { items } = await mesh.record().refusalsOf(7);
     expect(items.map(({ code, isProven, isConfirmed }) => [code, isProven, isConfirmed])).to.deep.equal([
       ["quota-exceeded", true, true],

@@ -12,15 +12,16 @@ import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
-import { FleetRecord } from "../../../../src/ca/client/registrar/fleet-record.js";
+import { FleetRecord } from "../../../../src/fleet/fleet-record.js";
 import { certificateSerial } from "../../../../src/ca/core/certificate.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
+import { openOrReplaceStore } from "../../../../src/ca/node/issuing/damaged-store.js";
 import { Inheritance } from "../../../../src/ca/node/issuing/inheritance.js";
-import { FORM, IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
+import { FORM, type IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import type { CertificateFacts } from "../../../../src/ca/node/record/certificate-log.js";
 import { recordRoute } from "../../../../src/ca/node/record/routes.js";
 import type { MeshLedger } from "../../../../src/committee/client/ledger.js";
-import type { Validators } from "../../../../src/committee/client/swarm-signature.js";
+import type { Validators } from "../../../../src/ca/client/swarm-signature.js";
 import type { Peers } from "../../../../src/committee/node/published.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { closedLater, scratchFolder } from "../../../base/runtime/scratch.js";
@@ -53,7 +54,7 @@ type Answering = (path: string, body: Uint8Array, reader: string) => Promise<Uin
 export interface Member {
   readonly account: string;
   readonly folder: string;
-  readonly issued: IssuedBook;
+  readonly issued: IssuedStore;
   readonly inheritance: Inheritance;
   readonly status: SigningStatus;
   /** Replaced to make the member fail, hang or lie. */
@@ -123,7 +124,7 @@ export class RecordMesh {
     const account = address(number);
     const status = new SigningStatus(this.#projection as unknown as Projection);
     Object.assign(status, { doubts: () => undefined, silence: undefined, finalised: { number: 1, timestamp: NOW } });
-    const issued = await IssuedBook.open(join(folder, "issued"));
+    const issued = await openOrReplaceStore(folder, silentLogger);
     const common = { signingStatus: status, issued, account, clock: this.clock, log: silentLogger };
     const connect = (accounts: ReadonlyMap<number, string>) =>
       ({
@@ -157,10 +158,12 @@ export class RecordMesh {
     });
   }
 
-  async restart(number: number): Promise<void> {
+  /** @param meanwhile changes the path of its database while it is stopped */
+  async restart(number: number, meanwhile?: (database: string) => Promise<void>): Promise<void> {
     const { inheritance, issued, folder } = this.at(number);
     inheritance.close();
     await issued.close();
+    await meanwhile?.(join(folder, "issued", "issued.sqlite"));
     await this.#start(number, folder);
     await this.#begin(this.at(number));
   }
@@ -181,7 +184,7 @@ export class RecordMesh {
     const holdsSeat = now.office.committee.includes(account);
     await inheritance.begin(
       now.office,
-      before && { office: before.office, isDisputed: false },
+      before && { office: before.office, isDisputed: status.isDisputed },
       now.time,
       holdsSeat && !isIdle,
     );

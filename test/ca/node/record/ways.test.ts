@@ -10,9 +10,9 @@ import { certificateSerial } from "../../../../src/ca/core/certificate.js";
 import { type EnrolRequest, signRequest } from "../../../../src/ca/core/request.js";
 import { ManifestTree, manifestLeaf } from "../../../../src/ca/core/manifest.js";
 import { deviceCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
-import { encodeEstRequest } from "../../../../src/ca/core/est/est-request.js";
+import { encodeEstRequest } from "../../../../src/est/core/est-request.js";
 import { ALL_DEVICES } from "../../../../src/ca/node/record/entry-table.js";
-import { estRequesterOf, requesterOf } from "../../../../src/ca/node/record/requesters.js";
+import { requesterOf } from "../../../../src/ca/node/record/requesters.js";
 import { certificateOf, hexOf, refusalOf } from "../../../../src/ca/record/entries.js";
 import { UNHURRIED } from "../../../base/net/unhurried.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
@@ -36,7 +36,8 @@ import {
   ledgerWith,
   own,
 } from "../../core/issuance-fixture.js";
-import { BASE, codesMessage, estWorld, plainRequest } from "../est/est-world.js";
+import { BASE, codesMessage, estWorld, plainRequest } from "../../../est/node/est-world.js";
+import { estRequesterOf } from "../../../../src/est/node/requester.js";
 
 const stranger = ed25519Holder("stranger");
 /** A ledger that refuses every device before its proof is read. */

@@ -10,7 +10,7 @@ import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import * as messages from "../../../../src/ca/core/replication.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
-import { type StoringMember, keyWorld } from "../../client/registrar/channel-keys/key-world.js";
+import { type StoringMember, keyWorld } from "../../../fleet/channel-keys/key-world.js";
 import { drawsOf } from "./draws.js";
 import { KIND_NAMES, type TestRecord, acknowledged, missing } from "./record-kinds.js";
 import { type Call, RecordMesh, accountOf, away } from "./record-mesh.js";

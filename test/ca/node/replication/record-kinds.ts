@@ -5,7 +5,7 @@ import { getBytes } from "ethers";
 import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
-import { encodeEstRequest } from "../../../../src/ca/core/est/est-request.js";
+import { encodeEstRequest } from "../../../../src/est/core/est-request.js";
 import { CHAIN_PATH } from "../../../../src/ca/core/issuer/chain.js";
 import {
   FLEET_ISSUER_PATH,
@@ -13,13 +13,21 @@ import {
   fleetIssuerDigest,
 } from "../../../../src/ca/core/issuer/fleet-issuer.js";
 import { createRootCrl, verifyRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
-import { PAGE_DEVICES, encodeSerialPage, encodeSerials, pageOf } from "../../../../src/ca/core/names/serial-page.js";
+import { PAGE_DEVICES, encodeDevicePage, encodePageValues, pageOf } from "../../../../src/ca/core/names/device-page.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { encodeRevokedCertificates, revocationToSign } from "../../../../src/ca/core/revoked-certificates.js";
 import { codeOf } from "../../../errors.js";
 import { NOW, meshId } from "../../core/fixtures.js";
 import { madeChain } from "../../core/issuer/made-chain.js";
-import { BASE, FLEET, codesMessage, context, hostNamesMessage, plainRequest, registrar } from "../est/est-world.js";
+import {
+  BASE,
+  FLEET,
+  codesMessage,
+  context,
+  hostNamesMessage,
+  plainRequest,
+  registrar,
+} from "../../../est/node/est-world.js";
 import { certified } from "../four-members.js";
 import { type RecordMesh, type RecordValidator, holder, root } from "./record-mesh.js";
 
@@ -69,12 +77,12 @@ const KINDS = {
     // Not the page of the devices with codes, whose requests would have to forward it.
     const content = {
       page: pageOf(BASE) + 1 + (issued % 2),
-      serials: Array.from({ length: PAGE_DEVICES }, (_, i) => `S${i}`),
+      values: Array.from({ length: PAGE_DEVICES }, (_, i) => `S${i}`),
     };
-    const values = { fleetId: FLEET, ruleHash: keccak_256(encodeSerials(content)), issued };
+    const values = { fleetId: FLEET, ruleHash: keccak_256(encodePageValues(content)), issued };
     const signature = sign(statementDigest(context.separators.fleets, "HostNameRule", values));
     return {
-      send: post(CA_PATH.serials, encodeCbor([encodeSerialPage({ ...values, ...content, signature })])),
+      send: post(CA_PATH.serials, encodeCbor([encodeDevicePage({ ...values, ...content, signature })])),
       isInForce: ({ est }) => (est.serials.find(content.page)?.rule.issued ?? 0) >= issued,
     };
   },

@@ -15,23 +15,23 @@ import { nativeSignatures } from "../../../../src/base/runtime/device-signatures
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
-import { hostNameRoutes } from "../../../../src/ca/node/est/host-name-routes.js";
-import { EstService } from "../../../../src/ca/node/est/service.js";
+import { hostNameRoutes } from "../../../../src/ca/node/names/host-name-routes.js";
+import { EstService } from "../../../../src/est/node/service.js";
 import { FleetIssuers } from "../../../../src/ca/node/issuer/fleet-issuers.js";
 import { openRootDocuments } from "../../../../src/ca/node/issuer/root-documents.js";
-import { IssuedBook } from "../../../../src/ca/node/issuing/issued-book.js";
+import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import { RECORD_PATHS } from "../../../../src/ca/node/replication/carrying.js";
 import { Replication } from "../../../../src/ca/node/replication/replication.js";
-import { RevokedBook } from "../../../../src/ca/node/revocation/revoked-book.js";
-import { backUp } from "../../../../src/cli/folders/backup.js";
-import { restore } from "../../../../src/cli/folders/restore.js";
+import { RevokedStore } from "../../../../src/ca/node/revocation/revoked-store.js";
+import { backUp } from "../../../../src/commands/folders/backup.js";
+import { restore } from "../../../../src/commands/folders/restore.js";
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import type { CalledRoute, Peers } from "../../../../src/committee/node/published.js";
 import { ledgerEvent } from "../../../base/ledger/support/events.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { NOW, meshId, p256Holder } from "../../core/fixtures.js";
 import { madeChain } from "../../core/issuer/made-chain.js";
-import { type EstWorld, context, estWorld } from "../est/est-world.js";
+import { type EstWorld, context, estWorld } from "../../../est/node/est-world.js";
 import { type TestMember, callRoute, fourMembers } from "../four-members.js";
 
 export const holder = p256Holder();
@@ -87,7 +87,7 @@ export class RecordMesh {
     const { clock, world } = this;
     const { projection } = world.signingStatus;
     const folder = await openDataFolder(this.pathOf(number), "validator");
-    const issued = await IssuedBook.open(await folder.folder("issued"));
+    const issued = await IssuedStore.open(await folder.folder("issued"));
     const log = { ...silentLogger, warn: (_: unknown, message = "") => void this.warnings.push(message) };
     const connect = (accounts: ReadonlyMap<number, string>): Peers => {
       const call = (seat: number, path: string, body?: Uint8Array) =>
@@ -107,7 +107,7 @@ export class RecordMesh {
     const office = () => ({ signing: this.#seats[this.committee.indexOf(number)] });
     const est = await EstService.open({ ...issuing, folder, office } as never);
     const state = { hasSeat: false, isReady: false };
-    const revoked = await RevokedBook.open({
+    const revoked = await RevokedStore.open({
       path: folder.file(RECORD_PATHS.revokedCertificates),
       externalAad: context.separators.anchor,
       keys: () => world.signingStatus.committee,
@@ -124,7 +124,7 @@ export class RecordMesh {
       ...revoked.routes,
       ...issuers.routes(limited),
       ...documents.routes,
-      ...hostNameRoutes({ book: est.hostNames, serials: est.serials, limited }),
+      ...hostNameRoutes({ book: est.hostNames, pages: est.naming.pages, limited }),
     ] as CalledRoute[];
     const request = (target: string, body?: Uint8Array) => callRoute(routes, body ? "POST" : "GET", target, body);
     return Object.assign(state, { number, folder, issued, replication, est, revoked, issuers, documents, request });

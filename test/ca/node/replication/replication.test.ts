@@ -1,19 +1,19 @@
 /** Records in single situations: handovers, restores, and validators of an older version. */
 import { existsSync } from "node:fs";
-import { readdir, rename, symlink, writeFile } from "node:fs/promises";
+import { readdir, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
 import { Wallet } from "ethers";
 
 import { takeLock } from "../../../../src/base/runtime/lock.js";
-import { encodeCodeUse } from "../../../../src/ca/core/est/code-use.js";
+import { encodeCodeUse } from "../../../../src/est/core/code-use.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
-import { HANDOVER_RETRY_SECONDS } from "../../../../src/ca/node/est/code-uses.js";
+import { HANDOVER_RETRY_SECONDS } from "../../../../src/est/node/code-uses.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 import { NOW } from "../../core/fixtures.js";
-import { BASE, FLEET, hostNamesMessage, plainRequest } from "../est/est-world.js";
+import { BASE, FLEET, hostNamesMessage, plainRequest } from "../../../est/node/est-world.js";
 import { KIND_NAMES, type TestRecord, acknowledged, codeFor, judge, missing } from "./record-kinds.js";
 import { RecordMesh, away, holder } from "./record-mesh.js";
 
@@ -190,6 +190,16 @@ describe("replication of records", () => {
       expect(await enrol(9, "b")).to.equal("code-used");
       await mesh.pass(HANDOVER_RETRY_SECONDS);
       expect(await enrol(9, "a")).to.equal("code-used");
+    });
+
+    it("stays used at a signer that has lost its database", async () => {
+      const used = await acknowledged(mesh, "use", 1, [1, 2, 3]);
+      await mesh.stop(1);
+      await rm(join(mesh.pathOf(1), "issued"), { recursive: true });
+      await mesh.follow(1);
+      await mesh.at(1).issued.remember({ lostAt: mesh.world.now });
+      expect(await missing(mesh, [used], [1])).to.deep.equal([]);
+      expect(await enrol(1, "with another code")).to.equal("done");
     });
 
     it("lets the next committee finish a request that the handover interrupted", async () => {

@@ -11,6 +11,7 @@ export function withoutHandover(refresh = async (): Promise<unknown> => undefine
   return {
     term: 1,
     warning: undefined,
+    isPending: false,
     add: () => undefined,
     refresh: () => refresh().then(done),
 

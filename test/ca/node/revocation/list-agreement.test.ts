@@ -5,7 +5,7 @@ import { expect } from "chai";
 
 import { systemClock } from "../../../../src/base/runtime/clock.js";
 import type { DataFolder } from "../../../../src/base/runtime/data-folder.js";
-import { encodeListOrder, encodeListResult } from "../../../../src/ca/core/issuer/twin-api.js";
+import { encodeListTwinRequest, encodeListResult } from "../../../../src/ca/core/issuer/twin-api.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { type RevokedCertificate, revocationToSign } from "../../../../src/ca/core/revoked-certificates.js";
 import { decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
@@ -14,7 +14,7 @@ import { ListFiles } from "../../../../src/ca/node/issuer/twins/list-files.js";
 import { ListTwins } from "../../../../src/ca/node/issuer/twins/list-twins.js";
 import { FrostObjects, type FrostObjectsOptions } from "../../../../src/ca/node/revocation/frost-objects.js";
 import { RevocationFiles } from "../../../../src/ca/node/revocation/revocation-files.js";
-import { RevokedBook } from "../../../../src/ca/node/revocation/revoked-book.js";
+import { RevokedStore } from "../../../../src/ca/node/revocation/revoked-store.js";
 import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
 import { FROST_KIND, decodeFrostResult } from "../../../../src/committee/core/member-messages.js";
 import { signByCommittee } from "../../../../src/committee/node/published.js";
@@ -22,7 +22,7 @@ import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scrat
 import { codeOf } from "../../../errors.js";
 import { NOW, meshId, p256Holder } from "../../core/fixtures.js";
 import { issuerKey, madeTwins } from "../../core/issuer/made-twins.js";
-import { BASE, type EstWorld, context, estWorld } from "../est/est-world.js";
+import { BASE, type EstWorld, context, estWorld } from "../../../est/node/est-world.js";
 import { type TestMember, certified, fourMembers } from "../four-members.js";
 
 const NEVER = new AbortController().signal;
@@ -36,13 +36,15 @@ describe("the lists of a head with a dishonest member", () => {
   const head = { number: 0, issued: NOW, expires: NOW + 900, blockNumber: 1 };
   let world: EstWorld;
   let members: Member[];
+  /** The number of times that a member has waited for its turn, and then had to sign. */
+  let turns = 0;
   const at = (seat: number): Member => members[seat - 1] as Member;
   const honest = (): Member[] => members.slice(0, 3);
 
   async function start(member: TestMember) {
     const { signingStatus, checks } = world.issuing;
     const path = await scratchFolder();
-    const book = await RevokedBook.open({
+    const book = await RevokedStore.open({
       path: join(path, "revoked"),
       externalAad: context.separators.anchor,
       keys: () => signingStatus.committee,
@@ -61,7 +63,7 @@ describe("the lists of a head with a dishonest member", () => {
       revoked: book,
       heads: { newest: { head } },
       trust: { keys: member.committee.keys },
-      inTurn: async (...[, , done, work]: Parameters<FrostObjectsOptions["inTurn"]>) => done() || work(),
+      inTurn: async (...[, , done, work]: Parameters<FrostObjectsOptions["inTurn"]>) => done() || (turns++, work()),
     } as never);
     const list = (name: ListName): Uint8Array => files.get(name)?.content ?? new Uint8Array();
     member.topics = frost.topics;
@@ -124,7 +126,7 @@ describe("the lists of a head with a dishonest member", () => {
     for (const owner of [1, 2, 3]) {
       const order = { isDelta: name === "deltaCrl", number: head.number, original: at(owner).list(name).subarray(-64) };
       const built = await Promise.all(
-        honest().map(async ({ twinTopic }) => twinTopic(encodeListOrder(order), issuer, owner)),
+        honest().map(async ({ twinTopic }) => twinTopic(encodeListTwinRequest(order), issuer, owner)),
       );
       const tbs = built[owner - 1] as Uint8Array;
       expect(built).to.deep.equal([tbs, tbs, tbs]);
@@ -145,6 +147,27 @@ describe("the lists of a head with a dishonest member", () => {
   });
   afterEach(() => world.close());
   after(removeScratchFolders);
+
+  it("cost a member that steps in only one wait for its turn", async () => {
+    turns = 0;
+    await signWithoutFourth();
+    expect(LISTS.map((name) => at(1).files.get(name)?.number)).to.deep.equal([head.number, head.number]);
+    expect(turns).to.equal(1);
+  });
+
+  it("are not stored with a signature over another message, and neither is the authority's certificate", async () => {
+    const { frost, files } = at(1);
+    const { signature } = await record(1);
+    for (const [name, number] of [
+      ["crl", head.number],
+      ["authority", 1],
+    ] as const) {
+      expect(await codeOf(frost.take({ kind: FROST_KIND[name], number, signature })), name).to.equal(
+        "bad-head-signature",
+      );
+      expect(files.get(name)).to.equal(undefined);
+    }
+  });
 
   it("are not signed with their records in another order", async () => {
     const records = [await record(1), await record(2)];
@@ -186,13 +209,24 @@ describe("the lists of a head with a dishonest member", () => {
     let downloads = 0;
     const order = async (signer: number, body: Uint8Array, original = body.subarray(-64)) => {
       at(4).member.routes = [{ method: "GET", path: CA_PATH.crl, handle: () => (downloads++, { body }) }];
-      return at(signer).twinTopic(encodeListOrder({ isDelta: false, number: head.number, original }), issuer, 4);
+      return at(signer).twinTopic(encodeListTwinRequest({ isDelta: false, number: head.number, original }), issuer, 4);
     };
     expect(await codeOf(order(1, earlier))).to.equal("statement-unknown");
     expect(await codeOf(order(2, at(1).list("deltaCrl")))).to.equal("statement-unknown");
     expect(await codeOf(order(3, at(1).list("crl"), earlier.subarray(-64)))).to.equal("bad-signature");
     await codeOf(order(1, earlier));
     expect(downloads, "one for each signer and head").to.equal(3);
+  });
+
+  it("are not downloaded for a twin once they have expired", async () => {
+    await at(1).frost.sign(head as never, NEVER);
+    const body = at(1).list("crl");
+    let downloads = 0;
+    at(4).member.routes = [{ method: "GET", path: CA_PATH.crl, handle: () => (downloads++, { body }) }];
+    const request = encodeListTwinRequest({ isDelta: false, number: head.number, original: body.subarray(-64) });
+    world.now = head.expires + 86_400;
+    expect(await codeOf(Promise.resolve(at(1).twinTopic(request, issuer, 4)))).to.equal("head-stale");
+    expect(downloads).to.equal(0);
   });
 
   it("are not displaced by an earlier list that arrives while they are written", async () => {

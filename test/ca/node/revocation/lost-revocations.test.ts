@@ -26,7 +26,7 @@ import type { Committee, Signer } from "../../../../src/committee/node/published
 import { type FinalisedBlock, SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
-import { context } from "../est/est-world.js";
+import { context } from "../../../est/node/est-world.js";
 import { callGuarded } from "../../../committee/node/network/guarded.js";
 
 const SEATS = [1, 2, 3, 4];

@@ -2,8 +2,8 @@
 import { expect } from "chai";
 
 import { isDailyCheckpoint, isHeadNeeded } from "../../../../src/ca/node/revocation/posting.js";
-import { CHAINS, CHAIN_PARAMETERS } from "../../../../src/committee/client/mesh/chains.js";
-import { postingDelay, postingInterval } from "../../../../src/committee/client/mesh/running-costs.js";
+import { CHAINS, CHAIN_PARAMETERS } from "../../../../src/committee/client/chains.js";
+import { postingDelay, postingInterval } from "../../../../src/committee/client/running-costs.js";
 
 const START = 1_000_007;
 

@@ -12,6 +12,11 @@ import { type ListKind, RevocationFiles } from "../../../../src/ca/node/revocati
 import { decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
 import { NOW, facts, hex, makeCrossCertificate, makeRoot, meshId, signX509 } from "../../core/fixtures.js";
 import { applierTo, registerFleet } from "../../../base/ledger/support/events.js";
+import { createCrossCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
+import { currentPeriod } from "../../../../src/ca/core/issuance-rules.js";
+import { isBegunLongPeriod } from "../../../../src/ca/node/issuing/fleet-periods.js";
+import { issuanceLedger } from "../../../../src/ca/node/issuing/issuing.js";
+import { madeRoot } from "../../core/issuer/made-chain.js";
 
 const PERIOD_SECONDS = 3_600;
 const U16 = 0xffffn;
@@ -102,5 +107,33 @@ describe("certificate revocation lists of a validator", () => {
     expect(complete.entries.map(({ reason }) => reason)).to.include("certificateHold");
     const removed = delta.entries.filter(({ reason }) => reason === "removeFromCRL").map(({ serial }) => hex(serial));
     expect(removed).to.deep.equal(complete.entries.map(({ serial }) => hex(serial)));
+  });
+});
+
+describe("the second format of revocation lists", () => {
+  it("begins with the root's announcement, and no later certificate ends it", async () => {
+    const projection = await projectionOf([4n]);
+    registerFleet(projection, { fleetId: 2, base: 256, count: 1, policy: { maximumLifetime: 365 * 86_400, quota: 4 } });
+    for (const index of [0, 256]) revoke(projection, index);
+    const dates = async () =>
+      decodeCrl(signX509((await listOf(projection)) as Uint8Array)).entries.map((one) => one.revoked);
+    const before = await dates();
+    expect(new Set(before)).to.deep.equal(new Set([NOW]));
+
+    const { certificate: root, sign } = await madeRoot(1, NOW);
+    for (const secondListFormat of [true, false]) {
+      const certificate = await createCrossCertificate({ ...root, root: root.encoded, facts, secondListFormat, sign });
+      applierTo(projection)("anchor", "KeysCertified", { generation: 1n, certificate: hexlify(certificate) });
+      const after = await dates();
+      // This is the encoded thisUpdate.
+      expect(new Set(after)).to.deep.equal(new Set([NOW - CLOCK_SKEW_SECONDS]));
+      expect(after.length).to.be.above(before.length);
+    }
+
+    // A new committee takes over the serials of the current long period, but those of no later one.
+    const { period } = currentPeriod(issuanceLedger(projection, { number: 1, timestamp: NOW }), 256);
+    expect(isBegunLongPeriod(projection, { index: 256, period }, NOW)).to.equal(true);
+    expect(isBegunLongPeriod(projection, { index: 256, period }, NOW - 50 * 86_400)).to.equal(false);
+    expect(isBegunLongPeriod(projection, { index: 0, period }, NOW)).to.equal(false);
   });
 });

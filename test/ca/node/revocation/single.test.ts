@@ -1,4 +1,4 @@
-/** Revocations of single certificates in a committee of four (docs/protocol.md, section 8.3). */
+/** Revocations of single certificates in a committee of four (docs/protocol/certificates.md, section 8.3). */
 import { createHash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,8 +10,8 @@ import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { meshLabel, scopeDomain } from "../../../../src/base/encoding/x509/x509-names.js";
 import type { TickClock } from "../../../../src/base/ledger/ticks.js";
 import { type DataFolder, openDataFolder } from "../../../../src/base/runtime/data-folder.js";
-import { encodeAcmeAccount } from "../../../../src/ca/core/acme/acme.js";
-import { serverCertificateToSign } from "../../../../src/ca/core/acme/server-certificate.js";
+import { encodeAcmeAccount } from "../../../../src/acme/core/acme.js";
+import { serverCertificateToSign } from "../../../../src/ca/core/x509/server-certificate.js";
 import { certificateSerial } from "../../../../src/ca/core/certificate.js";
 import { encodeRevokeRequest } from "../../../../src/ca/core/messages.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
@@ -23,12 +23,12 @@ import {
   type ServerRevokingOptions,
   revocationTopic,
   revokeServer,
-} from "../../../../src/ca/node/acme/revoking.js";
+} from "../../../../src/acme/node/revoking.js";
 import { abilitiesRoute } from "../../../../src/ca/node/issuing/abilities.js";
 import { replicationRoutes } from "../../../../src/ca/node/replication/serving.js";
 import { FrostObjects, type FrostObjectsOptions } from "../../../../src/ca/node/revocation/frost-objects.js";
 import { RevocationFiles } from "../../../../src/ca/node/revocation/revocation-files.js";
-import { RevokedBook } from "../../../../src/ca/node/revocation/revoked-book.js";
+import { RevokedStore } from "../../../../src/ca/node/revocation/revoked-store.js";
 import { coSignRevocation } from "../../../../src/ca/node/revocation/revoking.js";
 import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
 import { FROST_KIND, decodeFrostResult } from "../../../../src/committee/core/member-messages.js";
@@ -36,10 +36,11 @@ import { type InOfficeParts, signByCommittee } from "../../../../src/committee/n
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 import { NOW, certificateFields, hex, meshId, p256Holder, seed } from "../../core/fixtures.js";
-import { AcmeClient, signerOf } from "../acme/acme-client.js";
-import { BASE, type EstWorld, SCOPE, context, estWorld } from "../est/est-world.js";
+import { AcmeClient, signerOf } from "../../../acme/node/acme-client.js";
+import { BASE, type EstWorld, SCOPE, context, estWorld } from "../../../est/node/est-world.js";
 import { type TestMember, certified, fourMembers } from "../four-members.js";
 import { readOthers, withoutHandover } from "../replication/without-handover.js";
+import { acmeRevocationJudge } from "../../../../src/acme/node/server-revocation.js";
 
 const NAME = `shop.${scopeDomain(meshLabel(meshId), SCOPE)}`;
 const PERIOD = Math.floor(NOW / 3_600);
@@ -50,7 +51,7 @@ const keyOf = ({ jwk: { crv, kty, x, y } }: AcmeClient): string => JSON.stringif
 
 interface Member {
   readonly member: TestMember;
-  readonly book: RevokedBook;
+  readonly book: RevokedStore;
   readonly files: X509Files;
   readonly frost: FrostObjects;
   readonly revoking: ServerRevokingOptions;
@@ -72,7 +73,7 @@ describe("revocation of one certificate", () => {
   async function start(member: TestMember, folder: DataFolder): Promise<Member> {
     const { signingStatus, checks } = world.issuing;
     const keys = () => signingStatus.committee;
-    const book = await RevokedBook.open({
+    const book = await RevokedStore.open({
       path: folder.file("revoked"),
       externalAad: context.separators.anchor,
       keys,
@@ -106,7 +107,7 @@ describe("revocation of one certificate", () => {
       ...world.issuing,
       bls: blstBls,
       revoked: book,
-      signerOf,
+      judgeAcmeRevocation: acmeRevocationJudge(signerOf, checks.device),
       submitted: new Map(),
       sender: { send: () => Promise.reject(new Error("a transaction was sent")) },
       controls: (_account, names) => names.every((name) => controlled.includes(name)),

@@ -13,11 +13,13 @@ import type { HttpListener } from "../../../../src/base/net/http-listener.js";
 import { startPlainServer } from "../../../../src/base/net/plain-server.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { type DataFolder, openDataFolder } from "../../../../src/base/runtime/data-folder.js";
+import { FakeClock } from "../../../../src/base/runtime/clock.js";
+import { revocationRoutes } from "../../../../src/ca/node/public-routes.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { COSE_ALG } from "../../../../src/base/statements/cose.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
-import { fileRoutes, x509Routes } from "../../../../src/ca/node/revocation/x509-routes.js";
+import { fileRoutes } from "../../../../src/ca/node/revocation/x509-routes.js";
 import { NOW, groupSign, meshId, seed, trust } from "../../core/fixtures.js";
 import { closeAll, raw, serve } from "../../../base/net/server-fixture.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
@@ -42,7 +44,13 @@ describe("revocation lists over HTTP", () => {
   beforeEach(async () => {
     folder = await openDataFolder(join(await scratchFolder(), "validator"), "validator");
     files = await X509Files.open(folder);
-    plain = await startPlainServer({ host: "127.0.0.1", port: 0, routes: fileRoutes(files), log: silentLogger });
+    plain = await startPlainServer({
+      limits: { requestsPerAddress: 20, windowMilliseconds: 600_000 },
+      host: "127.0.0.1",
+      port: 0,
+      routes: fileRoutes(files),
+      log: silentLogger,
+    });
   });
   afterEach(async () => {
     await plain.close();
@@ -53,6 +61,23 @@ describe("revocation lists over HTTP", () => {
 
   const get = (path: string, headers: Record<string, string> = {}, method = "GET"): Promise<Response> =>
     fetch(`http://127.0.0.1:${plain.port}${path}`, { headers, method });
+
+  it("delay an expired list for a while if a valid head shows that the next one is due", async () => {
+    const [clock, head] = [new FakeClock(1_000 * (NOW + 1_000)), { expires: NOW }];
+    const routes = revocationRoutes({ files, heads: { newest: { head } }, roots: {} } as never, clock);
+    const request = { conditions: {}, parameters: {}, query: new Map() } as never;
+    const ask = async () => (await routes.find(({ path }) => path === CA_PATH.crl)?.handle(request))?.body;
+    await files.put("crl", list(7));
+    expect(await ask(), "without a valid head").to.deep.equal(list(7));
+    head.expires = NOW + 1_900;
+    const inVain = ask();
+    await clock.advance(15_000);
+    expect(await inVain).to.deep.equal(list(7));
+    const waiting = ask();
+    await files.put("crl", list(1_000));
+    await clock.advance(1_000);
+    expect(await waiting).to.deep.equal(list(1_000));
+  });
 
   it("have an expiry and a cache lifetime, and are the DER that the swarm signed", async () => {
     await files.put("crl", list(7));
@@ -95,7 +120,7 @@ describe("revocation lists over HTTP", () => {
 
   it("are available over TLS with the same headers and conditions", async () => {
     await files.put("crl", list(7));
-    const { server } = await serve({ routes: x509Routes(files) });
+    const { server } = await serve({ routes: fileRoutes(files).map((route) => ({ ...route, method: "GET" })) });
     const ask = (more: string): Promise<string> =>
       raw(server, `GET ${CA_PATH.crl} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n${more}\r\n`);
     const answer = await ask("");

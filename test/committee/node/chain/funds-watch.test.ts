@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { type Logger, silentLogger } from "../../../../src/base/runtime/log.js";
 import { createMetrics } from "../../../../src/base/runtime/metrics.js";
-import { CHAIN_PARAMETERS } from "../../../../src/committee/client/mesh/chains.js";
+import { CHAIN_PARAMETERS } from "../../../../src/committee/client/chains.js";
 import { FundsWatch, type FundsWatchOptions } from "../../../../src/committee/node/chain/funds-watch.js";
 
 const ETHER = 10n ** 18n;

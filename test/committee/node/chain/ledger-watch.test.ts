@@ -101,6 +101,7 @@ describe("a validator's check of the ledger", () => {
       // Ten blocks are final at once, each ten seconds.
       for (const [passed, warning] of [
         [PHASE - 1, undefined],
+        [PHASE, undefined],
         [PHASE, /takes 20 s to finalise a block, but a phase of this mesh's key ceremonies lasts only 20 s/],
         [PHASE - 1, undefined],
       ] as const) {
@@ -111,6 +112,30 @@ describe("a validator's check of the ledger", () => {
         else expect(watch.finalityWarning).to.match(warning);
       }
     }
+  });
+
+  it("does not take a halt for slow finality, also while the blocks from before it become final", async () => {
+    const { watch, clock, look } = world();
+    look(1, START);
+    await clock.advance(600_000);
+    for (const [number, time] of [
+      [2, 1],
+      [3, 2],
+      [4, 600],
+      [5, 601],
+    ] as const) {
+      look(number, START + time);
+      expect(watch.finalityWarning, `block ${number}`).to.equal(undefined);
+      await clock.advance(1_000);
+    }
+  });
+
+  it("reports the second failure in a row, long before it forbids signatures", () => {
+    const { watch, look, fail } = world();
+    look(1);
+    expect([fail("behind"), watch.failure]).to.deep.equal([undefined, undefined]);
+    expect([fail("behind"), watch.failure]).to.deep.equal([undefined, "it is behind"]);
+    expect([look(2), watch.failure]).to.deep.equal([undefined, undefined]);
   });
 
   it("fails after the lifetime of a head without a new block, even if the node responds", async () => {
@@ -132,6 +157,7 @@ describe("a validator's check of the ledger", () => {
     await clock.advance(1000 * LIFETIME + 1_000);
     expect(fail("refused")).to.equal("it is refused");
     expect(look(3)).to.equal(undefined);
-    for (const code of ["endpoints-disagree", "bad-proof"] as const) expect(fail(code)).to.equal(`it is ${code}`);
+    for (const code of ["endpoints-disagree", "bad-proof", "logs-incomplete", "history-missing"] as const)
+      expect(fail(code)).to.equal(`it is ${code}`);
   });
 });

@@ -109,7 +109,7 @@ describe("the signing of snapshots", () => {
   it("warns a member whose own state differs, which keeps serving the last signed one", async () => {
     await sign(256);
     await sign(512, [2, 1, 1, 1]);
-    expect(warnings.join()).to.include("more than f members have another state");
+    expect(warnings.join()).to.include("more than f members have a different ledger state");
     expect(member(1).header().block).to.equal(256);
   });
 

@@ -7,9 +7,11 @@ import { countedPeers } from "../../../../src/committee/node/measuring/duties.js
 import type { Peers } from "../../../../src/committee/node/network/peers.js";
 
 describe("the duty to sign", () => {
-  it("is not missed by a refusal that a client causes by repeating its request", async () => {
+  it("is not missed by a refusal that a client or its registrar can cause", async () => {
     const missed: string[] = [];
-    for (const code of ["serial-taken", "request-used", "code-used", "clock-skew", "wrong-period", "not-in-office"]) {
+    const repeats = ["serial-taken", "request-used", "code-used", "clock-skew", "wrong-period", "too-many-requests"];
+    const settings = ["renew-directly", "common-name-differs", "name-not-allowed", "grace-over"];
+    for (const code of [...repeats, ...settings, "not-in-office"]) {
       const peers = { post: () => Promise.reject(refused(code, code, "Try again.")) } as unknown as Peers;
       const participation = { count: () => missed.push(code) } as unknown as Participation;
       await countedPeers(peers, participation)

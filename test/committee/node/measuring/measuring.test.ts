@@ -27,7 +27,7 @@ import type { RepeatedCall, RepeatedSender } from "../../../../src/committee/nod
 import { type FinalisedBlock, SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { address } from "../addresses.js";
-import { context } from "../../../ca/node/est/est-world.js";
+import { context } from "../../../est/node/est-world.js";
 import { ledgerEvent } from "../../../base/ledger/support/events.js";
 
 const MEMBERS = [101, 102, 103, 104].map(address);

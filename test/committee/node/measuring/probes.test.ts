@@ -32,7 +32,7 @@ import { Probing, type ProbingOptions, probeMetrics } from "../../../../src/comm
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { UNHURRIED } from "../../../base/net/unhurried.js";
 import { address } from "../addresses.js";
-import { context } from "../../../ca/node/est/est-world.js";
+import { context } from "../../../est/node/est-world.js";
 import { applierTo } from "../../../base/ledger/support/events.js";
 import { guardedRoutes } from "../../../../src/committee/node/network/access.js";
 

@@ -43,7 +43,7 @@ import { endpointOf } from "../../../base/ledger/support/chain.js";
 import { type MovingMesh, movingMesh, walletOf } from "../../../base/ledger/support/moving-mesh.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
-import { ShardBook } from "../../../../src/shards/ledger/shard-book.js";
+import { ShardMapState } from "../../../../src/shards/ledger/shard-map-state.js";
 import { proveShardMaps } from "../../../../src/shards/ledger/map-proof.js";
 
 /** The members with the first and the second turn in epoch 1, and the one with the first in epoch 2. */
@@ -78,7 +78,7 @@ function withMove(former: Deployer, successor?: Deployer, parameters?: { minimum
     const places = Places.of((await placesOf(file.anchor, endpoint.provider)).first.addresses);
     history = new MeshHistory({ source, places, mesh: { meshId: file.meshId, chainId: file.chainId } });
     context = meshContext(getBytes(from.meshId), from.chainId, places.first.addresses, places);
-    [projection, read, senders, warnings] = [new Projection().register(ShardBook), 0, [], []];
+    [projection, read, senders, warnings] = [new Projection().register(ShardMapState), 0, [], []];
   });
   afterEach(() => {
     for (const sender of senders) sender.close();
@@ -160,7 +160,7 @@ describe("a validator of a mesh that moves", () => {
     await follow();
     expect([4, 5, 256].map((index) => projection.bitmap.isBarred(index))).to.deep.equal([true, true, true]);
     expect(projection.member(walletOf(5).address)?.jailedUntil).not.to.equal(0n);
-    const versions = projection.stateOf(ShardBook).versions(1n, 0n);
+    const versions = projection.stateOf(ShardMapState).versions(1n, 0n);
     expect(versions.at(-1)?.invalidated).to.equal(true);
     await proveShardMaps(new MeshReader(source, history.places), versions, await source.finalised());
   });
@@ -234,15 +234,15 @@ describe("a validator of a mesh that moves", () => {
     await takeOver();
     await next.shards.connect(next.registrar).rotate(1, { ...terms, root: word(77) }, HOLDERS);
     await follow();
-    expect(projection.stateOf(ShardBook).version(1n, 0n, 4)?.map.root).to.equal(word(77));
-    const versions = projection.stateOf(ShardBook).versions(1n, 0n);
+    expect(projection.stateOf(ShardMapState).version(1n, 0n, 4)?.map.root).to.equal(word(77));
+    const versions = projection.stateOf(ShardMapState).versions(1n, 0n);
     await proveShardMaps(new MeshReader(source, history.places), versions, await source.finalised());
   });
 
   describe("pauses", () => {
     /** Returns whether a member sends its acceptance when the engine of a ceremony asks for it. */
     async function accepts(kind: CeremonyKind, block: FinalisedBlock): Promise<boolean> {
-      const invited = Object.assign(new Projection().register(ShardBook), {
+      const invited = Object.assign(new Projection().register(ShardMapState), {
         successorNamedIn: projection.successorNamedIn,
       });
       invited.ceremonies.set(9n, []);

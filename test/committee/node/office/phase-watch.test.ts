@@ -25,8 +25,12 @@ describe("a member in a key ceremony", () => {
     for (const left of [150, 149, -1]) act(left);
     expect(lines).to.deep.equal([
       ["info", 150, "acting in the key ceremony"],
-      ["warn", 149, "this validator acts late in the key ceremony: 149 of 600 s are left, after which it is slashed"],
-      ["error", -1, "this validator is too late in the key ceremony, by 1 s: it is slashed"],
+      [
+        "warn",
+        149,
+        "this validator acts late in the key ceremony: 149 of 600 s are left, after which it can be slashed",
+      ],
+      ["error", -1, "this validator is too late in the key ceremony, by 1 s: it can be slashed"],
     ]);
   });
 });

@@ -14,9 +14,9 @@ import { type HttpError, RemoteError } from "../../../../src/base/net/error-body
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { PATH } from "../../../../src/committee/core/api.js";
 import {
-  type RepairOrder,
+  type RepairRequest,
   decodeSharePair,
-  encodeRepairOrder,
+  encodeRepairRequest,
   encodeSharePair,
   encodeSumRequest,
 } from "../../../../src/committee/core/repair.js";
@@ -87,7 +87,7 @@ describe("share repair", () => {
           identity,
           bls: blstBls,
           nowMilliseconds: () => 0,
-          expectSpeaking: () => signingStatus.expectPlace(),
+          assertCanSign: () => signingStatus.assertActiveInstance(),
         });
         Object.assign(signingStatus, {
           committee,
@@ -208,7 +208,7 @@ describe("share repair", () => {
   it("never combines shares of two committees: parts are deleted with the term, and orders of another one are refused", async () => {
     const { helpers, callerOf } = world(7);
     const { helper, signingStatus } = helpers.get(1) as { helper: RepairHelper; signingStatus: SigningStatus };
-    const order = encodeRepairOrder({
+    const order = encodeRepairRequest({
       ceremony: CEREMONY,
       late: LATE,
       helpers: [1, 2, 4, 5, 6],
@@ -230,16 +230,18 @@ describe("share repair", () => {
   it("is only for the seat's holder, in the committee in office, with as many helpers as are needed for a signature", async () => {
     const { helpers, callerOf } = world(7);
     const { helper, signingStatus } = helpers.get(1) as { helper: RepairHelper; signingStatus: SigningStatus };
-    const order: RepairOrder = {
+    const order: RepairRequest = {
       ceremony: CEREMONY,
       late: LATE,
       helpers: [1, 2, 4, 5, 6],
       nonce: new Uint8Array(16),
     };
-    const ask = (change: Partial<RepairOrder>, seat = LATE): Promise<string> =>
-      codeOf(() => helper.commit(encodeRepairOrder({ ...order, ...change }), callerOf(seat)));
+    const ask = (change: Partial<RepairRequest>, seat = LATE): Promise<string> =>
+      codeOf(() => helper.commit(encodeRepairRequest({ ...order, ...change }), callerOf(seat)));
     expect(await ask({}, 7)).to.equal("not-a-member");
-    expect(await codeOf(() => helper.commit(encodeRepairOrder(order), { kind: "anyone" }))).to.equal("not-a-validator");
+    expect(await codeOf(() => helper.commit(encodeRepairRequest(order), { kind: "anyone" }))).to.equal(
+      "not-a-validator",
+    );
     expect(await ask({ ceremony: 8 })).to.equal("wrong-ceremony");
     for (const seats of [
       [1, 2, 4, 5],
@@ -260,20 +262,25 @@ describe("share repair", () => {
   it("sends a part only to its helper, and adds up only parts of one order", async () => {
     const { helpers, callerOf, peersOf } = world(7);
     const { helper } = helpers.get(1) as { helper: RepairHelper };
-    const order: RepairOrder = { ceremony: CEREMONY, late: LATE, helpers: [1, 2, 4, 5, 6], nonce: new Uint8Array(16) };
-    const asked = encodeRepairOrder(order);
+    const order: RepairRequest = {
+      ceremony: CEREMONY,
+      late: LATE,
+      helpers: [1, 2, 4, 5, 6],
+      nonce: new Uint8Array(16),
+    };
+    const asked = encodeRepairRequest(order);
     expect(await codeOf(() => helper.part(asked, callerOf(2))), "before it is begun").to.equal("session-unknown");
     helper.commit(asked, callerOf(LATE));
     expect(await codeOf(() => helper.part(asked, callerOf(LATE))), "for the late member").to.equal("not-a-member");
     expect(await codeOf(() => helper.part(asked, callerOf(7))), "for who does not help").to.equal("not-a-member");
     const [second, fourth] = [helper.part(asked, callerOf(2)), helper.part(asked, callerOf(4))];
     expect(second).not.to.deep.equal(fourth);
-    const other = encodeRepairOrder({ ...order, helpers: [1, 2, 4, 5, 7] });
+    const other = encodeRepairRequest({ ...order, helpers: [1, 2, 4, 5, 7] });
     expect(await codeOf(() => helper.part(other, callerOf(2))), "of another order").to.equal("session-unknown");
 
     // Another order replaces the first and removes its parts; so does expiry.
     const sum = encodeSumRequest({ order, commitments: [{ g1: [new Uint8Array(48)], ed25519: [new Uint8Array(32)] }] });
-    helper.commit(encodeRepairOrder({ ...order, nonce: new Uint8Array(16).fill(1) }), callerOf(LATE));
+    helper.commit(encodeRepairRequest({ ...order, nonce: new Uint8Array(16).fill(1) }), callerOf(LATE));
     const { signal } = new AbortController();
     expect(await codeOf(() => helper.sum(sum, callerOf(LATE), peersOf(1), signal))).to.equal("session-unknown");
     helper.commit(asked, callerOf(LATE));
@@ -285,7 +292,7 @@ describe("share repair", () => {
     const { helpers, callerOf } = world(4);
     const { helper } = helpers.get(1) as { helper: RepairHelper };
     const order = { ceremony: CEREMONY, late: LATE, helpers: [1, 2, 4], nonce: new Uint8Array(16) };
-    helper.commit(encodeRepairOrder(order), callerOf(LATE));
+    helper.commit(encodeRepairRequest(order), callerOf(LATE));
     const commitments = [{ g1: [new Uint8Array(48)], ed25519: [new Uint8Array(32)] }];
     const codes = [];
     for (let i = 0; i < 10; i++) {
@@ -303,7 +310,7 @@ describe("share repair", () => {
     const codes = [];
     for (let i = 0; i < 10; i++) {
       const nonce = new Uint8Array(16).fill(i);
-      const order = encodeRepairOrder({ ceremony: CEREMONY, late: LATE, helpers: [1, 2, 4], nonce });
+      const order = encodeRepairRequest({ ceremony: CEREMONY, late: LATE, helpers: [1, 2, 4], nonce });
       codes.push(await codeOf(() => helper.commit(order, callerOf(LATE))));
     }
     expect(codes).to.deep.equal([...Array.from({ length: 8 }, () => "done"), "too-many-requests", "too-many-requests"]);

@@ -17,7 +17,7 @@ import {
   staleRanks,
 } from "../../../../src/committee/node/office/rotation.js";
 import { type FinalisedBlock, SigningStatus } from "../../../../src/committee/node/signing-status.js";
-import { context } from "../../../ca/node/est/est-world.js";
+import { context } from "../../../est/node/est-world.js";
 import { ledgerEvent as event } from "../../../base/ledger/support/events.js";
 
 const ETHER = 10n ** 18n;

@@ -10,7 +10,7 @@ import { combineShares } from "../../../../src/committee/node/signing/frost-sess
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { Signer } from "../../../../src/committee/node/signing/signer.js";
 import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
-import { context } from "../../../ca/node/est/est-world.js";
+import { context } from "../../../est/node/est-world.js";
 
 describe("collecting Ed25519 signatures", () => {
   it("signs more messages at the same time than one client may have sessions", async () => {
@@ -27,7 +27,7 @@ describe("collecting Ed25519 signatures", () => {
           identity,
           bls: nobleBls,
           nowMilliseconds: () => 0,
-          expectSpeaking: () => undefined,
+          assertCanSign: () => undefined,
         }),
       ]),
     );

@@ -29,13 +29,13 @@ import { silentLogger } from "../../../../src/base/runtime/log.js";
 import type { Caller } from "../../../../src/committee/node/network/caller.js";
 import { callerOf as identified } from "../../../../src/ca/node/callers.js";
 import type { Committee } from "../../../../src/committee/node/office/committee.js";
-import { LeaseBook } from "../../../../src/committee/node/signing/lease-book.js";
+import { LeaseStore } from "../../../../src/committee/node/signing/lease-store.js";
 import { InstanceLease } from "../../../../src/committee/node/signing/instance-lease.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { UNHURRIED } from "../../../base/net/unhurried.js";
 import { address } from "../addresses.js";
-import { context } from "../../../ca/node/est/est-world.js";
+import { context } from "../../../est/node/est-world.js";
 import { codeOf } from "../../../errors.js";
 import { ledgerEvent } from "../../../base/ledger/support/events.js";
 import { guardedRoutes } from "../../../../src/committee/node/network/access.js";
@@ -69,7 +69,7 @@ describe("instance leases", () => {
   interface Process {
     readonly signingStatus: SigningStatus;
     readonly instanceLease: InstanceLease;
-    readonly book: LeaseBook;
+    readonly store: LeaseStore;
   }
 
   /** Starts a member's process with the folder at `path`. */
@@ -78,10 +78,10 @@ describe("instance leases", () => {
     signingStatus.committee = committee;
     Object.defineProperty(signingStatus, "finalised", { get: () => ({ timestamp: clock.now() / 1000 }) });
     const identity = identityOf(account);
-    const book = await LeaseBook.open(join(path, "presence.cbor"));
+    const store = await LeaseStore.open(join(path, "presence.cbor"));
     const instanceLease = new InstanceLease({
       signingStatus,
-      book,
+      store,
       identity,
       account,
       separator,
@@ -99,7 +99,7 @@ describe("instance leases", () => {
       log: silentLogger,
     });
     open.push(instanceLease);
-    return { signingStatus, instanceLease, book };
+    return { signingStatus, instanceLease, store };
   }
 
   /** A process in a committee that found no other process at its own endpoint. */
@@ -165,7 +165,7 @@ describe("instance leases", () => {
    * Waits until connections and disks have made as much progress as within a second. They take real time, more on a
    * busy machine, where a timer alone would end too early.
    */
-  async function settle(): Promise<void> {
+  async function endDispute(): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, 8));
     const isWriting = (): boolean => process.getActiveResourcesInfo().some((name) => name.startsWith("FSReq"));
     for (let turn = 0; turn < 20 || isWriting(); turn++) await new Promise((resolve) => setImmediate(resolve));
@@ -175,7 +175,7 @@ describe("instance leases", () => {
   async function until(what: string, isSo: () => boolean, seconds = 60): Promise<void> {
     for (let passed = 0; !isSo(); passed++) {
       if (passed > seconds) throw new Error(`it did not come about that ${what}`);
-      await settle();
+      await endDispute();
       await clock.advance(1_000);
     }
   }
@@ -189,7 +189,7 @@ describe("instance leases", () => {
   const disputed = ({ signingStatus }: Process): Promise<void> =>
     until("its place is disputed", () => signingStatus.isDisputed);
   const hasTold = (process: Process, number: number): Promise<void> =>
-    until(`number ${number} is taken`, () => process.book.number >= number);
+    until(`number ${number} is taken`, () => process.store.number >= number);
 
   before(async () => {
     for (const account of ACCOUNTS) identities.set(account, await tlsIdentity(await generateTlsKey()));
@@ -222,6 +222,7 @@ describe("instance leases", () => {
       return shown === null ? null : decodeLease(shown.encoded, separator).number;
     };
     expect(await codeOf(told(leaseOf(THIRD, 5, 1)))).to.equal("bad-presence");
+    expect(await codeOf(told(leaseOf(THIRD, 5, 1, { signer: SECOND })))).to.equal("bad-presence");
     expect(await codeOf(told(leaseOf(SECOND, 5, 1, { signer: THIRD })))).to.equal("bad-presence");
     expect(await codeOf(told(leaseOf(SECOND, 5, 1, { mesh: new Uint8Array(32) })))).to.equal("bad-presence");
     expect(await codeOf(instanceLease.receive(leaseOf(SECOND, 5, 1), { kind: "anyone" }))).to.equal("not-a-validator");
@@ -245,19 +246,19 @@ describe("instance leases", () => {
     await confirmed(original);
     original.instanceLease.close();
     await copyFile(join(path, "presence.cbor"), join(copy, "presence.cbor"));
-    await (await LeaseBook.open(join(copy, "presence.cbor"))).markAsOld();
+    await (await LeaseStore.open(join(copy, "presence.cbor"))).markAsOld();
     await disputed(await seated(copy));
   });
 
   it("are kept after a restart, like the validator's own number", async () => {
     const path = await scratchFolder();
-    const { instanceLease, book } = await processOf(THIRD, path);
+    const { instanceLease, store } = await processOf(THIRD, path);
     await instanceLease.receive(leaseOf(SECOND, 5, 1), callerOf(SECOND));
     const again = await processOf(THIRD, path);
     const shown = decodeLeaseAnswer(await again.instanceLease.receive(leaseOf(SECOND, 5, 2), callerOf(SECOND)));
     expect(shown?.tlsKey).to.deep.equal(identityOf(SECOND).spki);
-    await Promise.all([book.next(), book.dispute("1/2/3", 1), book.next()]);
-    const last = await LeaseBook.open(join(path, "presence.cbor"));
+    await Promise.all([store.next(), store.dispute("1/2/3", 1), store.next()]);
+    const last = await LeaseStore.open(join(path, "presence.cbor"));
     expect([last.number, last.isDisputed("1/2/3"), last.isDisputed("1/2/4")]).to.deep.equal([2, true, false]);
 
     await writeFile(join(path, "presence.cbor"), "no presences");
@@ -293,21 +294,23 @@ describe("instance leases", () => {
     await hasTold(newest, 5);
     newest.instanceLease.close();
     // The last one may not have been notified.
-    const told = newest.book.number - 1;
+    const told = newest.store.number - 1;
 
     const oldPath = await scratchFolder();
-    await (await LeaseBook.open(join(oldPath, "presence.cbor"))).next();
+    await (await LeaseStore.open(join(oldPath, "presence.cbor"))).next();
     for (let start = 0; start < 3; start++) {
       const old = await seated(oldPath);
       await disputed(old);
       expect(old.signingStatus.doubts()).to.match(/folder is old, or a copy/);
-      expect(await codeOf(Promise.resolve().then(() => old.signingStatus.expectPlace()))).to.equal("place-in-doubt");
+      expect(await codeOf(Promise.resolve().then(() => old.signingStatus.assertActiveInstance()))).to.equal(
+        "place-in-doubt",
+      );
       expect(old.instanceLease.wasDisputed(OFFICE)).to.equal(true);
       old.instanceLease.close();
     }
     const next = await seated(oldPath, NEXT_OFFICE);
     await confirmed(next);
-    expect(next.book.number).to.be.greaterThan(told);
+    expect(next.store.number).to.be.greaterThan(told);
     expect(next.instanceLease.wasDisputed(NEXT_OFFICE)).to.equal(false);
   });
 
@@ -316,8 +319,8 @@ describe("instance leases", () => {
     const original = await seated(path);
     await confirmed(original);
     original.instanceLease.close();
-    const book = await LeaseBook.open(join(copyPath, "presence.cbor"));
-    while (book.number < original.book.number) await book.next();
+    const store = await LeaseStore.open(join(copyPath, "presence.cbor"));
+    while (store.number < original.store.number) await store.next();
 
     const [again, copy] = [await seated(path), await seated(copyPath)];
     await until("one of them is told", () => again.signingStatus.isDisputed || copy.signingStatus.isDisputed);
@@ -346,8 +349,8 @@ describe("instance leases", () => {
     await disputed(copy);
     for (const office of [NEXT_OFFICE, { ...NEXT_OFFICE, epoch: 4n, ceremony: 5n }]) {
       // The copy reads first that it is in office, and knows the newest number.
-      await hasTold(original, original.book.number + 1);
-      await copy.book.dispute("1/2/3", original.book.number);
+      await hasTold(original, original.store.number + 1);
+      await copy.store.dispute("1/2/3", original.store.number);
       copy.instanceLease.begin(office, committee, true);
       await pass(5);
       original.instanceLease.begin(office, committee, true);
@@ -393,7 +396,7 @@ describe("instance leases", () => {
     const process = await seated(await scratchFolder());
     await confirmed(process);
     lies.set(SECOND, () => new Uint8Array(3));
-    const { number } = process.book;
+    const { number } = process.store;
     await until("it is silent", () => process.signingStatus.doubts() !== undefined, 90);
     expect(process.signingStatus.doubts()).to.match(/too few other members have accepted/);
     // Afterwards it names the members that prevent the swarm from signing.
@@ -401,7 +404,7 @@ describe("instance leases", () => {
     expect(process.signingStatus.doubts()).to.match(
       /2 other members, but only 1 respond; missing: seat 2 \S+, seat 4 \S+$/,
     );
-    expect(process.book.number, "it tells the same number again").to.be.at.most(number + 1);
+    expect(process.store.number, "it tells the same number again").to.be.at.most(number + 1);
     lies.clear();
     await confirmed(process);
   });
@@ -412,7 +415,7 @@ describe("instance leases", () => {
     const process = await seated(await scratchFolder());
     await pass(20);
     expect(process.signingStatus.doubts()).to.match(/is asking the other members/);
-    expect(process.book.number).to.equal(0);
+    expect(process.store.number).to.equal(0);
 
     const { spki } = identityOf(OWN);
     const forged = [
@@ -431,7 +434,7 @@ describe("instance leases", () => {
     const first = await seated(path);
     await confirmed(first);
     first.instanceLease.close();
-    const { number } = first.book;
+    const { number } = first.store;
     const { current } = first.instanceLease;
     expect(decodeLease(current, separator)).to.include({ number, isClaim: true });
     // The number with which a restart asks, and a higher one with which another process only asked.
@@ -506,12 +509,12 @@ describe("instance leases", () => {
       for (const witness of witnesses) lies.set(witness, () => encodeLeaseAnswer(stolen));
       const process = await seated(await scratchFolder());
       await confirmed(process);
-      expect(process.book.number).to.be.below(100);
+      expect(process.store.number).to.be.below(100);
 
-      const { instanceLease, book } = await processOf(SECOND, await scratchFolder());
-      await book.keep(OWN, { ...stolen, number, nonce: new Uint8Array(16) });
+      const { instanceLease, store } = await processOf(SECOND, await scratchFolder());
+      await store.keep(OWN, { ...stolen, number, nonce: new Uint8Array(16) });
       expect(await instanceLease.receive(leaseOf(OWN, 3, 1), callerOf(OWN))).to.deep.equal(encodeLeaseAnswer(stolen));
-      expect(book.known(OWN)?.number).to.equal(3);
+      expect(store.known(OWN)?.number).to.equal(3);
     });
   }
 

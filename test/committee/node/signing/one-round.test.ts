@@ -10,7 +10,7 @@ import { decodeBatchAnswer, decodeFrostBatch, encodeBatchAnswer } from "../../..
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import { answerBatch, signByCommittee } from "../../../../src/committee/node/signing/frost-signing.js";
 import { ed25519Holder } from "../../../ca/core/fixtures.js";
-import { type EstWorld, estWorld } from "../../../ca/node/est/est-world.js";
+import { type EstWorld, estWorld } from "../../../est/node/est-world.js";
 import { type TestMember, fourMembers, signInOneRound } from "../../../ca/node/four-members.js";
 import { codeOf } from "../../../errors.js";
 
@@ -26,10 +26,10 @@ describe("a busy member's signatures", () => {
   before(async () => void (world = await estWorld([ed25519Holder("one round")])));
   after(() => world.close());
 
-  async function sign(onShares = (): void => undefined): Promise<void> {
+  async function sign(): Promise<void> {
     const order = { kind: FROST_KIND.est, number: ++count, request: undefined, inTurns: true };
     const signal = new AbortController().signal;
-    const { message, signature } = await signByCommittee(member(1), { ...order, inOneRound: { onShares } }, signal);
+    const { message, signature } = await signByCommittee(member(1), { ...order, inOneRound: true }, signal);
     expect(message).to.deep.equal(Uint8Array.of(0x30, order.number));
     expect(ed25519.verify(signature, message, member(1).committee.edKey.groupKey)).to.equal(true);
   }
@@ -124,7 +124,11 @@ describe("a busy member's signatures", () => {
       await becomeBusy();
       begin();
       let begun = 0;
-      for (let i = 0; i < 3; i++) await sign(() => begun++);
+      for (let i = 0; i < 3; i++) {
+        calls = [];
+        await sign();
+        if (paths().includes(PATH.frostBatch) && paths().includes(PATH.frostCommit)) begun++;
+      }
       expect(begun).to.equal(1);
       calls = [];
       for (let i = 0; i < 6; i++) await sign();

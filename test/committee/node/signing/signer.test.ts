@@ -8,18 +8,19 @@ import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identi
 import type { CommitmentAnswer, ShareAnswer } from "../../../../src/committee/core/api.js";
 import { Signer } from "../../../../src/committee/node/signing/signer.js";
 import { codeOf } from "../../../errors.js";
-import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
-import { context } from "../../../ca/node/est/est-world.js";
+import { type SharedKeys, sharedKeys } from "../../../custody/core/shared-key-fixture.js";
+import { context } from "../../../est/node/est-world.js";
 
 /** Beginning of a TBS structure. */
 const MESSAGE = Uint8Array.of(0x30, 1, 2, 3);
 
 describe("a member's commitments in advance", () => {
-  const keys = sharedKeys(4, "signers");
+  let keys: SharedKeys;
   let signers: Signer[];
   let now: number;
 
   beforeEach(async () => {
+    keys = sharedKeys(4, "signers");
     now = 0;
     const identity = await tlsIdentity(await generateTlsKey());
     signers = [1, 2, 3].map(
@@ -32,7 +33,7 @@ describe("a member's commitments in advance", () => {
           identity,
           bls: nobleBls,
           nowMilliseconds: () => now,
-          expectSpeaking: () => undefined,
+          assertCanSign: () => undefined,
         }),
     );
   });
@@ -59,6 +60,22 @@ describe("a member's commitments in advance", () => {
     expect(() => signer.shareAhead(new Uint8Array(32), session)).to.throw(RangeError);
     expect(() => signer.shareAhead(MESSAGE, session)).to.throw(CryptoError);
     expect(signer.shareAhead(MESSAGE, session)).to.equal(null);
+  });
+
+  it("are dropped when the member leaves office, and both of its shares are overwritten", () => {
+    const [signer] = signers as [Signer];
+    const given = signer.commitAhead("device");
+    signer.wipe();
+    expect([keys.blsShares.get(1), keys.edShares.get(1)]).to.deep.equal([new Uint8Array(32), new Uint8Array(32)]);
+    for (const use of [
+      () => signer.shareAhead(MESSAGE, { session: given.session, commitments: commitmentsOf([given]) }),
+      () => signer.commit(MESSAGE, "device"),
+      () => signer.commitAhead("device"),
+      () => signer.reserve(2),
+      () => signer.partial(MESSAGE),
+    ]) {
+      expect(use).to.throw().with.property("code", "not-in-office");
+    }
   });
 
   it("are dropped when the clock has jumped, as after a machine resumes from a snapshot of its memory", () => {

@@ -6,10 +6,9 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { expect } from "chai";
 import { Wallet, getBytes, toBeHex } from "ethers";
 
-import { nobleBls } from "../../../../src/base/crypto/bls.js";
 import { concatBytes, toBytes } from "../../../../src/base/crypto/bytes.js";
 import { LedgerError } from "../../../../src/base/ledger/errors.js";
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection, type Grant } from "../../../../src/base/ledger/projection.js";
 import {
   encodeKeyList,
   encodePreSharedKeys,
@@ -17,10 +16,11 @@ import {
   encodeSignedRevocation,
 } from "../../../../src/ca/core/messages.js";
 import { encodeStatementRequest } from "../../../../src/committee/core/api.js";
-import { MAXIMUM_WORDS, revocationEntries } from "../../../../src/ca/core/revocation.js";
+import { MAXIMUM_WORDS, revocationEntries, revocationDigest } from "../../../../src/ca/core/revocation.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
+import { ANY_GRANT, approvalName } from "../../../../src/committee/core/open-transfer.js";
 import { approve } from "../../../../src/committee/node/signing/approvals.js";
 import { coSignStatement, governedDigest } from "../../../../src/committee/node/signing/proposals.js";
 import { meshContext } from "../../../../src/committee/node/mesh-context.js";
@@ -32,10 +32,12 @@ import {
   submitRevocation,
 } from "../../../../src/ca/node/revocation/revoking.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
+import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { address, addresses } from "../addresses.js";
 import { codeOf } from "../../../errors.js";
 import { ledgerEvent, registerFleet } from "../../../base/ledger/support/events.js";
+import { expectNoSecret } from "../../../secrets.js";
 
 const NOW = 1_900_000_000;
 const context = meshContext(new Uint8Array(32).fill(7), 31337n, addresses);
@@ -115,13 +117,13 @@ describe("a validator signs or accepts", () => {
     const { signingStatus } = world();
     const sent: string[] = [];
     let refusal: Error | undefined;
-    // This committee has no keys, and no test requires them.
-    Object.assign(signingStatus, { committee: { keys: {} } });
+    const secret = new Uint8Array(32).fill(1);
+    Object.assign(signingStatus, { committee: { keys: { bls: blstBls.publicKey(secret) } } });
     const options: RevokingOptions = {
-      signerOf: () => expect.fail("no ACME account is expected"),
+      judgeAcmeRevocation: () => expect.fail("no ACME account is expected"),
       context,
       signingStatus,
-      checks: { bls: { verify: () => true }, device: nativeSignatures },
+      checks: { bls: blstBls, device: nativeSignatures },
       sender: {
         async send({ data }) {
           if (refusal !== undefined) throw refusal;
@@ -133,23 +135,22 @@ describe("a validator signs or accepts", () => {
       nowSeconds: () => now,
     };
     let now = NOW;
-    const submit = (indexes: readonly number[], expiry = NOW + 60) =>
-      codeOf(() =>
-        submitRevocation(
-          options,
-          encodeSignedRevocation({
-            ...revocationEntries(indexes),
-            reason: 1,
-            expiry,
-            signature: nobleBls.sign(new Uint8Array(32).fill(1), new Uint8Array(32)),
-          }),
-        ),
-      );
+    const submit = (indexes: readonly number[], expiry = NOW + 60, signed = indexes) => {
+      const digest = revocationDigest(context.separators.revocations, revocationEntries(signed), 1, expiry);
+      const revocation = { ...revocationEntries(indexes), reason: 1, expiry, signature: blstBls.sign(secret, digest) };
+      return codeOf(() => submitRevocation(options, encodeSignedRevocation(revocation)));
+    };
+    expect(await submit([3], NOW + 60, [4]), "signed for another device").to.equal("bad-signature");
     expect(await submit([3])).to.equal("done");
     expect(await submit([3], NOW + 61)).to.equal("already-revoked");
     expect(await submit([3, 4])).to.equal("done");
     refusal = new Error("away");
     expect(await submit([5])).to.equal("Error: away");
+    const repeated = await Promise.all([submit([5]), submit([3, 5], NOW + 61)]);
+    expect(repeated, "a transaction that is in no block confirms nothing").to.deep.equal([
+      "Error: away",
+      "Error: away",
+    ]);
     refusal = new LedgerError("reverted", "the ledger refused", { error: "StatementUsed" });
     expect(await submit([5]), "another's transaction came first").to.equal("already-revoked");
     refusal = undefined;
@@ -191,6 +192,21 @@ describe("a validator signs or accepts", () => {
     expect(signed).to.deep.equal([governedDigest(context, statement)]);
   });
 
+  it("a transfer that was approved for an account only to a final grant of that account", async () => {
+    const { signingStatus } = world();
+    const folder = await scratchFolder();
+    const transfer = (grantId: bigint, fleetId = 1n) =>
+      ({ name: "FleetTransfer", values: { fleetId, grantId, decisions: 0n, expiry: 9n } }) as const;
+    const open = transfer(ANY_GRANT);
+    await approve(folder, approvalName(open, governedDigest(context, open), address(9)), open);
+    for (const id of [8, 9]) signingStatus.projection.grants.set(BigInt(id), { registrar: address(id) } as Grant);
+    const ask = (asked: typeof open) =>
+      codeOf(() => coSignStatement(context, signingStatus, folder, encodeStatementRequest(asked)));
+    for (const asked of [open, transfer(8n), transfer(10n), transfer(9n, 2n)])
+      expect(await ask(asked)).to.equal("not-approved");
+    expect(await ask(transfer(9n))).to.equal("done");
+  });
+
   it("channel keys from the registrar, for its own devices, and stores them only encrypted", async () => {
     const { signingStatus } = world();
     const scratch = await scratchFolder();
@@ -209,8 +225,7 @@ describe("a validator signs or accepts", () => {
     expect(await ask(message(registrar, 3))).to.equal("done");
     const [sealed = ""] = (await readdir(scratch)).filter((name) => name.endsWith(".sealed"));
     const stored = await readFile(join(scratch, sealed));
-    for (const clear of [Buffer.alloc(32, 5), "05".repeat(32), "BQUFBQUF"])
-      expect(stored.includes(clear)).to.equal(false);
+    expectNoSecret(stored, [Buffer.alloc(32, 5)]);
   });
 
   it("newer channel keys of a device in place of older ones, also after a restart, and deletes unused files", async () => {

@@ -130,7 +130,7 @@ describe("a transit key as one key", () => {
     const { plan } = await storedRecord(thief.folder, "orders");
     const keyId = subkeyId(plan.keyId, { version: 3, isMac: false }, randomBytes);
     const late = createKey(thief, "late", { ...terms(), policy: plan.policy, keyId });
-    expect(String(await late.catch(String))).to.contain("other terms than the key");
+    expect(String(await late.catch(String))).to.contain("different custodians or policy from the main key");
   });
 
   it("gets no version that is dealt at other custodians, or that has other approvers", async () => {
@@ -138,9 +138,13 @@ describe("a transit key as one key", () => {
     const idOf = (slot: Slot = { version: 2, isMac: false }) => subkeyId(plan.keyId, slot, randomBytes);
     const attempt = (name: string, key: Partial<NewKey>) =>
       createKey(owner, name, { ...terms(), policy: plan.policy, keyId: idOf(), ...key }).then(String, String);
-    expect(await attempt("approvers", { policy: terms().policy })).to.contain("other terms than the key");
+    expect(await attempt("approvers", { policy: terms().policy })).to.contain(
+      "different custodians or policy from the main key",
+    );
     const { custodians } = newKey(servers.slice(1), 2, plan.customer);
-    expect(await attempt("custodians", { custodians })).to.match(/other terms than the key|no share of the key/);
+    expect(await attempt("custodians", { custodians })).to.match(
+      /different custodians or policy from the main key|no share of the key/,
+    );
 
     // Machines of the thief, which admit anything, and a move from there to the key's custodians.
     const own = await startCustodians(join(path, "of-thief"), 3, [owner.pin], clock);
@@ -329,7 +333,7 @@ describe("a transit key as one key", () => {
 
       const key = whole(owner, "half");
       await key.rotate({ without: [] });
-      expect(key.warnings.join()).to.contain("half@2 has other terms");
+      expect(key.warnings.join()).to.contain("half@2 has different custodians or policy");
       await approve("half");
       await clock.advance(DELAY);
       await key.rotate({ without: [] });

@@ -21,6 +21,7 @@ import { hmac } from "../../../../src/base/runtime/kdf.js";
 import { type KeySource, nextChain } from "../../../../src/shards/keys/derivation.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
+import { expectNoSecret, expectOverwritten } from "../../../secrets.js";
 
 const meshId = new Uint8Array(32).fill(7);
 const source: KeySource = { mac: (message) => hmac(new Uint8Array(32).fill(1), message), close: () => undefined };
@@ -64,10 +65,8 @@ describe("the folder of the shard generator", () => {
     expect([...(await chainFor(sealer, folder, source, meshId, name(3)))]).to.deep.equal([...third]);
     expect(await codeOf(chainFor(sealer, folder, source, meshId, name(2)))).to.equal("chain-moved");
     const content = await readFile(join(folder, "chain-3-0.sealed"));
-    for (const chain of [first, third]) {
-      expect(content.includes(Buffer.from(chain))).to.equal(false);
-      expect(content.includes(Buffer.from(chain).toString("hex"))).to.equal(false);
-    }
+    expectNoSecret(content, [first, third]);
+    await expectOverwritten(join(folder, "chain-3-0.sealed"), () => chainFor(sealer, folder, source, meshId, name(4)));
     sealer.wipe();
   });
 

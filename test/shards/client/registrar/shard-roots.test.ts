@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { hexlify } from "ethers";
 
-import { generateDeviceKey, softwareIdentity } from "../../../../src/ca/client/device/identity.js";
-import { type BatchFolder } from "../../../../src/ca/client/registrar/batch-folder.js";
-import { provisionBatch } from "../../../../src/ca/client/registrar/factory.js";
+import { generateDeviceKey, softwareIdentity } from "../../../../src/ca/client/provisioning/identity.js";
+import { type BatchFolder } from "../../../../src/fleet/batch-folder.js";
+import { provisionBatch } from "../../../../src/fleet/factory.js";
 import { rootRecipients } from "../../../../src/shards/client/registrar/shard-roots.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
 import { hmac } from "../../../../src/base/runtime/kdf.js";

@@ -6,7 +6,7 @@ import { expect } from "chai";
 
 import type { Call, TransactionSender } from "../../../../src/base/ledger/sender.js";
 import { SharedSender } from "../../../../src/base/ledger/shared-sender.js";
-import { openRegistrarFolder } from "../../../../src/ca/client/registrar/registrar-folder.js";
+import { openRegistrarFolder } from "../../../../src/fleet/registrar-folder.js";
 import { withLedger, withSender } from "../../../../src/committee/client/ledger.js";
 import { type Run, readRun, saveRun } from "../../../../src/shards/client/registrar/shard-folder.js";
 import {
@@ -15,12 +15,12 @@ import {
   keepShards,
 } from "../../../../src/shards/client/registrar/shard-service.js";
 import {
-  FIRST_ORDER,
-  type OrderChanges,
-  nextOrder,
-  orderOfRun,
+  FIRST_SETTINGS,
+  type SettingsChanges,
+  nextSettings,
+  settingsOfRun,
 } from "../../../../src/shards/client/registrar/shard-settings.js";
-import { limitAfter } from "../../../../src/shards/client/registrar/shard-terms.js";
+import { limitAfter } from "../../../../src/shards/client/registrar/map-changes.js";
 import { systemClock } from "../../../../src/base/runtime/clock.js";
 import { takeLock } from "../../../../src/base/runtime/lock.js";
 import { SCHEME } from "../../../../src/shards/keys/splitting.js";
@@ -32,7 +32,7 @@ import { REGISTRAR } from "../../../committee/client/mesh-ledger.js";
 import { type ShardWorld, openShardWorld } from "./shard-world.js";
 
 const YEAR = {
-  ...FIRST_ORDER,
+  ...FIRST_SETTINGS,
   fleetId: 1,
   threshold: 5,
   shards: 7,
@@ -46,7 +46,7 @@ const YEAR = {
 const SMALL = { fleetId: 1, oneTimeKeys: 1, replicas: 2 };
 
 /** Runs the daemon for some steps, and returns its events. */
-async function serve(turn: GeneratorTurn, steps = 1, changes: OrderChanges = { fleetId: 1 }): Promise<ShardEvent[]> {
+async function serve(turn: GeneratorTurn, steps = 1, changes: SettingsChanges = { fleetId: 1 }): Promise<ShardEvent[]> {
   const events: ShardEvent[] = [];
   const stop = new AbortController();
   let left = steps;
@@ -81,16 +81,31 @@ describe("the daemon of a fleet's shards", () => {
     expect(await serve(turn)).to.deep.equal([]);
     await addDevice();
     const grown = lastRun(await serve(turn));
-    expect(orderOfRun(grown)).to.deep.equal(YEAR);
+    expect(settingsOfRun(grown)).to.deep.equal(YEAR);
     expect(grown.devices).to.deep.equal([
       [0, 3],
       [512, 1],
     ]);
     await shards().shorten(1, 0, 2, validFrom - 86_400, 0);
-    expect(orderOfRun(lastRun(await serve(turn, 1, { fleetId: 1, replicas: 3 })))).to.deep.equal({
+    expect(settingsOfRun(lastRun(await serve(turn, 1, { fleetId: 1, replicas: 3 })))).to.deep.equal({
       ...YEAR,
       replicas: 3,
     });
+  });
+
+  it("ignores a version number that the contract reports without a map or an event", async () => {
+    const turn = await world.turns(1);
+    // After a move, the contract reports versions that a former registrar posts at the predecessor.
+    const raised = { latestVersion: async () => 9n };
+    const misled: GeneratorTurn = (work) =>
+      turn((generator) => {
+        const { ledger } = generator;
+        const contract = new Proxy(ledger.contracts.shards, {
+          get: (real, name) => Reflect.get(name in raised ? raised : real, name),
+        });
+        return work({ ...generator, ledger: { ...ledger, contracts: { ...ledger.contracts, shards: contract } } });
+      });
+    for (const version of [1, 2]) expect(lastRun(await serve(misled, 1, SMALL)).version).to.equal(version);
   });
 
   it("reports a version that exceeds its daily fees, and publishes it under a higher limit", async () => {
@@ -109,7 +124,7 @@ describe("the daemon of a fleet's shards", () => {
     const events = await serve(turn);
     expect(namesOf(events)).to.deep.equal(["version-recovered", "retention-ending", "rotated"]);
     expect(events[0]).to.have.deep.property("run", inForce);
-    expect(orderOfRun(lastRun(events))).to.deep.equal(YEAR);
+    expect(settingsOfRun(lastRun(events))).to.deep.equal(YEAR);
 
     world.stores[0]?.clear();
     expect(namesOf(await serve(await world.turns(1), 3))).to.deep.equal([
@@ -137,7 +152,7 @@ describe("the daemon of a fleet's shards", () => {
     for (const store of world.stores) store.clear();
     expect(namesOf(await serve(turn, 2))).to.deep.equal(["version-unknown"]);
     await shards().invalidate(1, 0, 2);
-    expect(orderOfRun(lastRun(await serve(turn)))).to.deep.equal({
+    expect(settingsOfRun(lastRun(await serve(turn)))).to.deep.equal({
       ...YEAR,
       oneTimeKeys: 1,
       oneTimeType: KEY_TYPE.ed25519,
@@ -240,10 +255,10 @@ describe("the daemon of a fleet's shards", () => {
 
 describe("the settings of the next version", () => {
   it("have all shards as the threshold of segments, and the first threshold after a return to Shamir shares", () => {
-    const segments = nextOrder(YEAR, { fleetId: 1, scheme: SCHEME.segments });
+    const segments = nextSettings(YEAR, { fleetId: 1, scheme: SCHEME.segments });
     expect(segments.threshold).to.equal(7);
-    expect(nextOrder(segments, { fleetId: 1, shards: 4 }).threshold).to.equal(4);
-    expect(nextOrder(segments, { fleetId: 1, scheme: SCHEME.shamir }).threshold).to.equal(3);
-    expect(nextOrder(undefined, { fleetId: 1 })).to.deep.equal({ ...FIRST_ORDER, fleetId: 1 });
+    expect(nextSettings(segments, { fleetId: 1, shards: 4 }).threshold).to.equal(4);
+    expect(nextSettings(segments, { fleetId: 1, scheme: SCHEME.shamir }).threshold).to.equal(3);
+    expect(nextSettings(undefined, { fleetId: 1 })).to.deep.equal({ ...FIRST_SETTINGS, fleetId: 1 });
   });
 });

@@ -12,13 +12,13 @@ import {
   type RegistrarFolder,
   createRegistrarFolder,
   openSharedRegistrar,
-} from "../../../../src/ca/client/registrar/registrar-folder.js";
+} from "../../../../src/fleet/registrar-folder.js";
 import type { Run } from "../../../../src/shards/client/registrar/shard-folder.js";
 import { createMaster, openMaster } from "../../../../src/shards/client/registrar/shard-master.js";
 import { versionInForce } from "../../../../src/shards/client/registrar/shard-recovery.js";
 import { generateShards } from "../../../../src/shards/client/registrar/shard-runs.js";
 import { type GeneratorTurn, generatorTurns } from "../../../../src/shards/client/registrar/shard-service.js";
-import { type OrderChanges, nextOrder } from "../../../../src/shards/client/registrar/shard-settings.js";
+import { type SettingsChanges, nextSettings } from "../../../../src/shards/client/registrar/shard-settings.js";
 import { PATH } from "../../../../src/committee/core/api.js";
 import { SHARD_PATH } from "../../../../src/shards/core/paths.js";
 import {
@@ -56,7 +56,7 @@ export interface ShardWorld {
   /** Opens a registrar's folder as a daemon does, until the world is closed. */
   turns(fleetId: number, path?: string, dailyFees?: bigint): Promise<GeneratorTurn>;
   /** Creates the next version, as `shards generate` does. */
-  generate(changes: OrderChanges): Promise<Run>;
+  generate(changes: SettingsChanges): Promise<Run>;
   close(): Promise<void>;
 }
 
@@ -89,7 +89,7 @@ export async function openShardWorld(): Promise<ShardWorld> {
     async generate(changes) {
       const turn = await world.turns(changes.fleetId);
       return turn(async (generator) =>
-        generateShards(generator, nextOrder((await versionInForce(generator, changes.fleetId))?.order, changes)),
+        generateShards(generator, nextSettings((await versionInForce(generator, changes.fleetId))?.order, changes)),
       );
     },
     async close() {

@@ -17,11 +17,11 @@ import {
   type RegistrarFolder,
   createRegistrarFolder,
   openRegistrarFolder,
-} from "../../../../src/ca/client/registrar/registrar-folder.js";
+} from "../../../../src/fleet/registrar-folder.js";
 import type { Run } from "../../../../src/shards/client/registrar/shard-folder.js";
 import { openSealingMaster } from "../../../../src/sealing/client/shard-opening.js";
 import { beginVersion, secretOf } from "../../../../src/shards/client/registrar/shard-retention.js";
-import { FIRST_ORDER } from "../../../../src/shards/client/registrar/shard-settings.js";
+import { FIRST_SETTINGS } from "../../../../src/shards/client/registrar/shard-settings.js";
 import { SwarmkeepError } from "../../../../src/base/runtime/errors.js";
 import { formatMeshFile } from "../../../../src/base/runtime/mesh-file.js";
 import { readPin } from "../../../../src/base/runtime/passphrase.js";
@@ -148,8 +148,8 @@ describe("keys in a PKCS#11 token", () => {
     await createTokenMaster(own, place, PIN);
     const source = await openMaster(own, pin);
     const access = { sealer: own.sealer, folder: own.folder.file("shards"), source, meshId };
-    const run = { ...FIRST_ORDER, fleetId: 1, subject: 0, version: 1, retainSeconds: 60 } as Run;
-    const { key } = await beginVersion(access, run, 0);
+    const run = { ...FIRST_SETTINGS, fleetId: 1, subject: 0, version: 1, retainSeconds: 60 } as Run;
+    const key = await beginVersion(access, run, 0);
     await source.close();
     const keys = messageKeys(new Uint8Array(32).fill(1));
     const envelope = wrapKeys(openingKey(key.key, secretOf(key, 1), 3), keys);

@@ -1,7 +1,10 @@
 /** Refusals that concern the P-256 issuer's key. */
 import { SwarmkeepError, refused } from "../../../../base/statements/errors.js";
 
-/** @param lacking completes "this validator has no ..." */
+/**
+ * Returns the temporary error for key material that has not arrived yet.
+ * @param lacking completes "this validator has no ..."
+ */
 export function keyPending(lacking: string): SwarmkeepError {
   return new SwarmkeepError(`this validator has no ${lacking}`, {
     kind: "network",
@@ -23,7 +26,7 @@ export function uncertified(number: number | undefined): SwarmkeepError {
 export function wrongOrder(problem: string): SwarmkeepError {
   return refused(
     "issuer-order",
-    `the order for the P-256 issuer's key is refused: ${problem}`,
+    `the request concerning the P-256 issuer's key is refused: ${problem}`,
     "Read the ledger and the issuer chain again: the sender or this validator is behind.",
   );
 }
@@ -32,6 +35,6 @@ export function openAdmission(): SwarmkeepError {
   return refused(
     "issuer-open-admission",
     "this mesh admits any account that stakes, and f + 1 of its members could compute the P-256 issuer's key",
-    "Use the Ed25519 issuer, or a mesh whose members are admitted.",
+    "Use the Ed25519 issuer, or a mesh with permissioned admission.",
   );
 }

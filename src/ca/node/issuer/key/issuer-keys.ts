@@ -8,20 +8,20 @@ import { TokenBuckets } from "../../../../base/net/token-buckets.js";
 import { MAXIMUM_RECORDS, decodeIssuerRecord, encodeIssuerRecords } from "../../../core/issuer/record.js";
 import type { IssuerSigning } from "../signing.js";
 import { openAdmission, wrongOrder } from "./errors.js";
-import { KeyBook, type KeyBookOptions } from "./key-book.js";
+import { KeyLifecycle, type KeyLifecycleOptions } from "./key-lifecycle.js";
 import { KeyFiles, type KeyFilesOptions } from "./key-files.js";
 import { KeyKeeper } from "./key-keeper.js";
 import { keyMetrics } from "./metrics.js";
 import { BLAME_QUOTA, KeyPolicy, type PolicyOptions, SIGNING_QUOTA } from "./policy.js";
 import { Seats, type SeatsOptions } from "./seats.js";
 import { Signatures } from "./signatures.js";
-import { Terms, type TermsOptions } from "./terms.js";
+import { IssuerEpochs, type IssuerEpochsOptions } from "./terms.js";
 
 export interface IssuerKeysOptions
   extends
     KeyFilesOptions,
-    TermsOptions,
-    Pick<KeyBookOptions, "chain" | "bls">,
+    IssuerEpochsOptions,
+    Pick<KeyLifecycleOptions, "chain" | "bls" | "witnessed">,
     Pick<PolicyOptions, "topics" | "clock" | "onBehind">,
     Pick<SeatsOptions, "identity" | "connect" | "monotonic"> {
   readonly metrics: Metrics;
@@ -32,42 +32,46 @@ export interface IssuerKeys extends Omit<IssuerSigning, "register"> {
   advance(): Promise<void>;
   /** Checks a validator's request before its body is read. @throws SwarmkeepError `not-a-member`, `too-many-requests` */
   admit(caller: string): void;
-  /** Answers `ISSUER_KEY_PATH.step`. */
+  /** Answers one threshold ECDSA request from another member, addressed to this validator's seat in `epoch`. */
   step(epoch: number, caller: string, body: Uint8Array): Promise<Uint8Array>;
-  /** Takes a record that a member passes on. */
+  /** Verifies and stores an issuer record that another member has sent. */
   takeRecord(caller: string, body: Uint8Array): Promise<void>;
   /**
-   * Takes the record that the operator is about to certify, from any client. Its proposer may have shown it to nobody else.
-   * @throws SwarmkeepError `issuer-order` unless its number is wanted and its shares may still exist; those of `KeyBook.take`
+   * Stores the signed issuer record of a new key that the P-256 root is about to certify. Any client may send it,
+   * because the member that led the key generation may have withheld it from the others.
+   * @throws SwarmkeepError `issuer-order` unless the chain requests this key and its shares may still exist; the errors
+   *   of `KeyLifecycle.take`
    */
   takeCandidate(body: Uint8Array): Promise<void>;
-  /** Answers a GET of `ISSUER_KEY_PATH.records`. */
+  /**
+   * Returns the encoded issuer records (the committee's signed descriptions of a key's sharings) for an issuer number.
+   */
   records(number: number): Uint8Array;
   /** Epochs for which this process has term keys. */
   termKeys(): readonly number[];
   close(): Promise<void>;
 }
 
-/** Requests of each member: a signature takes two, and five with blame. */
+/** Rate limit of steps for each member. A signature takes two steps, or five with blame. */
 const REQUEST_QUOTA = { perSecond: 3 * SIGNING_QUOTA.perSecond, burst: 4 * SIGNING_QUOTA.burst } as const;
 const PROPOSAL_STEPS: ReadonlySet<Step> = new Set(["termKey", "dealKey", "takeKey"]);
 const BLAME_STEPS: ReadonlySet<Step> = new Set(["testify", "account", "dispute"]);
-/** Records that each member passes on: one for each of its proposals. */
+/** Rate limit of issuer records from each member, which sends one for each key generation or handover that it leads. */
 const RECORD_QUOTA = { perSecond: 1, burst: 32 } as const;
 
-/** @throws errors of files */
+/** Loads the stored shares and starts the components that use them. @throws file system errors */
 export async function openIssuerKeys(given: IssuerKeysOptions): Promise<IssuerKeys> {
   const { clock } = given;
   const [engine, files] = [await loadEcdsaEngine(), await KeyFiles.open(given)];
-  const terms = new Terms(given);
+  const terms = new IssuerEpochs(given);
   const base = { ...given, engine, files, terms, metrics: keyMetrics(given.metrics), nowSeconds: () => seconds(clock) };
-  const book = new KeyBook(base);
-  const policy = new KeyPolicy({ ...base, book });
+  const lifecycle = new KeyLifecycle(base);
+  const policy = new KeyPolicy({ ...base, lifecycle });
   const seats = new Seats({ ...base, policy });
-  const keeper = new KeyKeeper({ ...base, book, seats });
+  const keeper = new KeyKeeper({ ...base, lifecycle, seats });
   const signatures = new Signatures({
     ...base,
-    book,
+    lifecycle,
     policy,
     seats,
     onHolders: (...report) => keeper.noteHolders(...report),
@@ -100,21 +104,21 @@ export async function openIssuerKeys(given: IssuerKeysOptions): Promise<IssuerKe
     },
     async takeRecord(caller, body) {
       expectToken(passed.take(caller), "with records of the P-256 issuer from this member");
-      await book.take(decodeIssuerRecord(body));
+      await lifecycle.take(decodeIssuerRecord(body));
     },
     async takeCandidate(body) {
       expectAdmission();
       const record = decodeIssuerRecord(body);
-      if (!book.isWanted(record.number)) {
+      if (!lifecycle.isWanted(record.number)) {
         given.onBehind();
         throw wrongOrder(`this validator's issuer chain does not want key ${record.number}`);
       }
-      if (await book.isOverdue(record)) throw wrongOrder(`the shares of epoch ${record.epoch} are erased`);
-      await book.take(record);
+      if (await lifecycle.isOverdue(record)) throw wrongOrder(`the shares of epoch ${record.epoch} are erased`);
+      await lifecycle.take(record);
     },
     records(number) {
       expectAdmission();
-      return encodeIssuerRecords(book.sources(number).slice(0, MAXIMUM_RECORDS));
+      return encodeIssuerRecords(lifecycle.sources(number).slice(0, MAXIMUM_RECORDS));
     },
     termKeys: () => seats.epochs,
     async close() {

@@ -1,6 +1,7 @@
 /**
- * This validator's shares of the P-256 issuer's keys, and the signed records that it knows: one sealed file each. Nothing else of
- * threshold ECDSA reaches the disk.
+ * This validator's shares of the P-256 issuer's keys, and the issuer records (the committee's signed, public
+ * descriptions of each sharing) that it knows, in one sealed file each. Nothing else of threshold ECDSA reaches the
+ * disk.
  */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -26,7 +27,7 @@ import {
 /** A share is stored before its record is signed, and is kept even if this member never sees that signature. */
 export interface HeldShare {
   readonly record: IssuerRecord;
-  /** The seat that proposed it. */
+  /** The seat that proposed this sharing. */
   readonly proposer: number;
   /** 32 bytes, overwritten when the share is erased. */
   readonly secret: Uint8Array;
@@ -54,16 +55,20 @@ export function idOf(record: IssuerRecord): string {
 export class KeyFiles {
   readonly #options: KeyFilesOptions;
   readonly #shares = new Map<string, HeldShare>();
-  /** In the order in which they were stored. */
+  /** Signed records by digest, in the order in which they were stored. */
   readonly #records = new Map<string, SignedIssuerRecord>();
-  /** One change at a time, so that the limit of proposals holds. */
+  /** Serialises changes, so that concurrent requests cannot exceed the limit on the shares stored for one proposer. */
   readonly #changes = new WorkQueue();
 
   private constructor(options: KeyFilesOptions) {
     this.#options = options;
   }
 
-  /** Erases damaged files, such as one whose erasure was interrupted: a handover replaces them. @throws errors of files */
+  /**
+   * Loads the key files. Damaged files, such as those left by an interrupted erasure, are erased: the next handover
+   * replaces them.
+   * @throws errors of files
+   */
   static async open(options: KeyFilesOptions): Promise<KeyFiles> {
     const files = new KeyFiles(options);
     for (const name of await readdir(options.folder)) {
@@ -120,7 +125,7 @@ export class KeyFiles {
     });
   }
 
-  /** @param record verified */
+  /** Stores a signed record, which the caller must have verified. */
   storeRecord(record: SignedIssuerRecord): Promise<void> {
     const { failpoint } = this.#options;
     return this.#changes.run(async () => {

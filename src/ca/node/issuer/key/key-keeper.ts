@@ -1,6 +1,8 @@
 /**
- * Keeps the P-256 issuer's keys with the committee in office (docs/protocol.md, section 27.3). Each member that lacks a share or
- * its signed record proposes in its turn. The keeper only reads the ledger, so no rotation waits for it.
+ * Keeps the P-256 issuer's keys with the committee in office (docs/protocol/issuer.md, section 27.3). To sign, a member
+ * needs a share and the matching issuer record, which is the committee's signed description of that sharing. Members
+ * that lack either take turns to lead a key generation or a handover; such an attempt is called a proposal here. The
+ * keeper writes nothing to the ledger, so no rotation waits for it.
  */
 import { when } from "../../../../base/statements/time.js";
 import { placeInTurn } from "../../../../committee/core/turns.js";
@@ -18,11 +20,12 @@ export interface KeyKeeperOptions extends ProposingOptions {
 /** Seconds between the turns of two members. */
 export const TURN_SECONDS = 3;
 /**
- * Seconds after a step of another's proposal at which the turns begin again, and the longest delay of a turn. On busy machines a proposal
- * outlasts a turn, and each further one slows all others down. The limit keeps a dishonest proposer from holding it back.
+ * A member postpones its own proposal while another member's is running, because on busy machines concurrent proposals
+ * slow each other down. Turns restart `afterStep` seconds after that proposal's last step. `atMost` limits the delay,
+ * so that a dishonest proposer cannot stall the others.
  */
 export const YIELD_SECONDS = { afterStep: 6, atMost: 20 } as const;
-/** Longest pause between two attempts of a member, and between two questions of a former one, in seconds. */
+/** Longest pause in seconds between a member's attempts, or between a former member's requests for records. */
 export const LONGEST_PAUSE = 300;
 /** Seconds after which a missing share is reported: all turns of the largest committee, and one more attempt. */
 export const LATE_SECONDS = 120;
@@ -30,7 +33,7 @@ export const LATE_SECONDS = 120;
 /** This validator's work on one issuer number in one term. */
 interface Task {
   readonly office: IssuerTerm;
-  /** Counts in seconds. */
+  /** Schedules this member's attempts; its times are in seconds. */
   readonly turns: Turns;
   attempts: number;
   running: Promise<void> | undefined;
@@ -40,7 +43,9 @@ interface Task {
   turnCame?: number | undefined;
   /** Whether a search has found only records whose shares are erased. */
   isLost: boolean;
-  /** Whether this member's last signature found too few holders of each record. */
+  /**
+   * Whether this member's last signing attempt failed because no sharing of the key had enough responding shareholders.
+   */
   isShort?: boolean;
 }
 
@@ -58,13 +63,13 @@ export class KeyKeeper {
 
   /** Starts the work that is due, and resolves when all work under way has ended. Never rejects. */
   async advance(): Promise<void> {
-    const { book, terms, seats, metrics } = this.#options;
+    const { lifecycle, terms, seats, metrics } = this.#options;
     const office = terms.current;
     if (office === undefined) return;
-    // Also while an erasure waits for the ledger: nonces must not.
+    // Expired nonces are erased even while the erasure of shares is waiting for the ledger.
     seats.sweep();
     this.#erasing ??= this.#erase().finally(() => (this.#erasing = undefined));
-    const numbers = book.numbers();
+    const numbers = lifecycle.numbers();
     for (const number of this.#tasks.keys()) if (!numbers.includes(number)) this.#tasks.delete(number);
     for (const number of numbers) this.#start(office, number);
     const { keys, oldShares } = this.status();
@@ -75,8 +80,9 @@ export class KeyKeeper {
   }
 
   /**
-   * Makes this member propose a handover although it has a share, or ends that. A dishonest proposer can give each honest member
-   * a share of some record, so that none asks for a repair, and no record t honest holders.
+   * Records whether a signature found enough share holders. If not, this member proposes a handover although it has a
+   * share. A dishonest proposer can spread honest members over several sharings of the key, so that each has a share
+   * but no sharing has t honest shareholders.
    */
   noteHolders(number: number, areEnough: boolean): void {
     const task = this.#tasks.get(number);
@@ -93,17 +99,17 @@ export class KeyKeeper {
   }
 
   status(): IssuerStatus {
-    const { book, terms, files, nowSeconds } = this.#options;
+    const { lifecycle, terms, files, nowSeconds } = this.#options;
     const [office, now] = [terms.current, nowSeconds()];
     const oldShares = files.shares().filter(({ record }) => record.epoch !== office?.epoch).length;
     if (office === undefined) return { keys: [], oldShares, warnings: [] };
     if (terms.isOpenAdmission)
       return { keys: [], oldShares, warnings: [`the P-256 issuer is off: ${openAdmission().message}`] };
-    const numbers = new Set([...book.certified().map(({ number }) => number), ...book.numbers()]);
+    const numbers = new Set([...lifecycle.certified().map(({ number }) => number), ...lifecycle.numbers()]);
     this.#keys = [...numbers].map((number) => {
       const state = this.#stateOf(office, number);
       const since = this.#keys.find((key) => key.number === number && key.state === state)?.since ?? now;
-      return { number, state, since, epoch: book.records(number)[0]?.epoch };
+      return { number, state, since, epoch: lifecycle.records(number)[0]?.epoch };
     });
     return {
       keys: this.#keys,
@@ -113,9 +119,9 @@ export class KeyKeeper {
   }
 
   async #erase(): Promise<void> {
-    const { book, seats, log } = this.#options;
+    const { lifecycle, seats, log } = this.#options;
     try {
-      await book.erase();
+      await lifecycle.erase();
       this.#hasFailed = false;
     } catch (error) {
       if (!this.#hasFailed) log.warn({ error }, "old shares of the P-256 issuer's key are not erased yet");
@@ -125,11 +131,11 @@ export class KeyKeeper {
   }
 
   #stateOf(office: IssuerTerm, number: number): IssuerKeyState {
-    const { book } = this.#options;
-    if (book.isWanted(number)) return book.records(number).length > 0 ? "uncertified" : "generating";
-    if (!book.numbers().includes(number)) return "lost";
+    const { lifecycle } = this.#options;
+    if (lifecycle.isWanted(number)) return lifecycle.records(number).length > 0 ? "uncertified" : "generating";
+    if (!lifecycle.numbers().includes(number)) return "lost";
     if (office.seat === undefined) return "out-of-office";
-    if (book.held(number).length > 0) return "ready";
+    if (lifecycle.held(number).length > 0) return "ready";
     return this.#tasks.get(number)?.isLost === true ? "lost" : "handing-over";
   }
 
@@ -175,7 +181,7 @@ export class KeyKeeper {
   }
 
   #dueOf(task: Task, number: number): { readonly place: number; work(): Promise<void> } | undefined {
-    const { book, files, signingStatus } = this.#options;
+    const { lifecycle, files, signingStatus } = this.#options;
     const { office } = task;
     const maySign =
       signingStatus.signer !== undefined && signingStatus.silence === undefined && signingStatus.doubts() === undefined;
@@ -186,23 +192,23 @@ export class KeyKeeper {
         work: () => this.#obtain(task, number),
       };
     }
-    // A former member waits for the record that lets it erase its share.
-    const isKnown = book.records(number)[0]?.epoch === office.epoch;
+    // A former member keeps its share until an issuer record proves that the current committee has received the key.
+    const isKnown = lifecycle.records(number)[0]?.epoch === office.epoch;
     if (isKnown || !files.shares().some(({ record }) => record.number === number)) return undefined;
     return { place: 1, work: () => fetchRecords(this.#options, office, number) };
   }
 
   #isServed({ isShort }: Task, number: number): boolean {
-    return isShort !== true && this.#options.book.held(number).length > 0;
+    return isShort !== true && this.#options.lifecycle.held(number).length > 0;
   }
 
   async #obtain(task: Task, number: number): Promise<void> {
-    const { book } = this.#options;
+    const { lifecycle } = this.#options;
     try {
       await obtainKey(this.#options, task.office, number, () => this.#isServed(task, number));
       task.isShort = false;
     } finally {
-      task.isLost = book.records(number).length > 0 && !(await book.hasKey(number));
+      task.isLost = lifecycle.records(number).length > 0 && !(await lifecycle.hasKey(number));
     }
   }
 }

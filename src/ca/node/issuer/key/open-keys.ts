@@ -36,7 +36,7 @@ export function openKeys(host: DaemonHost, member: IssuingHost, chains: ChainSto
 
   const onBehind = (): void => void member.issuing.replication.refresh();
 
-  async function open(first: IssuerChain): Promise<IssuerKeys> {
+  async function open(last: IssuerChain): Promise<IssuerKeys> {
     const { openIssuerKeys } = await import("./issuer-keys.js");
     return openIssuerKeys({
       ...host,
@@ -44,10 +44,12 @@ export function openKeys(host: DaemonHost, member: IssuingHost, chains: ChainSto
       folder: await folder.folder("issuer-keys"),
       sealer: member.keys.sealer,
       externalAad: context.separators.anchor,
-      chain: () => chains.current() ?? first,
+      // After a root key is stolen, there is no valid issuer chain until the new root signs one. Use the last known
+      // chain meanwhile, so that the issuers' shares are not erased.
+      chain: () => (last = chains.current() ?? last),
       blockTime: (number) => blockTime(signingStatus.projection, source, number),
       connect({ epoch, accounts, seat }): Peers {
-        // The term's own connections are open already.
+        // The committee in office reuses the validator's open connections.
         const shared = epoch === signingStatus.committee?.epoch ? member.term().office?.peers : undefined;
         return shared === undefined
           ? registeredPeers(projection, accounts, seat, channel)

@@ -1,4 +1,7 @@
-/** The checks of a member before it deals, receives or uses a share of the P-256 issuer's key (docs/protocol.md, section 27.3). */
+/**
+ * The checks of a member before it deals, receives or uses a share of the P-256 issuer's key (docs/protocol/issuer.md,
+ * section 27.3).
+ */
 import { concatBytes } from "@noble/hashes/utils.js";
 
 import type { KeyShare, MemberHost, SharedKey, Term } from "../../../../base/crypto/ecdsa/types.js";
@@ -13,28 +16,34 @@ import { type SharingSubject, decodeSharingSubject, decodeSigningSubject } from 
 import { type IssuerRecord, recordToSign } from "../../../core/issuer/record.js";
 import type { IssuerTopic } from "../signing.js";
 import { keyPending, uncertified, wrongOrder } from "./errors.js";
-import { type KeyBook, certifies } from "./key-book.js";
+import { type KeyLifecycle, certifies } from "./key-lifecycle.js";
 import type { KeyFiles } from "./key-files.js";
-import type { IssuerTerm, Terms } from "./terms.js";
+import type { IssuerTerm, IssuerEpochs } from "./terms.js";
 
 export interface PolicyOptions {
-  readonly book: KeyBook;
+  readonly lifecycle: KeyLifecycle;
   readonly files: KeyFiles;
-  readonly terms: Terms;
+  readonly terms: IssuerEpochs;
   readonly topics: ReadonlyMap<number, IssuerTopic>;
   readonly signingStatus: SigningStatus;
   readonly externalAad: Uint8Array;
   readonly nowSeconds: () => number;
   readonly clock: Clock;
-  /** Called when an order refers to a later issuer chain than this validator may have. */
+  /** Called when a request suggests that a newer issuer chain exists. */
   readonly onBehind: () => void;
 }
 
-/** Orders of each owner. They are counted apart, so that one member's flood costs no other member anything. */
+/** Rate limit of signing requests. Each requesting member has its own, so that a flood affects no other member. */
 export const SIGNING_QUOTA = { perSecond: 100, burst: 256 } as const;
-/** Steps of blame for each owner. They cost many signatures' time, and a correct owner needs them only until it knows the cheaters. */
+/**
+ * Rate limit of blame steps for each member. They are expensive, and needed only until the members that spoil
+ * signatures are identified.
+ */
 export const BLAME_QUOTA = { perSecond: 1, burst: 128 } as const;
-/** Dealings for each proposer, and as many proposals of it. A correct one repeats once for each dishonest member and each key. */
+/**
+ * Rate limit for each proposer, applied separately to dealing and to receiving shares. An honest proposer retries at
+ * most once for each dishonest member and key.
+ */
 const SHARING_QUOTA = { perSecond: 1 / 5, burst: 24 } as const;
 
 export function sharedKeyOf({ sharing }: IssuerTerm, { commitments }: IssuerRecord): SharedKey {
@@ -73,11 +82,11 @@ export class KeyPolicy {
 
   /** Returns the issuers whose certificates allow signatures now. */
   validIssuers(): CertifiedIssuer[] {
-    const { book, terms, nowSeconds } = this.#options;
-    return usableIssuers({ issuers: book.certified() }, terms.current?.generation ?? 0, nowSeconds());
+    const { lifecycle, terms, nowSeconds } = this.#options;
+    return usableIssuers({ issuers: lifecycle.certified() }, terms.current?.generation ?? 0, nowSeconds());
   }
 
-  /** @throws SwarmkeepError `statement-unknown` */
+  /** Returns the handler for a kind of signing request. @throws SwarmkeepError `statement-unknown` */
   topicOf(kind: number): IssuerTopic {
     const topic = this.#options.topics.get(kind);
     if (topic !== undefined) return topic;
@@ -99,7 +108,7 @@ export class KeyPolicy {
     });
   }
 
-  /** Like `expectMember`, for work that only a member of `term` in office does, in the process that may sign. */
+  /** Returns the caller's seat, after checking that `term` is in office and that this process may sign. */
   #expectOffice(term: IssuerTerm, caller: string): number {
     const { office, seat } = this.expectMember(caller);
     if (office !== term) throw notInOffice();
@@ -112,7 +121,7 @@ export class KeyPolicy {
     caller: string,
     subject: Uint8Array,
   ): Promise<{ share: KeyShare; digest: Uint8Array }> {
-    const { book, onBehind } = this.#options;
+    const { lifecycle, onBehind } = this.#options;
     const owner = this.#expectOffice(term, caller);
     expectToken(this.#orders.take(caller), "for signatures of the P-256 issuer from this member");
     const { kind, request, record } = decodeSigningSubject(subject);
@@ -122,7 +131,7 @@ export class KeyPolicy {
       throw uncertified(record.number);
     }
     this.#shareOf(term, record);
-    await book.take(record);
+    await lifecycle.take(record);
     const digest = nativeSha256(await this.topicOf(kind)(request, issuer, owner));
     this.#expectOffice(term, caller);
     return { share: this.#shareOf(term, record), digest };
@@ -133,11 +142,11 @@ export class KeyPolicy {
     caller: string,
     subject: SharingSubject,
   ): Promise<{ to: Term; share?: KeyShare }> {
-    const { book } = this.#options;
+    const { lifecycle } = this.#options;
     const { previous } = subject;
     expectToken(this.#sharings.take(`deal ${caller}`), "for dealings of the P-256 issuer's key from this member");
     await this.#check(subject);
-    if (previous !== null && (await book.isOverdue(previous)))
+    if (previous !== null && (await lifecycle.isOverdue(previous)))
       throw keyPending(`share of epoch ${previous.epoch} any more`);
     const { office } = this.expectMember(caller);
     if (subject.epoch !== office.epoch) throw wrongOrder(`epoch ${office.epoch} is in office, not ${subject.epoch}`);
@@ -162,17 +171,20 @@ export class KeyPolicy {
     return { previous: sharedKeyOf(from, previous) };
   }
 
-  /** Checks that the chain asks for a new key, or that the swarm has signed the record to start from. */
+  /**
+   * Checks that the issuer chain asks for a new key or, in a handover, that the committee has signed the issuer record
+   * of the previous sharing.
+   */
   async #check({ number, previous }: SharingSubject): Promise<void> {
-    const { book, onBehind } = this.#options;
-    if (!book.numbers().includes(number)) {
+    const { lifecycle, onBehind } = this.#options;
+    if (!lifecycle.numbers().includes(number)) {
       onBehind();
       throw wrongOrder(`this validator's issuer chain has no use for key ${number}`);
     }
     if (previous !== null) {
       if (previous.number !== number) throw wrongOrder(`the record is of issuer ${previous.number}, not ${number}`);
-      await book.take(previous);
-    } else if (!book.isWanted(number) || (await book.hasKey(number))) {
+      await lifecycle.take(previous);
+    } else if (!lifecycle.isWanted(number) || (await lifecycle.hasKey(number))) {
       throw wrongOrder(`issuer ${number} has a key already`);
     }
   }
@@ -183,10 +195,10 @@ export class KeyPolicy {
     { number }: SharingSubject,
     { key, secret }: KeyShare,
   ): Promise<Uint8Array> {
-    const { book, files, signingStatus, externalAad } = this.#options;
+    const { lifecycle, files, signingStatus, externalAad } = this.#options;
     const record = recordOf(term, number, key);
     const proposer = this.#expectOffice(term, caller);
-    if (!book.isAlive(record)) throw wrongOrder(`the root has certified another key of issuer ${number}`);
+    if (!lifecycle.isAlive(record)) throw wrongOrder(`the root has certified another key of issuer ${number}`);
     await files.storeShare({ record, proposer, secret });
     this.#expectOffice(term, caller);
     return signingStatus.inOffice().signer.partial(recordToSign(externalAad, record)).partial;

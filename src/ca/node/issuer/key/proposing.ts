@@ -1,4 +1,7 @@
-/** One member's attempt to give the committee in office a key: it finds the records, and leads a handover or a key generation. */
+/**
+ * One member's attempt (a "proposal") to give the committee in office a P-256 issuer key. It searches for issuer
+ * records, the signed descriptions of earlier sharings, and then leads a handover from one of them or a key generation.
+ */
 import type { Bls } from "../../../../base/crypto/bls.js";
 import { shareKey } from "../../../../base/crypto/ecdsa/proposer.js";
 import type { SharedKey } from "../../../../base/crypto/ecdsa/types.js";
@@ -14,16 +17,16 @@ import {
   encodeIssuerRecord,
   recordToSign,
 } from "../../../core/issuer/record.js";
-import type { KeyBook } from "./key-book.js";
+import type { KeyLifecycle } from "./key-lifecycle.js";
 import { idOf } from "./key-files.js";
 import type { KeyMetrics } from "./metrics.js";
 import { recordOf, sharedKeyOf } from "./policy.js";
 import type { Seats } from "./seats.js";
-import type { IssuerTerm, Terms } from "./terms.js";
+import type { IssuerTerm, IssuerEpochs } from "./terms.js";
 
 export interface ProposingOptions {
-  readonly book: KeyBook;
-  readonly terms: Terms;
+  readonly lifecycle: KeyLifecycle;
+  readonly terms: IssuerEpochs;
   readonly seats: Seats;
   readonly signingStatus: SigningStatus;
   readonly externalAad: Uint8Array;
@@ -34,15 +37,15 @@ export interface ProposingOptions {
   readonly log: Logger;
 }
 
-/** Time for which silent members delay a search for records. Later answers still count. */
+/** Longest wait for unresponsive members during a search for records. Later answers are still processed. */
 const PATIENCE_MILLISECONDS = 1_000;
 
 /**
- * Asks the members of a term for their records. Never rejects.
- * @param asked accounts that were asked before, to which these are added
+ * Fetches and stores the records of a term's members. Never rejects.
+ * @param asked accounts to skip; the accounts that this call asks are added
  */
 export async function fetchRecords(
-  { book, seats, clock }: Pick<ProposingOptions, "book" | "seats" | "clock">,
+  { lifecycle, seats, clock }: Pick<ProposingOptions, "lifecycle" | "seats" | "clock">,
   term: IssuerTerm,
   number: number,
   asked = new Set<string>(),
@@ -53,8 +56,9 @@ export async function fetchRecords(
     asked.add(account);
     const path = `${ISSUER_KEY_PATH.records}/${number}`;
     const body = await seats.reach(term).peers.get(seat, path, { signal, maximumAnswerBytes: MAXIMUM_RECORDS_LENGTH });
-    // The first forged record ends an answer, which so costs one failed verification.
-    for (const record of decodeIssuerRecords(body).toReversed()) if (book.isAlive(record)) await book.take(record);
+    // The first forged record aborts the loop, so a response causes at most one failed verification.
+    for (const record of decodeIssuerRecords(body).toReversed())
+      if (lifecycle.isAlive(record)) await lifecycle.take(record);
   });
   const patience = new AbortController();
   await Promise.race([
@@ -65,9 +69,9 @@ export async function fetchRecords(
 }
 
 /**
- * Returns once this member has a share and its signed record. It starts from the newest record and goes back, since a committee
- * that failed its probation may have taken the newest one with it.
- * @param isServed returns whether the records found make a proposal needless
+ * Resolves once this member has a share and its signed record. It tries records from newest to oldest, since the
+ * holders of the newest record may be a committee that failed its probation and is unreachable.
+ * @param isServed returns whether the records found make a proposal unnecessary
  * @throws the error of the last proposal; SwarmkeepError `issuer-key-pending` if the committee changes
  */
 export async function obtainKey(
@@ -76,7 +80,7 @@ export async function obtainKey(
   number: number,
   isServed: () => boolean,
 ): Promise<void> {
-  const { book, terms, seats, nowSeconds } = options;
+  const { lifecycle, terms, seats, nowSeconds } = options;
   const { signal } = seats;
   const [asked, tried] = [new Set<string>(), new Set<string>()];
   let failure: unknown;
@@ -85,7 +89,7 @@ export async function obtainKey(
     await fetchRecords(options, term, number, asked);
     if (isServed()) return;
     // A former member may be the only one with the record of a later committee.
-    for (const previous of book.sources(number)) {
+    for (const previous of lifecycle.sources(number)) {
       if (previous.epoch < term.epoch || tried.has(idOf(previous))) continue;
       tried.add(idOf(previous));
       try {
@@ -95,10 +99,11 @@ export async function obtainKey(
         failure = error;
       }
     }
-    // An uncertified key that two committees do not know is not worth a search. The root can still certify it.
-    if (term !== office && book.isWanted(number) && !(await book.hasKey(number))) break;
+    // Stops searching for an uncertified key if two committees know none. The root can still certify an older key.
+    if (term !== office && lifecycle.isWanted(number) && !(await lifecycle.hasKey(number))) break;
   }
-  if (book.isWanted(number) && !(await book.hasKey(number))) return propose(options, office, number, null, signal);
+  if (lifecycle.isWanted(number) && !(await lifecycle.hasKey(number)))
+    return propose(options, office, number, null, signal);
   throw failure ?? new Error(`no member of the last seven days has a record of P-256 issuer ${number}`);
 }
 
@@ -109,7 +114,7 @@ async function propose(
   previous: SignedIssuerRecord | null,
   signal: AbortSignal,
 ): Promise<void> {
-  const { book, terms, seats, signingStatus, externalAad, bls, metrics, log } = options;
+  const { lifecycle, terms, seats, signingStatus, externalAad, bls, metrics, log } = options;
   const { blsKey } = signingStatus.inOffice().committee;
   const dealers = previous === null ? undefined : terms.of(previous.epoch);
   const from = previous && dealers && { dealers: seats.reach(dealers).sharing, key: sharedKeyOf(dealers, previous) };
@@ -125,14 +130,14 @@ async function propose(
   });
   const partials = [...votes].slice(0, blsKey.t).map(([seat, signature]) => ({ seat, signature }));
   const record = { ...recordOf(office, number, key), signature: combinePartials(partials, bls) };
-  await book.take(record);
+  await lifecycle.take(record);
   metrics.proposals.inc({ result: "signed" });
   const facts = { number, epoch: office.epoch, from: previous?.epoch, holders: votes.size };
   log.info(facts, previous === null ? "key of the P-256 issuer generated" : "key of the P-256 issuer handed over");
   await announce(seats, record, dealers === undefined ? [office] : [office, dealers], signal);
 }
 
-/** Sends a record to each member of these terms once. Those that miss it ask for it. */
+/** Sends a record once to each member of these terms. Members that miss it fetch it later. */
 async function announce(
   seats: Seats,
   record: SignedIssuerRecord,

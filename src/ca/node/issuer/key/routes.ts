@@ -1,16 +1,21 @@
-/** HTTP routes for the P-256 issuer's key (docs/protocol.md, sections 9 and 27.3). */
+/** HTTP routes for the P-256 issuer's key (docs/protocol/http.md, section 9; docs/protocol/issuer.md, section 27.3). */
 import { MAXIMUM_MESSAGE } from "../../../../base/crypto/ecdsa/types.js";
 import { encodeCbor } from "../../../../base/encoding/cbor.js";
+import { encodeError, statusOf } from "../../../../base/net/error-body.js";
 import { indexParameter } from "../../../../base/net/parameters.js";
+import { SwarmkeepError } from "../../../../base/statements/errors.js";
 import { type CalledRoute, type Caller, expectValidator } from "../../../../committee/node/published.js";
 import { ISSUER_KEY_PATH } from "../../../core/issuer/key-messages.js";
 import { MAXIMUM_RECORD_LENGTH, encodeIssuerRecords } from "../../../core/issuer/record.js";
+import { type StepResult, decodeSteps, encodeStepResults } from "../../../core/issuer/step-batch.js";
 import { keyPending } from "./errors.js";
 import type { IssuerKeys } from "./issuer-keys.js";
+import { typed } from "../../../../base/net/server-errors.js";
 
 /**
+ * Returns the routes.
  * @param keys returns undefined until this validator has an issuer chain
- * @param onBehind called when a validator shows that the mesh may have one
+ * @param onBehind called when another validator's request suggests that an issuer chain exists
  */
 export function keyRoutes(keys: () => IssuerKeys | undefined, onBehind: () => void): CalledRoute[] {
   const expectKeys = (): IssuerKeys => {
@@ -53,5 +58,29 @@ export function keyRoutes(keys: () => IssuerKeys | undefined, onBehind: () => vo
         body: await expectKeys().step(indexParameter(parameters["epoch"]), accountOf(caller), body),
       }),
     },
+    {
+      method: "POST",
+      path: `${ISSUER_KEY_PATH.batch}/:epoch`,
+      bodyBytes: MAXIMUM_MESSAGE,
+      admit,
+      handle: async ({ parameters, body }, caller) => ({
+        body: await answerBatch(expectKeys(), indexParameter(parameters["epoch"]), accountOf(caller), body),
+      }),
+    },
   ];
+}
+
+/** Answers several threshold ECDSA requests concurrently, so that their database writes share one transaction. */
+async function answerBatch(keys: IssuerKeys, epoch: number, caller: string, body: Uint8Array): Promise<Uint8Array> {
+  const results = decodeSteps(body).map(async (step, position): Promise<StepResult> => {
+    try {
+      // Each step counts against the caller's rate limit. The route has already admitted the first step.
+      if (position > 0) keys.admit(caller);
+      return { status: 200, body: await keys.step(epoch, caller, step) };
+    } catch (error) {
+      if (!(error instanceof SwarmkeepError)) throw error;
+      return { status: statusOf(error), body: encodeError(typed(error)) };
+    }
+  });
+  return encodeStepResults(await Promise.all(results));
 }

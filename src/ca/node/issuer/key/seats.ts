@@ -4,23 +4,23 @@ import { randomBytes } from "node:crypto";
 import type { Engine } from "../../../../base/crypto/ecdsa/engine.js";
 import { Member } from "../../../../base/crypto/ecdsa/member.js";
 import { Peers as SharingPeers } from "../../../../base/crypto/ecdsa/peers.js";
-import { ANSWER_TIMEOUT_MS, type Fault, MAXIMUM_MESSAGE, type Transport } from "../../../../base/crypto/ecdsa/types.js";
+import type { Fault, Transport } from "../../../../base/crypto/ecdsa/types.js";
 import { expectToken } from "../../../../base/net/server-errors.js";
 import type { TlsIdentity } from "../../../../base/net/tls-identity.js";
 import { TokenBuckets } from "../../../../base/net/token-buckets.js";
 import type { Clock } from "../../../../base/runtime/clock.js";
 import type { Logger } from "../../../../base/runtime/log.js";
 import type { Peers, SigningStatus } from "../../../../committee/node/published.js";
-import { ISSUER_KEY_PATH } from "../../../core/issuer/key-messages.js";
 import { keyPending } from "./errors.js";
 import type { KeyFiles } from "./key-files.js";
 import type { KeyMetrics } from "./metrics.js";
 import { BLAME_QUOTA, type KeyPolicy } from "./policy.js";
-import { type IssuerTerm, type Terms, signAsSeat } from "./terms.js";
+import { StepLink } from "./step-link.js";
+import { type IssuerTerm, type IssuerEpochs, signAsSeat } from "./terms.js";
 
 export interface SeatsOptions {
   readonly engine: Engine;
-  readonly terms: Terms;
+  readonly terms: IssuerEpochs;
   readonly files: KeyFiles;
   readonly policy: KeyPolicy;
   readonly signingStatus: SigningStatus;
@@ -28,24 +28,28 @@ export interface SeatsOptions {
   readonly identity: TlsIdentity;
   /** Opens connections to the other members of a term. */
   readonly connect: (term: IssuerTerm) => Peers;
-  /** Milliseconds, from a clock that is never set. */
+  /** Returns milliseconds from a monotonic clock. */
   readonly monotonic: () => number;
   readonly clock: Clock;
   readonly metrics: KeyMetrics;
   readonly log: Logger;
 }
 
-/** The members of a term as this validator reaches them. */
+/** This validator's connections to the members of one term. */
 export interface Reach {
   readonly peers: Peers;
-  /** Has the term keys of the others, and their exclusions. */
+  /** Tracks the other members' term keys, and which members are excluded for faults. */
   readonly sharing: SharingPeers;
+  /** Sends steps in batches. Use it only for steps that are answered quickly: a batch waits for its slowest step. */
+  readonly batched: Transport;
 }
 
-const LIMITS = { maximumAnswerBytes: MAXIMUM_MESSAGE, timeoutMilliseconds: ANSWER_TIMEOUT_MS } as const;
-/** Own blames, of up to three steps each. Below the signers' quota, and above one a minute for each of 10 cheaters. */
+/**
+ * Rate limit for runs of the blame protocol that this member starts, with up to three steps each. It stays below the
+ * signers' quota, yet allows more than one run a minute for each of 10 cheaters.
+ */
 export const OWN_BLAMES = { perSecond: BLAME_QUOTA.perSecond / 4, burst: BLAME_QUOTA.burst / 4 } as const;
-/** Shorter steps of the wall clock are left out, whose rounding would add up. In milliseconds. */
+/** Smallest wall-clock jump, in milliseconds, that ages nonces. Counting smaller steps would add up rounding errors. */
 const CLOCK_STEP = 5_000;
 
 /**
@@ -87,7 +91,7 @@ export class Seats {
   }
 
   /**
-   * Answers a member in office for this validator's seat in an epoch.
+   * Handles a current member's request to the seat that this validator holds, or held, in `epoch`.
    * @throws SwarmkeepError `issuer-key-pending`, `place-in-doubt`, those of `KeyPolicy` and of threshold ECDSA
    */
   async answer(epoch: number, caller: string, request: Uint8Array): Promise<Uint8Array> {
@@ -95,7 +99,8 @@ export class Seats {
     const { office } = policy.expectMember(caller);
     const term = terms.of(epoch);
     if (term?.seat === undefined || !this.#isNeeded(term)) throw keyPending(`seat or share in epoch ${epoch}`);
-    // Also for the second round, which asks no policy. A former member has no lease, and its dealings are fresh each time.
+    // The instance lease is checked here because the second signing round does not consult the policy. A former member
+    // has no lease and needs none, since it only creates fresh dealings for handovers.
     if (term === office) signingStatus.inOffice();
     return this.#memberOf(term, term.seat).answer(caller.toLowerCase(), request);
   }
@@ -107,10 +112,14 @@ export class Seats {
     const { engine, connect, account, monotonic, metrics, log } = this.#options;
     const { epoch, seat: own } = term;
     const peers = connect(term);
-    const ask: Transport = (seat, request, signal) =>
-      seat === own
-        ? this.answer(epoch, account, request)
-        : peers.post(seat, `${ISSUER_KEY_PATH.step}/${epoch}`, request, signal, LIMITS);
+    const links = Array.from(
+      { length: term.sharing.n },
+      (_, i) => new StepLink({ peers, seat: i + 1, epoch, now: monotonic }),
+    );
+    const transport =
+      (method: "send" | "sendBatched"): Transport =>
+      (seat, request, signal) =>
+        seat === own ? this.answer(epoch, account, request) : (links[seat - 1] as StepLink)[method](request, signal);
     const onFault = ({ seat, isProven, reason, cause }: Fault): void => {
       metrics.faults.inc({ kind: isProven ? "proven" : "silent" });
       if (isProven)
@@ -123,13 +132,13 @@ export class Seats {
     const sharing = new SharingPeers({
       engine,
       term: term.sharing,
-      ask,
+      ask: transport("send"),
       now: monotonic,
       onFault,
       admitBlame: () => expectToken(this.#blames.take(""), "for blame after wrong signatures of the P-256 issuer"),
       ...(own && { first: own }),
     });
-    const reach = { peers, sharing };
+    const reach = { peers, sharing, batched: transport("sendBatched") };
     this.#reaches.set(term, reach);
     return reach;
   }

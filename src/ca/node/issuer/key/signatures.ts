@@ -1,4 +1,4 @@
-/** Signatures of the P-256 issuer with this member as their owner. */
+/** Collects the P-256 issuer's signatures that this member coordinates. */
 import { TooFewMembers } from "../../../../base/crypto/ecdsa/errors.js";
 import { sign } from "../../../../base/crypto/ecdsa/owner.js";
 import { expectToken, overloaded } from "../../../../base/net/server-errors.js";
@@ -12,16 +12,16 @@ import { MAXIMUM_ISSUER_REQUEST, encodeSigningSubject } from "../../../core/issu
 import type { SignedIssuerRecord } from "../../../core/issuer/record.js";
 import { ISSUER_KIND, type IssuerKind, type IssuerSignature } from "../signing.js";
 import { keyPending, uncertified, wrongOrder } from "./errors.js";
-import type { KeyBook } from "./key-book.js";
+import type { KeyLifecycle } from "./key-lifecycle.js";
 import type { KeyFiles } from "./key-files.js";
 import type { KeyMetrics } from "./metrics.js";
 import { type KeyPolicy, SIGNING_QUOTA, sharedKeyOf } from "./policy.js";
 import type { Seats } from "./seats.js";
-import type { IssuerTerm, Terms } from "./terms.js";
+import type { IssuerTerm, IssuerEpochs } from "./terms.js";
 
 export interface SignaturesOptions {
-  readonly book: KeyBook;
-  readonly terms: Terms;
+  readonly lifecycle: KeyLifecycle;
+  readonly terms: IssuerEpochs;
   readonly seats: Seats;
   readonly policy: KeyPolicy;
   readonly signingStatus: SigningStatus;
@@ -29,24 +29,27 @@ export interface SignaturesOptions {
   readonly clock: Clock;
   readonly metrics: KeyMetrics;
   readonly files: KeyFiles;
-  /** Called with false if no record of a number had enough holders, and with true after each signature. */
+  /**
+   * Called with false if no sharing of this issuer's key had enough responding shareholders, and with true after each
+   * signature.
+   */
   readonly onHolders: (number: number, areEnough: boolean) => void;
 }
 
-/** Own signatures under way. More would only wait at the signers, while their nonces age. */
+/** Maximum number of concurrent signatures. More would only queue at the signers while their nonces expire. */
 const AT_ONCE = 8;
 /**
- * Below the signers' quota, so that a flood from devices is refused here and makes no member look silent. Lists do not
- * count: only heads cause them, and the flood of one fleet must not let the CRLs of all expire.
+ * This member's own rate limit. It is below the signers' quota, so that a flood from devices is refused here instead of
+ * making signers appear faulty. CRLs are exempt, so that one fleet's flood cannot let everyone's CRLs expire.
  */
 const OWN_QUOTA = { perSecond: 0.8 * SIGNING_QUOTA.perSecond, burst: SIGNING_QUOTA.burst / 2 } as const;
-/** Repetitions for members that are slightly behind, and the milliseconds before each. */
+/** Attempts, and the pause between them, while signers answer that they do not know the message yet. */
 const BEHIND = { attempts: 4, milliseconds: 250 } as const;
 
-interface Order {
+interface PendingSignature {
   readonly kind: IssuerKind;
   readonly request: Uint8Array;
-  /** As built by this member's topic. */
+  /** The bytes to sign, as this member has built them from `request`. */
   readonly message: Uint8Array;
 }
 
@@ -61,7 +64,7 @@ export class Signatures {
   readonly #options: SignaturesOptions;
   readonly #queue = new WorkQueue(AT_ONCE, () => overloaded(1));
   readonly #quota: TokenBuckets;
-  /** Records of the last signatures, by issuer number. */
+  /** The record under which the last signature succeeded, by issuer number. */
   readonly #working = new Map<number, SignedIssuerRecord>();
 
   constructor(options: SignaturesOptions) {
@@ -70,13 +73,15 @@ export class Signatures {
   }
 
   usable(): CertifiedIssuer[] {
-    const { book, policy } = this.#options;
-    return policy.validIssuers().filter(({ number }) => book.held(number).length > 0);
+    const { lifecycle, policy } = this.#options;
+    return policy.validIssuers().filter(({ number }) => lifecycle.held(number).length > 0);
   }
 
-  /** Implements `IssuerSigning.sign`. */
+  /**
+   * Collects the P-256 issuer's signature on the message that `request` describes. `wanted` selects an issuer number.
+   */
   async sign(kind: IssuerKind, request: Uint8Array, signal: AbortSignal, wanted?: number): Promise<IssuerSignature> {
-    const { book, terms, seats, policy, signingStatus, nowSeconds, metrics } = this.#options;
+    const { lifecycle, terms, seats, policy, signingStatus, nowSeconds, metrics } = this.#options;
     const { signer, committee } = signingStatus.inOffice();
     const office = terms.current;
     if (office === undefined) throw notInOffice();
@@ -88,7 +93,7 @@ export class Signatures {
         ? leafIssuer({ issuers: usable.length > 0 ? usable : valid }, committee.generation, nowSeconds())
         : valid.find(({ number }) => number === wanted);
     if (issuer === undefined) throw uncertified(wanted);
-    if (book.held(issuer.number).length === 0) throw keyPending(`share of P-256 issuer ${issuer.number} yet`);
+    if (lifecycle.held(issuer.number).length === 0) throw keyPending(`share of P-256 issuer ${issuer.number} yet`);
     const stop = AbortSignal.any([signal, seats.signal]);
     const message = await policy.topicOf(kind)(request, issuer, signer.seat);
     try {
@@ -111,19 +116,25 @@ export class Signatures {
   }
 
   /**
-   * Returns the records to try, the one that signed last and then the newest of each proposer. A proposer may have left out
-   * honest members, and cannot displace the repair of another one with many records.
+   * Returns the sharings of a key with which to try signing: first the one that last worked, then the newest one that
+   * each member has led. A dishonest leader may have omitted honest members, and must not be able to crowd out the
+   * sharing with which another member has corrected that.
    */
   #candidates(number: number): SignedIssuerRecord[] {
-    const { book, files } = this.#options;
-    const held = book.held(number);
+    const { lifecycle, files } = this.#options;
+    const held = lifecycle.held(number);
     const newest = new Map(held.toReversed().map((record) => [files.shareOf(record)?.proposer, record]));
     const isFirst = (record: SignedIssuerRecord): boolean => record === this.#working.get(number);
     const others = held.filter((record) => !isFirst(record) && newest.get(files.shareOf(record)?.proposer) === record);
     return [...held.filter(isFirst), ...others];
   }
 
-  async #collect(office: IssuerTerm, number: number, order: Order, signal: AbortSignal): Promise<Uint8Array> {
+  async #collect(
+    office: IssuerTerm,
+    number: number,
+    order: PendingSignature,
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
     const { onHolders } = this.#options;
     let failure: unknown = keyPending(`share of P-256 issuer ${number} any more`);
     for (const record of this.#candidates(number)) {
@@ -144,7 +155,7 @@ export class Signatures {
   async #signWith(
     office: IssuerTerm,
     record: SignedIssuerRecord,
-    { message, ...order }: Order,
+    { message, ...order }: PendingSignature,
     signal: AbortSignal,
   ): Promise<Uint8Array> {
     const { seats, clock } = this.#options;
@@ -153,7 +164,10 @@ export class Signatures {
       signal.throwIfAborted();
       if (order.kind !== ISSUER_KIND.crl) expectToken(this.#quota.take(""), "for signatures of the P-256 issuer");
       try {
-        return (await sign(seats.reach(office).sharing, wanted, signal)).signature;
+        const { sharing, batched } = seats.reach(office);
+        // A signer may need seconds to build a CRL, which would delay all certificates in the same batch.
+        const roundTransport = order.kind === ISSUER_KIND.crl ? undefined : batched;
+        return (await sign(sharing, { ...wanted, roundTransport }, signal)).signature;
       } catch (error) {
         if (!hasFault(error, "statement-unknown") || waited === BEHIND.attempts) throw error;
         await clock.sleep(BEHIND.milliseconds, signal);

@@ -16,14 +16,14 @@ export const KEEP_SECONDS = 7 * 86_400;
 export interface IssuerTerm {
   readonly generation: number;
   readonly epoch: number;
-  /** By seat, without empty seats. */
+  /** The members' accounts by seat. Empty seats are omitted. */
   readonly accounts: ReadonlyMap<number, string>;
-  /** Of this validator. */
+  /** This validator's seat; undefined if it is not a member. */
   readonly seat: number | undefined;
   readonly sharing: Term;
 }
 
-export interface TermsOptions {
+export interface IssuerEpochsOptions {
   readonly signingStatus: SigningStatus;
   /** Names the mesh, also after a move: the domain separator of its first TrustAnchor. */
   readonly externalAad: Uint8Array;
@@ -37,15 +37,15 @@ export function signAsSeat(identity: TlsIdentity, message: Uint8Array): Uint8Arr
   return Buffer.concat([signWithTlsKey(identity, message), identity.spki]);
 }
 
-export class Terms {
-  readonly #options: TermsOptions;
+export class IssuerEpochs {
+  readonly #options: IssuerEpochsOptions;
   #office: Office | undefined;
-  /** Oldest first, up to the committee in office. A move repeats a committee, and begins no term. */
+  /** The committees so far, oldest first. A move to new contracts repeats a committee; that duplicate is omitted. */
   #offices: readonly Office[] = [];
   readonly #made = new WeakMap<Office, IssuerTerm>();
   readonly #deadlines = new WeakMap<Office, number>();
 
-  constructor(options: TermsOptions) {
+  constructor(options: IssuerEpochsOptions) {
     this.#options = options;
   }
 

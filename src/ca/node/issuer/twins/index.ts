@@ -1,4 +1,7 @@
-/** Twins in a validator (docs/protocol.md, section 27.5): the topics of its signatures, their routes, and its own. */
+/**
+ * Sets up twins in a validator (docs/protocol/issuer.md, section 27.5): the signing of certificate twins and CRL twins,
+ * their routes, and the twin of the validator's own certificate.
+ */
 import { encodeCbor } from "../../../../base/encoding/cbor.js";
 import { indexParameter } from "../../../../base/net/parameters.js";
 import type { FileRoute } from "../../../../base/net/plain-server.js";
@@ -11,7 +14,6 @@ import {
   decodeTwinRequest,
   encodeTwinAnswer,
 } from "../../../core/issuer/twin-api.js";
-import type { AcmeService } from "../../acme/service.js";
 import type { IssuingHost } from "../../issuing/issuing.js";
 import type { MemberCertificates } from "../../issuing/member-certificates.js";
 import type { X509Files } from "../../revocation/x509-files.js";
@@ -32,18 +34,19 @@ export interface TwinsOptions extends Pick<ListTwinsOptions, "takeOriginal"> {
   readonly fleets: FleetIssuers;
   readonly originals: X509Files;
   readonly own: MemberCertificates;
-  readonly acme: Pick<AcmeService, "placeOf">;
+  /** Provides the address of the ACME directory that issues twins. */
+  readonly acme: { placeOf(issuer: "p256"): string };
 }
 
 export interface TwinsPart {
   readonly source: TwinSource;
-  /** For the validator's port, with those of `files` and `open`. */
+  /** Routes for the validator's main port, including `files` and `open`. */
   readonly routes: readonly CalledRoute[];
-  /** Routes that need no identity, for CoAP gateways, which know only the port of EST. */
+  /** Unauthenticated routes that are also served on the EST port, the only port that CoAP gateways know. */
   readonly open: readonly Route[];
-  /** For the plain port. */
+  /** Routes for the plain HTTP port. */
   readonly files: readonly FileRoute[];
-  /** Has a server present the twin of this validator's certificate, as soon as there is one. */
+  /** Makes a server present the twin of this validator's certificate as soon as that twin is available. */
   presentOn(server: Pick<RunningServer, "renew">): void;
   /** Starts the signatures that are due. Returns immediately. */
   advance(): void;

@@ -1,8 +1,8 @@
 /**
- * The checks of each member before it signs the twin of a certificate (docs/protocol.md, section 27.5). It judges the
- * original itself and takes nothing from the owner but whether a member's twin keeps its IP addresses.
+ * The checks that each member makes before it signs the twin of a certificate (docs/protocol/issuer.md, section 27.5).
+ * Each member verifies the Ed25519 original itself. The coordinating member ("owner") decides only whether the twin of
+ * a member's certificate keeps its IP addresses.
  */
-import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../../../base/collections/bounded-map.js";
@@ -13,6 +13,7 @@ import { equalBytes } from "../../../../base/crypto/bytes.js";
 import { subjectPublicKeyInfo } from "../../../../base/encoding/public-key-info.js";
 import { expectToken } from "../../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../../base/net/token-buckets.js";
+import { nativeSha256 } from "../../../../base/runtime/sha256.js";
 import { CLOCK_SKEW_SECONDS } from "../../../../base/statements/cose.js";
 import { refused } from "../../../../base/statements/errors.js";
 import { when } from "../../../../base/statements/time.js";
@@ -21,7 +22,7 @@ import { checkValidity } from "../../../core/certificate.js";
 import { expectDevice } from "../../../core/issuance-rules.js";
 import { type CertifiedIssuer, leafIssuer } from "../../../core/issuer/chain.js";
 import { nameRefused } from "../../../core/names/name-grants.js";
-import { decodeLeafOrder } from "../../../core/issuer/twin-api.js";
+import { decodeLeafTwinRequest } from "../../../core/issuer/twin-api.js";
 import { type MeshLeaf, decodeOriginal, twinToSign } from "../../../core/issuer/twin.js";
 import { checkSignedBySwarm } from "../../../core/x509/x509-authority.js";
 import { type IssuingOptions, issuanceLedger } from "../../issuing/issuing.js";
@@ -30,8 +31,8 @@ import type { FleetIssuers } from "../fleet-issuers.js";
 import type { IssuerTopic } from "../signing.js";
 
 /**
- * Rate limit of orders for one serial, for each owner: a common one would let a member use up that of a device. The
- * burst allows the f + 1 attempts of a signature in the largest committee, twice.
+ * Rate limit of signing requests for each serial and owner. With a limit shared by all owners, one member could block a
+ * device. The burst allows twice the f + 1 attempts that a signature may need in the largest committee.
  */
 const ORDERS = { perSecond: 0.2, burst: 24, maximumKeys: 100_000 } as const;
 /** Number of verified originals that are kept for further attempts and repeated requests. */
@@ -47,8 +48,13 @@ export interface OriginalsOptions extends Pick<
 
 export class Originals {
   readonly #options: OriginalsOptions;
-  /** By generation and content. */
+  /** Originals with a verified signature, by key generation and certificate hash. */
   readonly #verified = new BoundedMap<string, MeshLeaf>(VERIFIED);
+  /**
+   * Originals for which the record of certificates already notes a twin. This saves repeated writes: the owner runs
+   * these checks twice, and every signer runs them again for a retry.
+   */
+  readonly #marked = new WeakSet<MeshLeaf>();
   readonly #orders: TokenBuckets;
 
   constructor(options: OriginalsOptions) {
@@ -57,15 +63,16 @@ export class Originals {
   }
 
   /**
-   * Returns a certificate that may have a twin now. Replaced group keys have no time of grace here: a twin would carry
-   * their signature beyond it.
-   * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or
-   * `expired`; SwarmkeepError `unknown-device`, `revoked`, `on-hold`, `not-a-validator`, and those of `inOffice`
+   * Verifies that a certificate may receive a twin now, and returns it decoded. Certificates under replaced group keys
+   * are rejected even during their grace period, because the twin would remain valid after that period.
+   * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid`
+   *   or `expired`; SwarmkeepError `unknown-device`, `revoked`, `on-hold`, `not-a-validator`, and the errors of
+   *   `inOffice`
    */
   async judge(encoded: Uint8Array): Promise<MeshLeaf> {
     const { signingStatus, prover, checks, nowSeconds } = this.#options;
     const { committee, projection, finalised } = signingStatus.inOffice();
-    const original = this.#verified.remember(`${committee.generation} ${bytesToHex(sha256(encoded))}`, () => {
+    const original = this.#verified.remember(`${committee.generation} ${bytesToHex(nativeSha256(encoded))}`, () => {
       const decoded = decodeOriginal(encoded);
       checkGeneration(decoded.generation, committee.generation);
       checkSignedBySwarm(decoded.x509, committee.keys.ed25519, checks.device, "certificate");
@@ -78,10 +85,10 @@ export class Originals {
       await prover.prove(holder.index, finalised);
       return original;
     }
-    // Members are on no CRL: the registry ends their certificates.
+    // CRLs do not list members' certificates, so the validator registry decides whether this one is still valid.
     const account = toHex0x(holder.account);
     const { state, contact } = projection.member(account) ?? {};
-    const pin = sha256(subjectPublicKeyInfo(leaf.key));
+    const pin = nativeSha256(subjectPublicKeyInfo(leaf.key));
     if (state === "active" && contact !== undefined && equalBytes(fromHex0x(contact.tlsPin), pin)) return original;
     throw refused(
       "not-a-validator",
@@ -98,14 +105,14 @@ export class Originals {
 
   readonly topic: IssuerTopic = async (request, issuer, owner) => {
     const { chain, replication, issued, nowSeconds } = this.#options;
-    const { certificate, ...names } = decodeLeafOrder(request);
+    const { certificate, ...names } = decodeLeafTwinRequest(request);
     const now = nowSeconds();
     const inCharge = leafIssuer(chain.current() ?? { issuers: [] }, issuer.generation, now);
     if (issuer.number !== inCharge?.number && issuer.leavesFrom > now + CLOCK_SKEW_SECONDS) {
       throw refused(
         "issuer-not-begun",
         `P-256 issuer ${issuer.number} signs only revocation lists until ${when(issuer.leavesFrom)}`,
-        "Order the twin under the previous issuer.",
+        "Request the twin (the P-256 certificate) from the previous issuer.",
       );
     }
     const original = await this.judge(certificate);
@@ -115,19 +122,25 @@ export class Originals {
     if (names.uriName === this.keepsUriName(original)) {
       const { holder, leaf } = original;
       const tbs = twinToSign(original, issuer, names);
-      if (holder.kind !== "member") issued.certificates.mark(holder.index, { ...leaf, way: "twin" });
+      if (holder.kind !== "member" && !this.#marked.has(original)) {
+        this.#marked.add(original);
+        issued.certificates.mark(holder.index, { ...leaf, way: "twin" });
+      }
       return tbs;
     }
     void replication.refresh();
     throw refused(
       "uri-name-differs",
-      `the order of a twin for serial ${serial} differs in the URI name from the fleet's choice that this member has`,
-      "Try again in a moment: members now compare the choices that they have.",
+      `the signing request for the P-256 twin of serial ${serial} differs in the URI name from this member's copy of the fleet's settings`,
+      "Try again in a moment: the members are synchronising the fleet's settings.",
     );
   };
 }
 
-/** The second root signs own names after the first, perhaps days later. Until then TLS software would refuse the twin. */
+/**
+ * Rejects names outside the issuer's name constraints, since TLS software would reject such a twin. The P-256 root may
+ * permit a fleet's own names days after the mesh's first root has done so.
+ */
 function expectPermittedNames({ holder, leaf }: MeshLeaf, { number, certificate }: CertifiedIssuer): void {
   if (holder.kind === "member") return;
   const name = [...leaf.names.dns, ...leaf.names.ip.map(addressText)].find((one) => !isPermittedBy(certificate, one));

@@ -7,12 +7,12 @@ import { expectToken, overloaded } from "../../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../../base/net/token-buckets.js";
 import { FairQueue } from "../../../../base/runtime/work-queue.js";
 import { type CertifiedIssuer, type IssuerChain, leafIssuer } from "../../../core/issuer/chain.js";
-import { encodeLeafOrder } from "../../../core/issuer/twin-api.js";
+import { encodeLeafTwinRequest } from "../../../core/issuer/twin-api.js";
 import { signedByIssuer } from "../../../core/issuer/twin.js";
 import { ISSUER_KIND, type IssuerSigning } from "../signing.js";
 import { Originals, type OriginalsOptions } from "./leaf-topic.js";
 
-/** Rate limit of signatures for one serial. A stored twin does not count, so that no third party can use it up. */
+/** Rate limit of signatures for one serial. Cached twins are exempt, so that a third party cannot exhaust the limit. */
 const SIGNATURES = { perSecond: 0.1, burst: 4, maximumKeys: 100_000 } as const;
 /** Number of stored twins, of about 1 KB each. */
 const STORED = 16_384;
@@ -27,7 +27,7 @@ export interface LeafTwinsOptions extends OriginalsOptions {
 }
 
 export interface Twin {
-  /** DER. */
+  /** The certificate signed by the P-256 issuer, DER. */
   readonly twin: Uint8Array;
   readonly issuer: CertifiedIssuer;
 }
@@ -35,10 +35,10 @@ export interface Twin {
 export class LeafTwins {
   readonly #options: LeafTwinsOptions;
   readonly #originals: Originals;
-  /** Also those in progress, so that concurrent requests share a signature. */
+  /** Cached twins, including signatures in progress, so that concurrent requests share a signature. */
   readonly #stored = new BoundedMap<string, Promise<Twin>>(STORED);
   readonly #signatures: TokenBuckets;
-  /** By fleet; members count as one more. */
+  /** Fleets take turns in this queue. Members' certificates are treated as one further fleet. */
   readonly #queue = new FairQueue(AT_ONCE, () => overloaded(RETRY_SECONDS));
 
   constructor(options: LeafTwinsOptions) {
@@ -82,7 +82,7 @@ export class LeafTwins {
   }
 
   /**
-   * Returns the twin of a certificate, which is judged again for each request.
+   * Returns a certificate's twin. The certificate is validated again on every request.
    * @param addresses whether a member's twin keeps its IP addresses
    * @throws the errors of `expectIssuer`, `Originals.judge` and `IssuerSigning.sign`; HttpError `too-many-requests`,
    * `overloaded`, `twin-late`
@@ -92,7 +92,7 @@ export class LeafTwins {
     const original = await this.#originals.judge(certificate);
     const { holder, x509 } = original;
     const uriName = this.#originals.keepsUriName(original);
-    // The signature is verified, so it identifies the original.
+    // The original's signature has been verified, so it can stand for the whole certificate in the cache key.
     const name = `${number} ${uriName} ${addresses} ${bytesToHex(x509.signature)}`;
     return this.#stored.remember(name, () => {
       const serial = bytesToHex(x509.serial);
@@ -100,14 +100,16 @@ export class LeafTwins {
       const { projection } = this.#options.signingStatus;
       const fleet = holder.kind === "member" ? "members" : String(projection.batchOf(BigInt(holder.index))?.fleetId);
       const twin = this.#queue.run(fleet, () =>
-        this.#sign(encodeLeafOrder({ certificate, uriName, addresses }), number),
+        this.#sign(encodeLeafTwinRequest({ certificate, uriName, addresses }), number),
       );
       twin.catch(() => this.#stored.delete(name));
       return twin;
     });
   }
 
-  /** Continues if the client disconnects: it finds the twin when it asks again. */
+  /**
+   * Collects the signature. It continues if the client disconnects, so that a repeated request finds the cached twin.
+   */
   async #sign(order: Uint8Array, number: number): Promise<Twin> {
     const late = AbortSignal.timeout(SIGNING_MILLISECONDS);
     try {
@@ -115,7 +117,7 @@ export class LeafTwins {
       const { message, signature, issuer } = await this.#options.signing.sign(ISSUER_KIND.leaf, order, signal, number);
       return { twin: signedByIssuer(message, signature), issuer };
     } catch (cause) {
-      // The signers may have a newer choice of the fleet.
+      // The signers may have refused because they know newer issuer settings for the fleet, so fetch those.
       void this.#options.replication.refresh();
       if (!late.aborted) throw cause;
       throw new HttpError(`the committee has not signed the twin within ${SIGNING_MILLISECONDS / 1000} s`, {

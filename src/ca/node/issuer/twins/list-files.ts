@@ -16,10 +16,11 @@ import type { IssuerChain } from "../../../core/issuer/chain.js";
 import { MAXIMUM_CRL_TWIN_LENGTH, decodeCrlTwin } from "../../../core/issuer/crl-twin.js";
 import { TWIN_PATH } from "../../../core/issuer/twin-api.js";
 import { type PublishedFile, entityTag } from "../../revocation/x509-files.js";
-import { fileAnswer } from "../../revocation/x509-routes.js";
+import { historyOf } from "../../revocation/list-history.js";
+import { fileAnswer, fileOrChanges } from "../../revocation/x509-routes.js";
 import type { ChainStore } from "../chain-store.js";
 
-/** One of an issuer's two lists. */
+/** Identifies an issuer's complete CRL or its delta CRL. */
 export interface ListName {
   readonly issuer: number;
   readonly isDelta: boolean;
@@ -28,9 +29,10 @@ export interface ListName {
 const FILE_NAME = /^([1-9]\d{0,9})(-delta)?\.crl$/;
 const fileName = ({ issuer, isDelta }: ListName): string => `${issuer}${isDelta ? "-delta" : ""}.crl`;
 
-function describe(content: Uint8Array): PublishedFile {
-  const { tbs, number, thisUpdate, nextUpdate } = decodeCrlTwin(content);
-  return { content, tbs, number, modified: thisUpdate, until: nextUpdate, etag: entityTag(content) };
+async function describe(content: Uint8Array, previous?: PublishedFile): Promise<PublishedFile> {
+  const { tbs, number, base, thisUpdate, nextUpdate } = decodeCrlTwin(content);
+  const history = base === undefined ? await historyOf(content, previous?.history) : undefined;
+  return { content, tbs, number, modified: thisUpdate, until: nextUpdate, etag: entityTag(content), history };
 }
 
 type ServedFile = Omit<PublishedFile, "tbs" | "number">;
@@ -50,10 +52,10 @@ async function inPem(lists: readonly Uint8Array[], { modified, until }: Publishe
 export class ListFiles {
   readonly #folder: string;
   readonly #chain: Pick<ChainStore, "current">;
-  /** By file name. */
+  /** The published CRLs, keyed by file name. */
   readonly #files = new Map<string, PublishedFile>();
   readonly #writes = new WorkQueue();
-  /** All lists in PEM, until one of them or the chain changes. */
+  /** The cached PEM file with all CRLs. It is rebuilt when a CRL or the issuer chain changes. */
   #all: { readonly chain: IssuerChain; readonly file: Promise<ServedFile> } | undefined;
 
   private constructor(folder: string, chain: Pick<ChainStore, "current">) {
@@ -61,7 +63,10 @@ export class ListFiles {
     this.#chain = chain;
   }
 
-  /** Ignores a damaged file, which the next head replaces. @param folder is created with the first list */
+  /**
+   * Loads the stored CRLs. A damaged file is ignored, and is replaced with the next revocation head.
+   * @param folder is created when the first CRL is stored
+   */
   static async open(folder: string, chain: Pick<ChainStore, "current">): Promise<ListFiles> {
     const lists = new ListFiles(folder, chain);
     const names = await readdir(folder).catch((error: unknown) => {
@@ -70,7 +75,7 @@ export class ListFiles {
     });
     for (const name of names.filter((one) => FILE_NAME.test(one))) {
       try {
-        lists.#files.set(name, describe(await readLimited(join(folder, name), MAXIMUM_CRL_TWIN_LENGTH)));
+        lists.#files.set(name, await describe(await readLimited(join(folder, name), MAXIMUM_CRL_TWIN_LENGTH)));
       } catch (error) {
         if (!(error instanceof Refusal)) throw error;
       }
@@ -86,8 +91,8 @@ export class ListFiles {
   /** Stores a verified twin unless it is not newer, and removes the lists of issuers that have left the chain. */
   put(name: ListName, content: Uint8Array): Promise<void> {
     return this.#writes.run(async () => {
-      const file = describe(content);
-      if (file.number <= this.numberOf(name)) return;
+      if (decodeCrlTwin(content).number <= this.numberOf(name)) return;
+      const file = await describe(content, this.#files.get(fileName(name)));
       await makeFolder(this.#folder);
       await writeAtomically(join(this.#folder, fileName(name)), content, PUBLIC_FILE);
       this.#files.set(fileName(name), file);
@@ -99,19 +104,19 @@ export class ListFiles {
     });
   }
 
-  /** For the TLS ports and the plain port. */
+  /** The download routes, for the TLS ports and the plain HTTP port. */
   get routes(): FileRoute[] {
     return [
       {
         path: TWIN_PATH.allLists,
-        // Its parts may change within a second, so only the entity tag tells versions apart.
+        // The file can change twice within a second, so If-Modified-Since is ignored and only the ETag is compared.
         handle: async ({ conditions }) =>
           fileAnswer(await this.#allLists(), "application/x-pem-file", { ...conditions, ifModifiedSince: undefined }),
       },
       {
         path: `${TWIN_PATH.list}:name`,
-        handle: ({ conditions, parameters: { name = "" } }) =>
-          fileAnswer(this.#expect(name), "application/pkix-crl", conditions),
+        handle: (request) =>
+          fileOrChanges(this.#expect(request.parameters["name"] ?? ""), "application/pkix-crl", request),
       },
     ];
   }
@@ -121,7 +126,10 @@ export class ListFiles {
     return this.#chain.current()?.issuers.some((issuer) => issuer.number === number) === true;
   }
 
-  /** @throws HttpError `issuer-unknown` (404), `no-crl-twin` (503) */
+  /**
+   * Returns the CRL twin with this file name.
+   * @throws HttpError `issuer-unknown` (404), `no-crl-twin` (503)
+   */
   #expect(name: string): PublishedFile {
     if (!this.#isInChain(name)) {
       throw new HttpError(`${JSON.stringify(name.slice(0, 40))} is not a list of an issuer in this validator's chain`, {
@@ -136,7 +144,10 @@ export class ListFiles {
     throw noList(`list ${name} of the P-256 issuer`);
   }
 
-  /** An issuer that has no list yet is left out: it has signed no leaves either, or cannot be used without one. */
+  /**
+   * Returns the complete CRLs of all issuers and of the root in one PEM file. An issuer without a CRL is omitted, so
+   * that it does not block the CRLs of the others.
+   */
   #allLists(): Promise<ServedFile> {
     const chain = this.#chain.current();
     if (this.#all !== undefined && this.#all.chain === chain) return this.#all.file;

@@ -1,6 +1,6 @@
 /**
- * Keeps the twins of the revocation lists current (docs/protocol.md, section 27.5), under both issuers of an overlap. The
- * member whose turn it is collects a signature and sends it to the others; if it does not, the next one does.
+ * Keeps the CRL twins up to date (docs/protocol/issuer.md, section 27.5), for both issuers while two overlap. Members
+ * take turns: one collects the signature and sends it to the others, and the next member steps in if that fails.
  */
 import { expectToken } from "../../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../../base/net/token-buckets.js";
@@ -13,12 +13,12 @@ import { type Peers, seatOf } from "../../../../committee/node/published.js";
 import type { CertifiedIssuer } from "../../../core/issuer/chain.js";
 import { crlTwinToSign } from "../../../core/issuer/crl-twin.js";
 import {
-  type ListOrder,
+  type ListTwinRequest,
   type ListResult,
   TWIN_PATH,
-  decodeListOrder,
+  decodeListTwinRequest,
   decodeListResult,
-  encodeListOrder,
+  encodeListTwinRequest,
   encodeListResult,
 } from "../../../core/issuer/twin-api.js";
 import { signedByIssuer } from "../../../core/issuer/twin.js";
@@ -35,7 +35,10 @@ import { Refusal } from "../../../../base/encoding/refusal.js";
 
 /** Milliseconds between the turns of two members, and after a failure. */
 const TURN_MILLISECONDS = 3_000;
-/** Rate limit of orders and results of one member, each of which costs a hash of a list. A head has up to four. */
+/**
+ * Rate limit of one member's requests and results, each of which makes this member hash a CRL. A revocation head needs
+ * up to four twins.
+ */
 const LISTS = { perSecond: 4, burst: 64 } as const;
 
 export interface ListTwinsOptions extends Pick<IssuingOptions, "signingStatus" | "checks" | "nowSeconds"> {
@@ -60,7 +63,10 @@ export class ListTwins {
   readonly #limit: TokenBuckets;
   /** Lists for which this member awaits its turn or a signature. */
   readonly #pending = new Set<string>();
-  /** The last download of each member and kind of list. An owner can cause one for each head, and a failed one again after a turn. */
+  /**
+   * The last CRL download from each member, for complete and delta CRLs. It limits a member to causing one download for
+   * each revocation head; a failed download can be repeated after `TURN_MILLISECONDS`.
+   */
   readonly #downloads = new Map<string, { readonly number: number; readonly list: Promise<Uint8Array> }>();
 
   constructor(options: ListTwinsOptions) {
@@ -68,11 +74,14 @@ export class ListTwins {
     this.#limit = new TokenBuckets({ ...LISTS, now: () => options.clock.now() });
     options.signing.register(ISSUER_KIND.crl, (request, issuer, owner) => {
       expectToken(this.#limit.take(`seat ${owner}`), `of seat ${owner} for twins of lists`);
-      return this.#toSign(decodeListOrder(request), issuer, owner);
+      return this.#toSign(decodeListTwinRequest(request), issuer, owner);
     });
   }
 
-  /** Starts the work for each list that lacks a twin. Called with each new list, and with each block after failures. */
+  /**
+   * Schedules a signature for each CRL that lacks a twin. It is called for each new CRL, and for each block so that
+   * failures are retried.
+   */
   advance(): void {
     const { signing, originals, twins, nowSeconds, clock, log, signal } = this.#options;
     for (const { number: issuer } of signing.usable()) {
@@ -123,23 +132,23 @@ export class ListTwins {
     if (file?.number !== number || number <= twins.numberOf({ issuer, isDelta })) return;
     // A signed list ends with its Ed25519 signature.
     const order = { isDelta, number, original: file.content.subarray(-64) };
-    const { message, signature } = await signing.sign(ISSUER_KIND.crl, encodeListOrder(order), signal, issuer);
+    const { message, signature } = await signing.sign(ISSUER_KIND.crl, encodeListTwinRequest(order), signal, issuer);
     const result: ListResult = { ...order, issuer, signature };
     await twins.put(result, signedByIssuer(message, signature));
     const [peers, body] = [this.#options.peers(), encodeListResult(result)];
     await Promise.allSettled(peers.seats.map((seat) => peers.post(seat, TWIN_PATH.listResult, body, signal)));
   }
 
-  /** Returns the TBSCertList of the twin of the owner's list, if that list is valid and of this member's newest head. */
+  /** Returns the TBSCertList for the twin of the owner's CRL, which must be valid and belong to the newest head. */
   async #toSign(
-    { isDelta, number, original }: ListOrder,
+    { isDelta, number, original }: ListTwinRequest,
     issuer: CertifiedIssuer,
     owner: number | undefined,
   ): Promise<Uint8Array> {
     const { signingStatus, originals, takeOriginal, checks, nowSeconds } = this.#options;
     const { committee, projection } = signingStatus.inOffice();
     const name = originalName(isDelta);
-    // The order may arrive before the original's signature does.
+    // The request may arrive before this member has received the original CRL's signature.
     if ((originals.get(name)?.number ?? 0) < number) {
       await takeOriginal({ kind: FROST_KIND[name], number, signature: original });
     }
@@ -147,7 +156,8 @@ export class ListTwins {
     if (file?.number !== number) throw unknown(`list ${number} is not the newest one at this member`);
     const { authority } = neededAuthority(projection, committee.generation);
     const twinOf = (tbs: Uint8Array): Uint8Array => {
-      // Two collectors give one list two signatures. The twin has the owner's, so that all signers build the same bytes.
+      // A CRL has different Ed25519 signatures if two members collected one. All signers use the owner's signature, so
+      // that they build the same bytes.
       const signed = signedBySwarm(tbs, original);
       verifyCrl(signed, { authority, groupKey: committee.keys.ed25519 }, nowSeconds(), checks.device);
       return crlTwinToSign(signed, issuer);
@@ -156,7 +166,8 @@ export class ListTwins {
       return twinOf(file.tbs);
     } catch (error) {
       if (owner === undefined || !(error instanceof Refusal) || error.code !== "bad-signature") throw error;
-      // The lists of one head can differ in their single certificates. The signature shows that t members accepted the owner's.
+      // Members' CRLs for one head can differ in individually revoked certificates. The owner's version is acceptable
+      // if its signature is valid, since t members then approved it.
       return twinOf(await this.#listOf(owner, isDelta, number));
     }
   }

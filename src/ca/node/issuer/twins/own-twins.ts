@@ -18,7 +18,9 @@ import type { ChainStore } from "../chain-store.js";
 import type { IssuerSigning } from "../signing.js";
 import type { LeafTwins, Twin } from "./leaf-twins.js";
 
-/** Seconds until a failed attempt is repeated, within the rate limit of a serial. */
+/**
+ * Seconds until a failed attempt is repeated. A shorter pause would exceed the rate limit on twins of one certificate.
+ */
 const RETRY_SECONDS = 10;
 
 export interface OwnTwinsOptions extends Pick<IssuingOptions, "signingStatus" | "checks" | "nowSeconds"> {
@@ -49,7 +51,7 @@ export class OwnTwins {
     const issuer = chain && leafIssuer(chain, signingStatus.committee?.generation ?? 0, now)?.number;
     const shown = this.#shown;
     const isShown = shown?.credentials === credentials && shown.chain === chain && shown.issuer === issuer;
-    // A chain of one is self-issued, or stored and not yet compared with the registry.
+    // A chain with a single certificate is self-issued, or was loaded but not yet checked against the registry.
     if (issuer === undefined || isShown || credentials.chain.length < 2 || now < this.#next) return Promise.resolve();
     return (this.#working ??= this.#show(issuer)
       .catch((error: unknown) => {
@@ -62,7 +64,7 @@ export class OwnTwins {
   async #show(wanted: number): Promise<void> {
     const { own, onShown } = this.#options;
     const [chain, { credentials }] = [this.#options.chain.current(), own];
-    const [original, ...authorities] = credentials.chain as [Uint8Array, ...Uint8Array[]];
+    const [original] = credentials.chain as [Uint8Array, ...Uint8Array[]];
     const named = await this.#twin(original, wanted, false);
     const hasAddress = decodeOriginal(original).leaf.names.ip.length > 0;
     const addressed = hasAddress ? await this.#twin(original, wanted, true) : named;
@@ -75,14 +77,15 @@ export class OwnTwins {
       key: credentials.key,
       chain: chainOf(addressed),
       namedChain: chainOf(named),
-      // A device may renew with its twin, or with its original.
-      clientAuthorities: [...chain.issuers.map(({ certificate }) => certificate.encoded), ...authorities],
+      // Name no acceptable CAs to clients, since a device may present its twin, its original, or a factory certificate.
+      clientAuthorities: [],
     });
   }
 
   /**
-   * Prefers the stored twin, since NSS refuses a second certificate with the same issuer and serial. That of the previous
-   * issuer serves while this validator cannot sign, as without a seat.
+   * Returns the stored twin or obtains a new twin. The stored twin is preferred, since NSS rejects a second certificate
+   * with the same issuer and serial. While this validator cannot sign, for example without a seat, it keeps using the
+   * previous issuer's twin.
    */
   async #twin(original: Uint8Array, wanted: number, addresses: boolean): Promise<Twin | undefined> {
     const { folder, signing, leaves } = this.#options;

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { readFileSync, readdirSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -29,6 +29,7 @@ import { KEEP_SECONDS } from "../../../../../src/ca/node/issuer/key/terms.js";
 import { MAXIMUM_PROPOSALS } from "../../../../../src/committee/core/proposal-limit.js";
 import { codeOf } from "../../../../errors.js";
 import { DAY, KeyMesh, type Message, accountOf, keyMeshes, lost, newest, shareFiles } from "./key-mesh.js";
+import { expectNoSecretInFolder, expectOverwritten } from "../../../../secrets.js";
 
 /** Records the requests between members from now on. */
 function recording(mesh: KeyMesh) {
@@ -247,9 +248,38 @@ describe("the P-256 issuer's key: what must be impossible", function () {
       expect(shareFiles(mesh).slice(0, 4)).to.deep.equal([1, 1, 1, 1]);
       expect(mesh.at(1).keys.termKeys()).to.deep.equal([1]);
       await mesh.at(2).start();
-      await mesh.run(1);
+      const { folder } = mesh.at(1);
+      const share = readdirSync(folder).find((name) => name.endsWith(".share")) as string;
+      await expectOverwritten(join(folder, share), () => mesh.run(1));
       expect(shareFiles(mesh).slice(0, 4)).to.deep.equal([0, 0, 0, 0]);
       expect(mesh.at(1).keys.termKeys()).to.deep.equal([]);
+    });
+
+    it("keeps shares through a year on clock and ledger that the member has not witnessed", async () => {
+      const mesh = await open(KeyMesh.certified(8));
+      mesh.link = () => lost();
+      mesh.rotate([5, 6, 7, 8]);
+      mesh.at(1).witnessedUntil = 0;
+      await mesh.run(365 * DAY, 365 * DAY);
+      expect(shareFiles(mesh).slice(0, 4)).to.deep.equal([1, 0, 0, 0]);
+    });
+
+    it("keeps a share that a renewal after such a year has left out, but not after a revocation", async () => {
+      const mesh = await open();
+      for (const id of [1, 2]) mesh.at(id).witnessedUntil = mesh.now;
+      await mesh.run(365 * DAY, 365 * DAY);
+      mesh.want();
+      await mesh.untilHeld();
+      mesh.chain = { ...mesh.chain, issuers: [] };
+      mesh.certify(newest(mesh.at(1), 2));
+      mesh.at(2).chain = { ...mesh.chain, rootCrl: { entries: [{ revoked: mesh.now }] } } as never;
+      const hasFirst = async (id: number) => (await mesh.at(id).stolen()).some(({ record }) => record.number === 1);
+      await mesh.run(1);
+      expect(await Promise.all([1, 2, 3].map(hasFirst))).to.deep.equal([true, false, false]);
+      expect(await mesh.at(1).sign()).to.equal(2);
+      mesh.at(1).witnessedUntil = Infinity;
+      await mesh.run(1);
+      expect(await hasFirst(1)).to.equal(false);
     });
 
     it("reports the key as lost then, and takes a new number", async () => {
@@ -281,8 +311,7 @@ describe("the P-256 issuer's key: what must be impossible", function () {
       const names = readdirSync(folder).sort();
       expect(names.map((name) => name.slice(64))).to.deep.equal([".record", ".share"]);
       const secret = Buffer.from((await mesh.at(1).stolen())[0]?.secret as Uint8Array);
-      const file = readFileSync(join(folder, names[1] as string), "utf8");
-      expect(Buffer.from((JSON.parse(file) as { sealed: string }).sealed, "base64").includes(secret)).to.equal(false);
+      await expectNoSecretInFolder(folder, [secret]);
     });
   });
 

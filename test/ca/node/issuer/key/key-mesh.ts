@@ -14,6 +14,8 @@ import { g1 } from "../../../../../src/base/crypto/group.js";
 import { toHex0x } from "../../../../../src/base/encoding/hex.js";
 import { subjectPublicKeyInfo } from "../../../../../src/base/encoding/public-key-info.js";
 import { Projection } from "../../../../../src/base/ledger/projection.js";
+import { encodeError, statusOf } from "../../../../../src/base/net/error-body.js";
+import { typed } from "../../../../../src/base/net/server-errors.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../../../src/base/net/tls-identity.js";
 import { blstBls as bls } from "../../../../../src/base/runtime/blst.js";
 import { FakeClock, seconds } from "../../../../../src/base/runtime/clock.js";
@@ -29,6 +31,7 @@ import {
   decodeIssuerRecords,
   publicKeyOfRecord,
 } from "../../../../../src/ca/core/issuer/record.js";
+import { decodeSteps, encodeStepResults } from "../../../../../src/ca/core/issuer/step-batch.js";
 import { type IssuerKeys, openIssuerKeys } from "../../../../../src/ca/node/issuer/key/issuer-keys.js";
 import { type HeldShare, KeyFiles } from "../../../../../src/ca/node/issuer/key/key-files.js";
 import { keyRoutes } from "../../../../../src/ca/node/issuer/key/routes.js";
@@ -43,7 +46,7 @@ export const DAY = 86_400;
 export interface Message {
   readonly from: number;
   readonly to: number;
-  readonly kind: Step | "getRecords" | "postRecord";
+  readonly kind: Step | "batch" | "getRecords" | "postRecord";
   readonly body: Uint8Array;
   readonly signal: AbortSignal | undefined;
 }
@@ -98,6 +101,8 @@ export class Validator {
     return this.keys.status().keys.map(({ state }) => state);
   }
 
+  witnessedUntil = Infinity;
+
   /** Starts a process from the folder, with new term keys. */
   async start(): Promise<void> {
     await this.kill();
@@ -106,6 +111,7 @@ export class Validator {
     const keys = await openIssuerKeys({
       folder: this.folder,
       sealer: mesh.sealer,
+      witnessed: (time) => Math.min(time, this.witnessedUntil),
       signingStatus: this.status,
       account: accountOf(id),
       identity: this.identity,
@@ -228,6 +234,8 @@ export class KeyMesh {
   readonly ceremonies: Ceremony[] = [];
   chain: Chain = { lastNumber: 1, wanted: 1, issuers: [] };
   link: Link = (_, deliver) => deliver();
+  /** Carries batches to the real route. Without it, each step of a batch passes through `link` separately. */
+  batchLink: Link | undefined;
   epoch = 0;
   /** Milliseconds that have passed only on the wall clock. */
   suspended = 0;
@@ -366,11 +374,26 @@ export class KeyMesh {
 
   /** Sends a request through `link` to the routes of a validator. Without a body it is a GET. */
   send(from: number, to: number, path: string, body?: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
+    if (body !== undefined && path.startsWith(ISSUER_KEY_PATH.batch))
+      return this.#sendBatch({ from, to, kind: "batch", body, signal }, path);
     const isStep = path.startsWith(ISSUER_KEY_PATH.step);
     const kind = body === undefined ? "getRecords" : isStep ? decodeEcdsaRequest(body).kind : "postRecord";
     return this.link({ from, to, kind, body: body ?? new Uint8Array(), signal }, (sent = body) =>
       this.deliver(from, to, path, body && sent),
     );
+  }
+
+  async #sendBatch(message: Message, path: string): Promise<Uint8Array> {
+    const { from, to, body, signal } = message;
+    if (this.batchLink !== undefined)
+      return this.batchLink(message, (sent = body) => this.deliver(from, to, path, sent));
+    const results = decodeSteps(body).map((step) =>
+      this.send(from, to, path.replace(ISSUER_KEY_PATH.batch, ISSUER_KEY_PATH.step), step, signal).then(
+        (answer) => ({ status: 200, body: answer }),
+        (error: unknown) => ({ status: statusOf(typed(error)), body: encodeError(typed(error)) }),
+      ),
+    );
+    return encodeStepResults(await Promise.all(results));
   }
 
   async deliver(from: number, to: number, path: string, body?: Uint8Array): Promise<Uint8Array> {

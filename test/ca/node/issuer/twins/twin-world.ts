@@ -51,9 +51,9 @@ export class TwinWorld {
   readonly clock = new FakeClock(1000 * NOW);
   readonly projection = new Projection();
   readonly members: Member[] = [];
-  /** Each order of a signature. */
   /** Entries that signers have added to their record. */
   readonly marks = new Set<string>();
+  /** Each order of a signature. */
   readonly orders: { owner: number; kind: IssuerKind; issuer: number }[] = [];
   /** Seats that neither order nor answer. */
   readonly away = new Set<number>();
@@ -168,7 +168,7 @@ export class TwinWorld {
     const route = this.member(seat).part.routes.find((one) => one.path === path) as CalledRoute;
     const caller = { kind: "validator", account: "peer" } as Parameters<CalledRoute["handle"]>[1];
     const conditions = { ifNoneMatch: undefined, ifModifiedSince: undefined };
-    return route.handle({ body, parameters, conditions } as Exchange, caller);
+    return route.handle({ body, parameters, conditions, query: new Map() as Exchange["query"] } as Exchange, caller);
   }
 
   close(): void {

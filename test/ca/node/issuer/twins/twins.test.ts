@@ -19,13 +19,14 @@ import { verifyTwin } from "../../../../../src/ca/core/issuer/twin.js";
 import { authorityToSign, signedBySwarm } from "../../../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign, memberCertificateToSign } from "../../../../../src/ca/core/x509/x509-leaf.js";
 import { ISSUER_KIND, type IssuerKind, type IssuerTopic } from "../../../../../src/ca/node/issuer/signing.js";
-import { enrolWithTwin, twinAuthorities } from "../../../../../src/ca/node/issuer/twins/twin-source.js";
+import { twinAuthorities } from "../../../../../src/ca/node/issuer/twins/twin-source.js";
 import { registerFleet } from "../../../../base/ledger/support/events.js";
 import { removeScratchFolders } from "../../../../base/runtime/scratch.js";
 import { codeOf } from "../../../../errors.js";
 import { NOW, hex, p256Holder, signX509, trust } from "../../../core/fixtures.js";
 import { authority, issuerKey, twinOf } from "../../../core/issuer/made-twins.js";
 import { TwinWorld, cross, made } from "./twin-world.js";
+import { enrolWithTwin } from "../../../../../src/est/node/twin-enrolment.js";
 
 const { TWIN_PATH } = api;
 const [older, newer] = made.chain.issuers as [CertifiedIssuer, CertifiedIssuer];
@@ -55,7 +56,11 @@ describe("twins in validators", () => {
       owner = 1,
       issuer = world.chain?.issuers[1] ?? newer,
     ): Promise<Uint8Array> =>
-      topic(2, ISSUER_KIND.leaf)(api.encodeLeafOrder({ certificate, uriName: false, addresses: false }), issuer, owner);
+      topic(2, ISSUER_KIND.leaf)(
+        api.encodeLeafTwinRequest({ certificate, uriName: false, addresses: false }),
+        issuer,
+        owner,
+      );
     const device = (changes: object): Uint8Array =>
       signX509(deviceCertificateToSign({ ...made.fields.device, ...changes }, [], authority));
 
@@ -117,7 +122,11 @@ describe("twins in validators", () => {
     });
 
     it("are refused by signers if the owner adds or omits the URI name against the fleet's choice", async () => {
-      const withName = api.encodeLeafOrder({ certificate: made.originals.device, uriName: true, addresses: false });
+      const withName = api.encodeLeafTwinRequest({
+        certificate: made.originals.device,
+        uriName: true,
+        addresses: false,
+      });
       expect(await codeOf(async () => topic(2, ISSUER_KIND.leaf)(withName, newer, 1))).to.equal("uri-name-differs");
       world.choice = { uriName: true };
       expect(await codeOf(order(made.originals.device))).to.equal("uri-name-differs");
@@ -228,7 +237,10 @@ describe("twins in validators", () => {
     const entries = [{ serial: made.fields.device.serial, revoked: NOW, reason: undefined }];
     const get = (seat: number, name: string) => world.ask(seat, `${TWIN_PATH.list}:name`, undefined, { name });
     async function numberAt(seat: number, name: string): Promise<number> {
-      const answer = await get(seat, name).catch(() => undefined);
+      const answer = await get(seat, name).catch((error: { code?: string }) => {
+        if (error.code !== "no-crl-twin") throw error;
+        return undefined;
+      });
       const listTrust = { issuers: made.chain.issuers, authority, groupKey: trust.keys.ed25519 };
       const verified = answer && verifyCrlTwin(answer.body, listTrust, NOW, nativeSignatures);
       if (verified !== undefined) expect(verified.issuer.number).to.equal(Number.parseInt(name));
@@ -272,7 +284,7 @@ describe("twins in validators", () => {
       await publish(list, "crl");
       const orderOf = (number: number, original = list.subarray(-64)) => ({ isDelta: false, number, original });
       const order = async (...given: Parameters<typeof orderOf>) =>
-        topic(2, ISSUER_KIND.crl)(api.encodeListOrder(orderOf(...given)), older, 1);
+        topic(2, ISSUER_KIND.crl)(api.encodeListTwinRequest(orderOf(...given)), older, 1);
       const send = (issuer: number, signature: Uint8Array) =>
         codeOf(world.ask(2, TWIN_PATH.listResult, api.encodeListResult({ ...orderOf(7), issuer, signature })));
       expect(await codeOf(order(6, previous.subarray(-64)))).to.equal("statement-unknown");

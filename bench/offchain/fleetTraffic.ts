@@ -1,0 +1,194 @@
+/**
+ * The traffic of a fleet's day (docs/capacity.md). Real agents perform each activity of `device run` against four
+ * validators. Its bytes, requests and processor time are then multiplied by its frequency at the default settings.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { inParallel } from "../../src/base/runtime/in-parallel.js";
+import { renewalTime } from "../../src/device/mesh/backoff.js";
+import { CONFIRMATIONS_PER_LIFETIME } from "../../src/device/revocation/list-source.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
+import { PUBLIC_PARAMETERS } from "../../src/committee/client/parameters.js";
+import { FLEET_POLICY } from "../../src/demo/fleet-story.js";
+import type { Agent } from "../../src/device/agent.js";
+import { CHECK_SECONDS, CLOCK_SECONDS } from "../../src/device/schedule.js";
+import type { LocalMesh } from "../../src/local/local-mesh.js";
+import type { OffchainFigure } from "../figure.js";
+import { installAgent } from "./agents.js";
+import { addressOf } from "./est-requests.js";
+import { withMesh } from "./local-mesh.js";
+import { eachServersTime, processorTime } from "./processor-time.js";
+import { REVOKED_EVERY, fetched, listsDevice, revokeAll } from "./revoked-million.js";
+import { scatteredDevices } from "./scattered-devices.js";
+import { TrafficMeter } from "./traffic-meter.js";
+import { CLOCK_SKEW_SECONDS } from "../../src/base/statements/cose.js";
+
+const DAY = 86_400;
+const MILLION = 1_000_000;
+const AGENTS = 2_000;
+const VERIFIER_SHARE = 0.01;
+/** The defaults of `fleet provision` and `fleet register`. */
+const POLICY = { ...FLEET_POLICY, maximumLifetime: DAY, quota: 4 };
+const { headSeconds, headLifetimeSeconds, certificatePeriodSeconds, epochSeconds } = PUBLIC_PARAMETERS;
+const BLOCK_SECONDS = 12;
+const AT_ONCE = 4;
+const POLLS = 20;
+
+type Open = () => Promise<Agent>;
+
+interface Cost {
+  readonly bytes: number;
+  readonly requests: number;
+  /** Processor time of each validator. */
+  readonly milliseconds: readonly number[];
+}
+
+function sumOf(...terms: readonly (readonly [times: number, cost: Cost])[]): Cost {
+  const sum = (part: (cost: Cost) => number): number =>
+    terms.reduce((total, [times, cost]) => total + times * part(cost), 0);
+  return {
+    bytes: sum(({ bytes }) => bytes),
+    requests: sum(({ requests }) => requests),
+    milliseconds: [0, 1, 2, 3].map((i) => sum(({ milliseconds }) => Math.max(0, milliseconds[i] as number))),
+  };
+}
+
+/** Opens each agent anew: these activities are hours apart, so each needs its own handshakes. */
+async function withEach(group: readonly Open[], work: (agent: Agent) => Promise<unknown>): Promise<void> {
+  await inParallel(group, AT_ONCE, async (open) => {
+    const agent = await open();
+    await work(agent).finally(() => agent.close());
+  });
+}
+
+/** Returns when the list names the devices. Blocks come faster until then. */
+async function revoke(local: LocalMesh, indexes: readonly number[]): Promise<void> {
+  await local.ledger.endpoint.send("evm_setIntervalMining", [1]);
+  const isListed = listsDevice(local, indexes.at(-1) as number, Math.floor(Date.now() / 1000 / DAY));
+  await revokeAll(local, indexes);
+  console.error(`the list has ${(await fetched(local, CA_PATH.crl, isListed)).length} bytes`);
+  await local.ledger.endpoint.send("evm_setIntervalMining", [BLOCK_SECONDS]);
+}
+
+async function enrolledAgents(local: LocalMesh, count: number, meter: TrafficMeter): Promise<Open[]> {
+  const devices = await scatteredDevices(local, Math.ceil(1.03 * count) + 2, { count: MILLION, policy: POLICY });
+  await revoke(
+    local,
+    Array.from({ length: MILLION / REVOKED_EVERY }, (_, i) => i * REVOKED_EVERY),
+  );
+  const good = devices.filter(({ provisioning }) => provisioning.index % REVOKED_EVERY > 1).slice(0, count);
+  const agents: Open[] = [];
+  for (const [i, device] of good.entries())
+    agents.push(await installAgent(local, device, addressOf(i), meter.transportFrom(addressOf(i))));
+  console.error(`${new Date().toISOString()} ${agents.length} agents enrol`);
+  const bundle = await fetched(local, CA_PATH.bundle);
+  await withEach(agents, async (agent) => {
+    await agent.adoptBundle(bundle);
+    await agent.enrol();
+  });
+  return agents;
+}
+
+async function idleSecond(pids: readonly number[]): Promise<Cost> {
+  const before = await Promise.all(pids.map(processorTime));
+  await sleep(1000 * BLOCK_SECONDS);
+  const after = await Promise.all(pids.map(processorTime));
+  return {
+    bytes: 0,
+    requests: 0,
+    milliseconds: after.map((time, i) => (time - (before[i] as number)) / BLOCK_SECONDS),
+  };
+}
+
+async function measureActivities(local: LocalMesh, count: number) {
+  const [meter, pids] = [new TrafficMeter(), local.running.validators.map(({ pid }) => pid)];
+  const agents = await enrolledAgents(local, count, meter);
+  // The date of an entry changes during its first minute on the list. Verifiers begin after that.
+  const settled = sleep(1000 * CLOCK_SKEW_SECONDS);
+  const [timed, idle] = await Promise.all([eachServersTime(pids), idleSecond(pids)]);
+  const costOf = async (name: string, times: number, work: () => Promise<unknown>): Promise<Cost> => {
+    [meter.bytes, meter.requests] = [0, 0];
+    const milliseconds = await timed(work);
+    const cost = sumOf([1 / times, { bytes: meter.bytes, requests: meter.requests, milliseconds }]);
+    console.error(`${new Date().toISOString()} ${name}: ${JSON.stringify(cost)}`);
+    return cost;
+  };
+  const ofQuarter = (quarter: number, name: string, work: (agent: Agent) => Promise<unknown>): Promise<Cost> => {
+    const group = agents.filter((_, i) => i % 4 === quarter);
+    return costOf(name, group.length, () => withEach(group, work));
+  };
+  const standing = await ofQuarter(0, "own standing", (agent) => agent.checkStanding());
+  const time = await ofQuarter(1, "time", (agent) => agent.renewIfDue());
+  const renewal = await ofQuarter(2, "renewal", (agent) => agent.renew());
+  const bundle = await ofQuarter(3, "bundle", (agent) => agent.refreshBundle());
+
+  await settled;
+  await revoke(local, [REVOKED_EVERY + 1]);
+  const chosen = agents.slice(0, VERIFIER_SHARE * AGENTS);
+  await costOf("first list", chosen.length, () => withEach(chosen, (agent) => agent.crl()));
+  const head = await costOf("signing a list", 1, () => revoke(local, [1]));
+  const verifiers = await Promise.all(chosen.map((open) => open()));
+  try {
+    const poll = () => inParallel(verifiers, AT_ONCE, async (agent) => void (await agent.crl()));
+    const changed = await costOf("changed list, with a handshake", verifiers.length, poll);
+    const unchanged = await costOf("unchanged list", POLLS * verifiers.length, async () => {
+      for (let i = 0; i < POLLS; i++) await poll();
+    });
+    return { idle, head, standing, time, renewal, bundle, changed, unchanged };
+  } finally {
+    await Promise.all(verifiers.map((agent) => agent.close()));
+  }
+}
+
+async function measure(count = AGENTS): Promise<Record<string, number>> {
+  // Scheduled heads are rare here, so that their work is not counted for the activity that they interrupt.
+  const rare = { headSeconds: 3_000, headLifetimeSeconds: 3_600, unbondingSeconds: DAY };
+  const parameters = { ...rare, certificatePeriodSeconds, phaseSeconds: 60 };
+  const costs = await withMesh(parameters, (local) => measureActivities(local, count), 4);
+  const [rotations, heads] = [DAY / epochSeconds, DAY / headSeconds];
+  const renewals = DAY / renewalTime({ notBefore: 0, expires: POLICY.maximumLifetime }, 0.5);
+  const common = sumOf(
+    [renewals, costs.renewal],
+    // After a rotation, one comparison of the time fails at every member. That counts as two comparisons.
+    [DAY / CLOCK_SECONDS.answered + 2 * rotations, costs.time],
+    [rotations, costs.bundle],
+  );
+  // A renewal is followed by a check.
+  const client = sumOf([1, common], [DAY / CHECK_SECONDS.standing + renewals, costs.standing]);
+  // A confirmation needs a handshake with one further member, and so counts like a changed list.
+  const confirmations = (CONFIRMATIONS_PER_LIFETIME * DAY) / headLifetimeSeconds;
+  const verifier = sumOf(
+    [1, common],
+    [DAY / CHECK_SECONDS.list, costs.unchanged],
+    [heads + confirmations, costs.changed],
+  );
+  const fleet = (share: number): Cost =>
+    sumOf([MILLION * (1 - share), client], [MILLION * share, verifier], [DAY, costs.idle], [heads, costs.head]);
+  const cores = ({ milliseconds }: Cost): number => Math.max(...milliseconds) / 1000 / DAY;
+  console.error(JSON.stringify({ client, verifier, idle: costs.idle, coresIfAllVerify: cores(fleet(1)) }));
+  return {
+    agentMegabytesPerMonth: (30 * client.bytes) / 1e6,
+    agentVerifierMegabytesPerMonth: (30 * verifier.bytes) / 1e6,
+    fleetCoresAt1M: cores(fleet(VERIFIER_SHARE)),
+  };
+}
+
+export const fleetTraffic: readonly OffchainFigure[] = (
+  [
+    [
+      "agentMegabytesPerMonth",
+      "MB in 30 days of `device run --no-crl`, with renewals and TLS, without headers of TCP and IP",
+      10,
+    ],
+    [
+      "agentVerifierMegabytesPerMonth",
+      "MB for `device run` with the list of a million devices, 1 % of them revoked",
+      undefined,
+    ],
+    [
+      "fleetCoresAt1M",
+      "cores of the busiest of four validators for a million agents, 99 % of them with `--no-crl`; scaled from 2,000",
+      1,
+    ],
+  ] as const
+).map(([operation, unit, goal]) => ({ operation, unit, goal, measure, best: undefined, source: undefined }));

@@ -1,0 +1,20 @@
+/** The members of `read` in `swarmkeep/verify`. */
+export {
+  type Entry,
+  type Reader,
+  boolean,
+  bytes,
+  entry,
+  expectAscending,
+  extendedTuple,
+  integer,
+  list,
+  map,
+  nullable,
+  oneOf,
+  optional,
+  text,
+  tuple,
+  uint,
+  uint64,
+} from "../base/encoding/reader.js";

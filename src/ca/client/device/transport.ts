@@ -1,8 +1,0 @@
-/** How a device reaches validators: over TLS, or by a radio of its own. */
-import type { Client, ClientCredentials, Trust } from "../../../base/net/client.js";
-
-/**
- * Creates a client for one validator, without connecting. `createClient` of src/base/net is the implementation with TLS.
- * @param credentials the device's certificate and key, requested for each request
- */
-export type Transport = (endpoint: string, trust: Trust, credentials?: () => ClientCredentials | undefined) => Client;

@@ -1,0 +1,60 @@
+/**
+ * Detects a renewed or replaced root CA. Members report the sequence number of their root history in a response header,
+ * and the device fetches a new trust bundle if that number differs from its own.
+ */
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+import { when } from "../../../base/statements/time.js";
+import { pem } from "../../../base/encoding/pem.js";
+import type { ClientAnswer } from "../../../base/net/client.js";
+import { type MeshTrust, decodeBundle } from "../../core/bundle.js";
+import { ROOTS_HEADER, decodeRootHistory, trustedRoots } from "../../core/roots/root-history.js";
+
+/** Seconds for which the bundle is not fetched again if the last fetch brought no other root history. */
+const QUIET_SECONDS = 60;
+
+export class RootNews {
+  /** The reported sequence numbers of the root history, by seat; mirrors share the key 0. They are unsigned hints. */
+  readonly #reported = new Map<number, string>();
+  #asked = { at: -Infinity, with: "" };
+
+  note(seat: number, { headers }: Pick<ClientAnswer, "headers">): void {
+    const sequence = headers?.[ROOTS_HEADER];
+    if (typeof sequence === "string") this.#reported.set(seat, sequence);
+  }
+
+  /** Returns whether the bundle is to be fetched now. */
+  take(trust: MeshTrust | undefined, now: number): boolean {
+    const own = String(trust?.roots?.sequence);
+    if (this.#asked.with === own && Math.abs(now - this.#asked.at) < QUIET_SECONDS) return false;
+    const differs = [...this.#reported.values()].some((sequence) => sequence !== own);
+    this.#reported.clear();
+    if (differs) this.#asked = { at: now, with: own };
+    return differs;
+  }
+}
+
+export function rootsPem(roots: readonly Uint8Array[]): string {
+  return roots.map((root) => pem("CERTIFICATE", root)).join("");
+}
+
+/**
+ * Returns the roots for `ca.crt` in PEM: both during an overlap, and otherwise none. After a re-key or a recovery there
+ * are none either, since the roots' certificates for the retired group keys are still valid, and those keys may be
+ * stolen.
+ */
+export function overlapPem({ roots, generation }: MeshTrust, now: number): string {
+  if (generation > 1) return "";
+  return roots !== undefined && now < roots.overlapUntil ? rootsPem(trustedRoots(roots, now)) : "";
+}
+
+/** Describes the root in force. `pin` is the value that `mesh status` prints, which a renewal does not change. */
+export function currentRoot(bundle: Uint8Array): { fingerprint: Uint8Array; pin: Uint8Array; expires: string } {
+  const { root, rootHistory } = decodeBundle(bundle);
+  const all = rootHistory ? decodeRootHistory(rootHistory, root).certificates : [decodeX509Certificate(root, "root")];
+  const current = all.at(-1) as X509Certificate;
+  const first = all.find(({ key }) => equalBytes(key.bytes, current.key.bytes)) ?? current;
+  return { fingerprint: sha256(current.encoded), pin: sha256(first.encoded), expires: when(current.notAfter) };
+}

@@ -1,0 +1,261 @@
+/**
+ * Collects a committee signature from outside the committee: requests parts from the validators and combines them. The
+ * members and the keys for verification come from the trust bundle, signed by the root and the committee; the first
+ * contact uses endpoints from the ledger.
+ */
+import { ZeroAddress } from "ethers";
+
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { fromHex0x } from "../../base/encoding/hex.js";
+import { type MeshTrust, verifyBundle } from "../core/bundle.js";
+import { type CommitteeMember, listedEndpoint } from "../core/committee-list.js";
+import { CryptoError } from "../../base/crypto/errors.js";
+import { type SharedBlsKey, assembleSignature, verifyPartial } from "../../base/crypto/threshold-bls.js";
+import { type Client, createClient } from "../../base/net/client.js";
+import { parseEndpoint } from "../../base/net/endpoint.js";
+import { MemberServers } from "./member-servers.js";
+import { RemoteError } from "../../base/net/error-body.js";
+import type { PartialAnswer } from "../../committee/core/api.js";
+import { WHOLE_BUNDLE } from "../core/paths.js";
+import { GatherError, gather } from "../../committee/core/gather.js";
+import { blstBls } from "../../base/runtime/blst.js";
+import { pause } from "../../base/runtime/clock.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { retry } from "../../base/runtime/retry.js";
+import { type Quorum, quorumOf } from "../../base/statements/quorum.js";
+import { type MeshLedger, rootNumber } from "../../committee/client/ledger.js";
+import { blsPublicKey } from "../../base/ledger/points.js";
+
+const MAXIMUM_BUNDLE_BYTES = 100_000;
+/**
+ * Retries after a rotation. A new committee signs its committee list together with its first revocation head. Until
+ * then the bundle lists the previous members' share keys, under which the new partial signatures do not verify.
+ */
+const HANDOVER = { attempts: 20, pauseMilliseconds: 1_000 } as const;
+const HANDOVER_CODES: ReadonlySet<string> = new Set(["bad-part", "not-in-office", "place-in-doubt"]);
+
+/** Access to the committee in office for clients outside it. */
+export interface Validators {
+  readonly trust: MeshTrust;
+  readonly quorum: Quorum;
+  readonly members: readonly CommitteeMember[];
+  client(member: CommitteeMember): Client;
+  /** Opens the committee that is in office now. The caller closes it. */
+  reopen?(): Promise<Validators>;
+  close(): void;
+}
+
+type AskForPart = (client: Client, signal: AbortSignal) => Promise<PartialAnswer>;
+
+/** A member of the committee with its endpoint from the ledger. */
+export interface Contact {
+  readonly account: string;
+  readonly endpoint: string;
+  /** 32 bytes. */
+  readonly tlsPin: Uint8Array;
+}
+
+/** An empty seat of the committee has no account. */
+const isTaken = (account: string): boolean => account !== ZeroAddress;
+
+/** Returns the committee on the ledger; empty before the first. */
+export async function contactsOf({ contracts }: MeshLedger): Promise<Contact[]> {
+  const accounts = (await contracts.groupKeys.generation()) === 0n ? [] : await contracts.groupKeys.committee();
+  return Promise.all(
+    accounts.filter(isTaken).map(async (account) => {
+      const { tlsPin, endpoint } = await contracts.registry.validator(account);
+      return { account, endpoint, tlsPin: fromHex0x(tlsPin) };
+    }),
+  );
+}
+
+/** Returns the entry of a signed list that has the account and the TLS key of a member on the ledger. */
+export function listedMember(members: readonly CommitteeMember[], contact: Contact): CommitteeMember | undefined {
+  const account = fromHex0x(contact.account);
+  return members.find((one) => equalBytes(one.account, account) && equalBytes(one.tlsPin, contact.tlsPin));
+}
+
+/**
+ * Fetches the first valid trust bundle that lists the committee on the ledger, or else the one that lists most of it:
+ * one member must not hide the others behind an earlier list.
+ * @throws SwarmkeepError `no-committee`
+ */
+export async function openValidators(ledger: MeshLedger): Promise<Validators> {
+  const problems = new Set<string>();
+  const [contacts, replaced] = await Promise.all([contactsOf(ledger), rootNumber(ledger)]);
+  let best: { readonly validators: Validators; readonly listed: number } | undefined;
+  for (const contact of contacts) {
+    try {
+      const bundle = await fetchBundle(contact);
+      const { rootFingerprint, meshId } = ledger.mesh;
+      // Skip the time check: an expired root must block neither its own replacement nor the use of keys in custody.
+      const pins = { rootFingerprint, meshId, now: undefined };
+      const trust = verifyBundle(bundle, pins, { bls: blstBls, device: nativeSignatures });
+      // After a root replacement, compare the group keys with the ledger. The old root key can certify any keys, and
+      // even honest bundles show the replacement only from the next head on.
+      if (replaced > 0 && !equalBytes(trust.keys.bls, blsPublicKey(await ledger.contracts.groupKeys.blsKey()))) {
+        problems.add("its group keys are not those of the ledger");
+        continue;
+      }
+      const members = trust.committee?.members;
+      if (members === undefined) {
+        problems.add("the committee has not signed its list yet");
+        continue;
+      }
+      const listed = contacts.filter(
+        (one) => listedMember(members, one)?.endpoint === listedEndpoint(one.endpoint),
+      ).length;
+      if (listed > (best?.listed ?? -1)) best = { validators: validatorsOf(trust, members), listed };
+      if (listed === contacts.length) break;
+    } catch (error) {
+      problems.add(error instanceof Error ? error.message : String(error));
+    }
+  }
+  if (best !== undefined) return { ...best.validators, reopen: () => openValidators(ledger) };
+  const why = problems.size === 0 ? "the ledger has no committee in office" : [...problems].join("; ");
+  throw new SwarmkeepError(`no validator has a trust bundle with a committee: ${why}`, {
+    kind: "network",
+    code: "no-committee",
+    advice: "Start the validators, wait for their key ceremony, and run `swarmkeep mesh certify`.",
+  });
+}
+
+async function fetchBundle({ endpoint, tlsPin }: Contact): Promise<Uint8Array> {
+  const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin: tlsPin } });
+  try {
+    const { body } = await client.request({
+      method: "GET",
+      path: WHOLE_BUNDLE,
+      maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES,
+      timeoutMilliseconds: 5_000,
+    });
+    return body;
+  } finally {
+    client.close();
+  }
+}
+
+function validatorsOf(trust: MeshTrust, members: readonly CommitteeMember[]): Validators {
+  const clients = new Map<number, Client>();
+  const servers = new MemberServers({
+    trust: () => trust,
+    nowSeconds: () => Math.floor(Date.now() / 1000),
+    signatures: nativeSignatures,
+    bareAfterEnd: false,
+  });
+  return {
+    trust,
+    quorum: quorumOf(members.length),
+    members,
+    client(member) {
+      const known = clients.get(member.seat);
+      if (known !== undefined) return known;
+      const endpoint = parseEndpoint(member.endpoint);
+      const client = createClient({
+        endpoint,
+        trust: { kind: "pin", pin: member.tlsPin, judge: servers.judgeOf(member.account) },
+        timeoutMilliseconds: 20_000,
+        connectMilliseconds: 10_000,
+      });
+      clients.set(member.seat, client);
+      return client;
+    },
+    close() {
+      for (const client of clients.values()) client.close();
+    },
+  };
+}
+
+/**
+ * Requests parts until there are enough. `ask` sends the request that makes a member sign exactly `digest`.
+ * During a handover, the request is repeated with the newest committee list.
+ * @returns the verified committee signature, 96 bytes
+ * @throws SwarmkeepError `too-few-parts`, with the error of each member
+ */
+export async function gatherSwarmSignature(
+  validators: Validators,
+  digest: Uint8Array,
+  ask: AskForPart,
+): Promise<Uint8Array> {
+  let reopened: Validators | undefined;
+  const delayAfter = async (error: unknown): Promise<number | undefined> => {
+    if (validators.reopen === undefined || !isHandover(error, reopened ?? validators)) return undefined;
+    await pause(HANDOVER.pauseMilliseconds);
+    reopened?.close();
+    reopened = await validators.reopen();
+    return 0;
+  };
+  const once = () => gatherOnce(reopened ?? validators, digest, ask);
+  return retry(once, { attempts: HANDOVER.attempts, delayAfter }).finally(() => reopened?.close());
+}
+
+/**
+ * Returns whether a retry may succeed once a handover is over: a quorum must remain after subtracting the members that
+ * failed with an error outside `HANDOVER_CODES`.
+ */
+function isHandover(failure: unknown, { members, quorum }: Validators): boolean {
+  if (!(failure instanceof Error && failure.cause instanceof GatherError)) return false;
+  const lasting = failure.cause.failures.filter(
+    ({ error }) => !(error instanceof SwarmkeepError && HANDOVER_CODES.has(error.code)),
+  );
+  return members.filter(({ endpoint }) => endpoint !== "").length - lasting.length >= quorum.t;
+}
+
+async function gatherOnce(validators: Validators, digest: Uint8Array, ask: AskForPart): Promise<Uint8Array> {
+  const { trust, quorum, members } = validators;
+  const key: SharedBlsKey = {
+    groupKey: trust.keys.bls,
+    t: quorum.t,
+    verificationKeys: new Map(members.map(({ seat, blsKey }) => [seat, blsKey])),
+  };
+  const askChecked = async (member: CommitteeMember, signal: AbortSignal): Promise<PartialAnswer> => {
+    const answer = await ask(validators.client(member), signal);
+    const partial = { seat: answer.seat, signature: answer.partial };
+    if (answer.seat === member.seat && verifyPartial(blstBls, key, digest, partial)) return answer;
+    throw new SwarmkeepError(`the partial signature of seat ${member.seat} is invalid`, {
+      kind: "refused",
+      code: "bad-part",
+      advice: "Inform the operator of that validator, which its evidence identifies.",
+      details: { seat: member.seat },
+    });
+  };
+  try {
+    const reachable = members.filter(({ endpoint }) => endpoint !== "");
+    const { parts } = await gather({ members: reachable, needed: quorum.t, ask: askChecked });
+    const partials = parts.map(({ part }) => ({ seat: part.seat, signature: part.partial }));
+    return assembleSignature(blstBls, key, digest, partials).signature;
+  } catch (error) {
+    if (error instanceof GatherError) throw tooFewParts(error);
+    if (error instanceof CryptoError) throw tooFewParts(error);
+    throw error;
+  }
+}
+
+function tooFewParts(error: GatherError<unknown> | CryptoError): SwarmkeepError {
+  const remote =
+    error instanceof GatherError
+      ? error.failures.map(({ error: reason }) => reason).find((reason) => reason instanceof RemoteError)
+      : undefined;
+  return new SwarmkeepError(`the committee did not sign: ${error.message}`, {
+    kind: remote?.kind ?? "network",
+    code: remote?.code ?? "too-few-parts",
+    advice: remote?.advice ?? "Check that enough validators are running and reachable, and try again.",
+    cause: error,
+  });
+}
+
+/** Maximum number of attempts: ten minutes at a validator's slowest rate limit of one request per 5 s. */
+const PATIENT_ATTEMPTS = 120;
+
+/**
+ * Repeats a request after the time that the validator asks for: long lists need more requests than its limit permits at
+ * once.
+ */
+export function askPatiently<T>(ask: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  const delayAfter = (error: unknown): number | undefined =>
+    error instanceof RemoteError && error.status === 429 && error.retryAfter !== undefined
+      ? 1_000 * error.retryAfter
+      : undefined;
+  return retry(ask, { attempts: PATIENT_ATTEMPTS, delayAfter, signal });
+}

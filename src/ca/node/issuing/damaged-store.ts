@@ -1,0 +1,66 @@
+/** Replaces a damaged database of certificates by an empty one that is marked as lost. `rebuilding.ts` fills it again. */
+import { existsSync, readdirSync } from "node:fs";
+import { rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { makeFolder, syncFolder } from "../../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import type { Logger } from "../../../base/runtime/log.js";
+import { isDamage } from "../../../base/runtime/sqlite-store.js";
+import { IssuedStore } from "./issued-store.js";
+import { hasContent } from "./issued-journal.js";
+
+/**
+ * Opens the database of certificates, after replacing it if it is damaged or has disappeared.
+ * @param root the validator's data folder
+ * @throws SwarmkeepError for faults other than damage, such as a full disk
+ */
+export async function openOrReplaceStore(root: string, log: Logger): Promise<IssuedStore> {
+  const folder = join(root, "issued");
+  const found = isGone(root, folder) ? "it is missing or empty" : await openChecked(folder);
+  if (typeof found !== "string") return found;
+
+  // The new folder is renamed into place only after it is marked as lost, so that a crash cannot leave an empty
+  // database that looks complete.
+  const [draft, aside] = [`${folder}.new`, `${folder}.damaged`];
+  await rm(draft, { recursive: true, force: true });
+  await makeFolder(draft);
+  const empty = await IssuedStore.open(draft);
+  await empty.remember({ isLost: true }).finally(() => empty.close());
+  if (existsSync(folder)) {
+    await rm(aside, { recursive: true, force: true });
+    await rename(folder, aside);
+  }
+  await rename(draft, folder);
+  await syncFolder(root);
+  log.error({ aside }, `the database of certificates is rebuilt from the other members: ${found}`);
+  return IssuedStore.open(folder);
+}
+
+/**
+ * Returns whether this validator once recorded certificates, but now has neither the database nor the journal that
+ * versions before 0.3.0 used. An empty database beside a journal is no loss: a full disk can interrupt the migration,
+ * which is then repeated.
+ */
+function isGone(root: string, folder: string): boolean {
+  const hadRecords = [join(root, "inherited"), `${folder}.new`, `${folder}.damaged`].some(existsSync);
+  const hasJournal = existsSync(folder) && readdirSync(folder).some((name) => name.endsWith(".journal"));
+  return hadRecords && !hasJournal && !hasContent(join(folder, "issued.sqlite"));
+}
+
+/** Returns the opened store, or a description of its damage. */
+async function openChecked(folder: string): Promise<IssuedStore | string> {
+  let opened: IssuedStore | undefined;
+  try {
+    await makeFolder(folder);
+    opened = await IssuedStore.open(folder);
+    opened.store.expectIntact();
+    return opened;
+  } catch (error) {
+    await opened?.close().catch(() => undefined);
+    const isJournal = error instanceof SwarmkeepError && error.code === "journal-damaged";
+    // A SyntaxError is damage too, since the store's state values are JSON.
+    if (isJournal || error instanceof SyntaxError || isDamage(error)) return (error as Error).message;
+    throw error;
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * The steps that every signer takes for a certificate, whether it was requested by the agent, or over EST, ACME or CoAP
+ * (docs/internals/certificate-request.md). A protocol only proves who is asking, and judges the request. The result is
+ * a `JudgedCertificate`. From there on all protocols run the code in this file, which checks the state of the ledger
+ * and the serial, and writes the claim (which marks the serial as used) and the entry in the record of certificates
+ * before the signer releases its part of the signature.
+ */
+import { expectToken } from "../../../base/net/server-errors.js";
+import type { FrostTopicRequest, FrostTopic, FrostTopicAnswer } from "../../../committee/node/published.js";
+import type { DeviceSerial } from "../../core/issuance-rules.js";
+import type { CertificateFacts } from "../record/certificate-log.js";
+import { FORM, type Form } from "./issued-store.js";
+import type { IssuingOptions } from "./issuing.js";
+import { type LateRepeat, assertSignedInTime } from "./late-repeats.js";
+
+/** A certificate whose requester is proven, and which the fleet's policy permits. */
+export interface JudgedCertificate {
+  readonly serial: DeviceSerial;
+  /** The bytes to sign for the compact form, if it is requested. */
+  readonly compact?: Uint8Array | undefined;
+  /** The TBSCertificate of the X.509 form, if it is requested. */
+  readonly x509?: Uint8Array | undefined;
+  /** The entry for the registrar's record of certificates. */
+  readonly facts: CertificateFacts;
+  /** Set if the start time has passed, so that the request is only acceptable as a repeat of an earlier one. */
+  readonly lateRepeat?: LateRepeat | undefined;
+  /** Set if the requester's proof is good for one certificate only, such as a one-time code. */
+  readonly singleUse?: {
+    /** Throws if the proof was used for another certificate. */
+    assertUnused?(): void;
+    /** Marks the proof as used. */
+    markUsed(): Promise<unknown> | void;
+  };
+}
+
+/** An approved certificate, with the messages to sign with the Ed25519 and BLS group keys. */
+export type CertificateToSign = JudgedCertificate & Pick<FrostTopicAnswer, "message" | "blsMessage">;
+
+/** Writes a certificate's claim and record to disk. @throws SwarmkeepError `serial-taken`; the errors of `singleUse` */
+export type Claim = () => Promise<void>;
+
+/**
+ * Checks that this member can sign an approved certificate now. Nothing is written until the returned function is
+ * called.
+ * @throws SwarmkeepError `revoked`, `serial-taken`, `counters-pending`, or the refusal of a late repeat
+ */
+export async function prepareClaim(
+  { signingStatus, issued, inheritance, prover }: IssuingOptions,
+  { serial, compact, x509, facts, lateRepeat, singleUse }: JudgedCertificate,
+): Promise<Claim> {
+  const forms = new Map<Form, Uint8Array>();
+  if (compact !== undefined) forms.set(FORM.compact, compact);
+  if (x509 !== undefined) forms.set(FORM.x509, x509);
+
+  if (lateRepeat !== undefined) await assertSignedInTime(issued, serial, [...forms.values()], lateRepeat);
+  await inheritance.learn(serial);
+  // The newest block is used, because the device may have been revoked while its request waited.
+  await prover.prove(serial.index, signingStatus.inOffice().finalised);
+  for (const [form, message] of forms) issued.expectFree(serial, message, form);
+
+  return async () => {
+    // A used proof must not consume a serial, and a taken serial must not consume the proof.
+    singleUse?.assertUnused?.();
+    const mayBeTaken = singleUse !== undefined && issued.nextSerial(serial.index, serial.period) > serial.k;
+    const claims = [...forms].map(([form, message], i) =>
+      issued.claim(serial, message, form, i === 0 ? facts : undefined),
+    );
+    if (mayBeTaken) await Promise.all(claims);
+    // The claim of a free serial cannot be refused, so it shares one transaction with the use of the proof.
+    await Promise.all([...claims, singleUse?.markUsed()]);
+  };
+}
+
+/**
+ * Prepares this member's part of a certificate that a member collects for its client.
+ * @param coordinator the seat of that member, which may be this one
+ * @throws HttpError 429; the errors of `prepareClaim` and of `singleUse`
+ */
+export async function prepareSignature(
+  options: IssuingOptions,
+  certificate: CertificateToSign,
+  coordinator: number,
+): Promise<FrostTopicAnswer> {
+  const { serial, message, blsMessage, singleUse } = certificate;
+  const asker = `device ${serial.index}`;
+  singleUse?.assertUnused?.();
+  // Each coordinator has its own limit. Otherwise a dishonest one could lock a device out by replaying its request.
+  expectToken(options.devices.take(`${serial.index} through ${coordinator}`), `for ${asker}`);
+  return { message, blsMessage, asker, claimsLate: true, claim: await prepareClaim(options, certificate) };
+}
+
+/**
+ * Returns the handler with which a member checks and co-signs one protocol's certificates for a coordinator.
+ * @param judge proves and judges a request that a coordinator has forwarded
+ */
+export function certificateTopic(
+  options: IssuingOptions,
+  judge: (forwarded: FrostTopicRequest) => Promise<CertificateToSign> | CertificateToSign,
+): FrostTopic {
+  return async (forwarded) => prepareSignature(options, await judge(forwarded), forwarded.seat);
+}

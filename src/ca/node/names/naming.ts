@@ -1,0 +1,184 @@
+/**
+ * Looks up what registrars have signed about single devices: host name rules, serial numbers, common names and
+ * permissions for late renewal (docs/protocol/est.md, section 14.6).
+ */
+import type { HostNameRule } from "../../core/names/host-name-rule.js";
+import { type DeviceNaming, ownNamesOf, type ForwardedNames } from "../../core/names/device-names.js";
+import { NAMES_HEADER } from "../../core/names/names-header.js";
+import {
+  type DevicePage,
+  pageOf,
+  valueIn,
+  COMMON_NAMES,
+  LATE_RENEWALS,
+  type PageKind,
+  SERIALS,
+} from "../../core/names/device-page.js";
+import { decodeRequest } from "../../core/request.js";
+import { nameGrantsOf } from "../../core/names/name-grants.js";
+import { isRefusal } from "../issuing/collecting.js";
+import { nameRightsOf } from "../issuing/authority.js";
+import type { IssuingOptions } from "../issuing/issuing.js";
+import type { RuleStore } from "./rule-store.js";
+
+const SILENCE_SECONDS = 60;
+
+export interface NamingOptions extends Pick<IssuingOptions, "signingStatus" | "replication" | "nowSeconds"> {
+  readonly hostNames: RuleStore<HostNameRule>;
+  readonly serials: RuleStore<DevicePage>;
+  readonly commonNames: RuleStore<DevicePage>;
+  readonly lateRenewals: RuleStore<DevicePage>;
+}
+
+export class Naming {
+  readonly #options: NamingOptions;
+  /** When a rejected name last triggered a fetch from the other members, by fleet. */
+  readonly #asked = new Map<number, number>();
+
+  constructor(options: NamingOptions) {
+    this.#options = options;
+  }
+
+  /** The store for each kind of page. */
+  get pages(): ReadonlyMap<PageKind, RuleStore<DevicePage>> {
+    const { serials, commonNames, lateRenewals } = this.#options;
+    return new Map([
+      [SERIALS, serials],
+      [COMMON_NAMES, commonNames],
+      [LATE_RENEWALS, lateRenewals],
+    ]);
+  }
+
+  /** Returns the time until which a device may renew after its grace; 0 without such a permission. */
+  readonly lateRenewalUntil = (index: number): number =>
+    Number(valueIn(this.#options.lateRenewals.find(pageOf(index))?.rule, index) ?? 0);
+
+  #commonName(index: number): string | undefined {
+    return valueIn(this.#options.commonNames.find(pageOf(index))?.rule, index);
+  }
+
+  #fleetOf(index: number): number {
+    return Number(this.#options.signingStatus.projection.batchOf(BigInt(index))?.fleetId ?? 0n);
+  }
+
+  /** Returns the stored host name rule and serial number page, each only if it applies to the device. */
+  #known(index: number) {
+    const { hostNames, serials } = this.#options;
+    const [rule, page] = [hostNames.find(this.#fleetOf(index)), serials.find(pageOf(index))];
+    return {
+      rule: rule?.rule.patterns === undefined ? undefined : rule,
+      page: valueIn(page?.rule, index) === undefined ? undefined : page,
+    };
+  }
+
+  #from(index: number, rule: HostNameRule | undefined, page: DevicePage | undefined): DeviceNaming {
+    const rights: DeviceNaming["rights"] = () => {
+      const { committee, projection } = this.#options.signingStatus.inOffice();
+      return nameRightsOf(projection, committee.generation, index, this.#options.nowSeconds());
+    };
+    return {
+      patterns: rule?.patterns ?? [],
+      serialNumber: valueIn(page, index),
+      commonName: this.#commonName(index),
+      rights,
+    };
+  }
+
+  /** Returns the data that determines a device's names, from the locally stored statements. */
+  of(index: number): DeviceNaming {
+    const { rule, page } = this.#known(index);
+    return this.#from(index, rule?.rule, page?.rule);
+  }
+
+  /** Returns the statements to forward with a request, so that the other members derive the same names. */
+  forwarded(index: number): ForwardedNames {
+    const { rule, page } = this.#known(index);
+    return { hostNames: rule?.encoded, serials: page?.encoded, commonName: this.#commonName(index) };
+  }
+
+  /**
+   * Returns a device's naming by the statements in another member's request.
+   * @throws SwarmkeepError `host-names-changed` if this member knows later ones, and the errors of `RuleStore.take`
+   */
+  ofForwarded(index: number, sent: ForwardedNames): DeviceNaming {
+    const { hostNames, serials } = this.#options;
+    const known = this.#known(index);
+    if (sent.commonName !== this.#commonName(index)) {
+      // Either member may have missed a page, so fetch updates in the background.
+      this.learn(index).catch(() => undefined);
+      throw this.#options.commonNames.changed({ fleetId: this.#fleetOf(index) });
+    }
+    if (sent.hostNames === undefined && known.rule !== undefined) throw hostNames.changed(known.rule.rule);
+    if (sent.serials === undefined && known.page !== undefined) throw serials.changed(known.page.rule);
+    const rule = sent.hostNames && hostNames.expectNewest(sent.hostNames, this.#fleetOf(index));
+    return this.#from(index, rule, sent.serials && serials.expectNewest(sent.serials, pageOf(index)));
+  }
+
+  /** Stores the statements of a request that this member signs. */
+  async take(sent: ForwardedNames): Promise<void> {
+    if (sent.hostNames !== undefined) await this.#options.hostNames.take(sent.hostNames);
+    if (sent.serials !== undefined) await this.#options.serials.take(sent.serials);
+  }
+
+  /**
+   * Waits until this member has copied the previous committee's rules and pages, if they could affect names. Until
+   * then, an outdated rule could allow names that the registrar has withdrawn, and a missing page could give a device
+   * its default name instead of the chosen one.
+   * @throws HttpError `counters-pending` if that takes too long
+   */
+  async expectCurrent(): Promise<void> {
+    const { hostNames, replication, signingStatus, nowSeconds } = this.#options;
+    if (!replication.isPending) return;
+    const hasRules = [hostNames, ...this.pages.values()].some((book) => !book.isEmpty);
+    if (hasRules || nameGrantsOf(signingStatus.projection.grants.values(), nowSeconds()).length > 0) {
+      await replication.expectReady();
+    }
+  }
+
+  /**
+   * Fetches updates from the other members if a missed rule or page could explain a refusal.
+   * @returns whether a newer rule or page arrived
+   */
+  async learnAfter(error: unknown, body: Uint8Array): Promise<boolean> {
+    const differs = isRefusal(error, "common-name-differs");
+    if (!differs && !isRefusal(error, "name-not-allowed") && !isRefusal(error, "grace-over")) return false;
+    const { index, commonName } = decodeRequest(body).request;
+    // This refusal is routine: it is how agents learn their first common name and its grant's expiry.
+    if (differs && (commonName === undefined || commonName === this.#commonName(index))) return false;
+    return this.learn(index);
+  }
+
+  /**
+   * Fetches rules and pages from the other members after a name was refused, at most once a minute for each fleet.
+   * @returns whether this member now has a newer rule or page for the device
+   */
+  async learn(index: number): Promise<boolean> {
+    const { hostNames, replication, nowSeconds } = this.#options;
+    const fleetId = this.#fleetOf(index);
+    const known = (): unknown[] => [
+      hostNames.find(fleetId),
+      ...[...this.pages.values()].map((book) => book.find(pageOf(index))),
+    ];
+    const before = known();
+    await replication.expectReady();
+    if (nowSeconds() >= (this.#asked.get(fleetId) ?? 0) + SILENCE_SECONDS) {
+      this.#asked.set(fleetId, nowSeconds());
+      await replication.refresh();
+    }
+    return known().some((one, i) => one !== before[i]);
+  }
+
+  /** Returns the header that lists, for an agent, the names that the requested certificate may have. */
+  headersFor(request: Uint8Array): Record<string, string> {
+    if (this.#options.hostNames.isEmpty) return {};
+    const names = this.offeredNames(decodeRequest(request).request);
+    return names.length === 0 ? {} : { [NAMES_HEADER]: names.join(" ") };
+  }
+
+  /** Returns the names that a device's patterns give it, and that are granted until its certificate expires. */
+  offeredNames({ index, expires }: { readonly index: number; readonly expires: number }): string[] {
+    if (this.#options.hostNames.isEmpty) return [];
+    const { granted } = ownNamesOf(index, this.of(index));
+    return [...granted].flatMap(([name, until]) => (until >= expires ? [name] : []));
+  }
+}

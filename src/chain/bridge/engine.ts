@@ -1,0 +1,124 @@
+/** geth's side of the bridge: the Engine API of the fork Osaka (github.com/ethereum/execution-apis, src/engine). */
+import { createHash, randomBytes } from "node:crypto";
+
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
+import * as v from "../../base/encoding/schema.js";
+import { pause } from "../../base/runtime/clock.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
+import { type GethSocket, BLOBS_BUNDLE, FORK_CHOICE, PAYLOAD_STATUS, askGeth } from "../geth/geth-socket.js";
+import { GAS_LIMIT, type Proposal, PAYLOAD_FIELDS } from "./proposal.js";
+
+export interface Block {
+  readonly hash: string;
+  readonly number: number;
+  readonly time: number;
+  /** The digest of the roster after this block. It is stored in the header field `parentBeaconBlockRoot`. */
+  readonly roster: string;
+}
+
+const HEADER = v.object(v.each(["hash", "number", "timestamp", "extraData", "parentBeaconBlockRoot"], v.string()));
+type Slot = Omit<Block, "hash">;
+
+const BUILT = v.object({ executionPayload: v.looseObject(PAYLOAD_FIELDS), blobsBundle: BLOBS_BUNDLE });
+
+/** Tips are burnt, so that no proposer gains from its choice of transactions. */
+const NOBODY = `0x${"00".repeat(20)}`;
+/** geth returns an empty block until it has executed all transactions, and the Engine API cannot wait for that. */
+const BUILD_MILLISECONDS = { short: 100, long: 1_200 };
+
+const quantity = (number: number): string => `0x${number.toString(16)}`;
+
+export class Engine {
+  readonly #socket: GethSocket;
+  readonly #queue = new WorkQueue();
+
+  constructor(socket: GethSocket) {
+    this.#socket = socket;
+  }
+
+  send(method: string, ...params: readonly unknown[]): Promise<unknown> {
+    return this.ask(v.unknown(), method, ...params);
+  }
+
+  ask<Result>(schema: v.Schema<Result>, method: string, ...params: readonly unknown[]): Promise<Result> {
+    return this.#queue.run(() => askGeth(this.#socket, schema, method, ...params));
+  }
+
+  async head(): Promise<Block> {
+    const header = await this.ask(HEADER, "eth_getBlockByNumber", "latest", false);
+    const number = Number(header.number);
+    // The chain's block 0 cannot set `parentBeaconBlockRoot`, so its roster digest is in `extraData`.
+    const roster = number === 0 ? header.extraData : header.parentBeaconBlockRoot;
+    return { hash: header.hash, number, time: Number(header.timestamp), roster };
+  }
+
+  /** Has geth fetch and execute the blocks up to a decided one from its peers, and returns that block. */
+  async reach(hash: string): Promise<Block> {
+    // Confirm the current head first. Until then, a restarted geth ignores fork choices for blocks whose state it lost.
+    await this.makeFinal((await this.head()).hash);
+    for (; ; await pause(500)) {
+      const isKnown = await this.makeFinal(hash);
+      const head = await this.head();
+      if (isKnown && head.hash === hash) return head;
+    }
+  }
+
+  /** Returns whether geth has the block. Otherwise geth begins to fetch it and its ancestors from its peers. */
+  async makeFinal(hash: string): Promise<boolean> {
+    return (await this.#choose(hash, null)).payloadStatus.status === "VALID";
+  }
+
+  async build(parent: Block, slot: Slot): Promise<Proposal> {
+    const { pending } = await this.ask(v.object({ pending: v.string() }), "txpool_status");
+    if (Number(pending) === 0) return this.#build(parent, slot, 0);
+    const quick = await this.#build(parent, slot, BUILD_MILLISECONDS.short);
+    return quick.transactions.length > 0 ? quick : this.#build(parent, slot, BUILD_MILLISECONDS.long);
+  }
+
+  /**
+   * Executes a proposal without making it the head. The fields that a proposer may not choose are filled in here, so
+   * geth's check of the block's hash enforces them. @throws Error if the block is not valid
+   */
+  async execute(parent: Block, slot: Slot, proposal: Proposal): Promise<void> {
+    const { blobs, change: _, ...chosen } = proposal;
+    const payload = {
+      ...chosen,
+      parentHash: parent.hash,
+      blockNumber: quantity(slot.number),
+      timestamp: quantity(slot.time),
+      gasLimit: quantity(GAS_LIMIT),
+      feeRecipient: NOBODY,
+      withdrawals: [],
+    };
+    const { status, validationError } = await this.ask(
+      PAYLOAD_STATUS,
+      "engine_newPayloadV4",
+      payload,
+      blobs,
+      slot.roster,
+      [],
+    );
+    if (status !== "VALID") throw new Error(`geth answers ${status} for block ${slot.number}: ${validationError}`);
+  }
+
+  async #build(parent: Block, slot: Slot, milliseconds: number): Promise<Proposal> {
+    const { payloadId } = await this.#choose(parent.hash, {
+      timestamp: quantity(slot.time),
+      prevRandao: toHex0x(randomBytes(32)),
+      suggestedFeeRecipient: NOBODY,
+      withdrawals: [],
+      parentBeaconBlockRoot: slot.roster,
+    });
+    await pause(milliseconds);
+    const { executionPayload, blobsBundle } = await this.ask(BUILT, "engine_getPayloadV5", payloadId);
+    // EIP-4844: the version replaces the first byte of the hash.
+    const versioned = (commitment: string): string =>
+      toHex0x(createHash("sha256").update(fromHex0x(commitment)).digest().fill(1, 0, 1));
+    return { ...executionPayload, blobs: blobsBundle.commitments.map(versioned) };
+  }
+
+  #choose(hash: string, attributes: object | null): Promise<v.InferOutput<typeof FORK_CHOICE>> {
+    const choice = { headBlockHash: hash, safeBlockHash: hash, finalizedBlockHash: hash };
+    return this.ask(FORK_CHOICE, "engine_forkchoiceUpdatedV3", choice, attributes);
+  }
+}

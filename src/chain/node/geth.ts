@@ -1,0 +1,91 @@
+/** The genesis, the settings and the process of a consortium node's geth. */
+import { join } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { type NodeProcess, startNodeProcess } from "../../base/ledger/node-process.js";
+import { formatEndpoint } from "../../base/net/endpoint.js";
+import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { GETH, GETH_STORAGE, gethEnvironment, osakaRules } from "../geth/geth-program.js";
+import { GAS_LIMIT } from "../bridge/proposal.js";
+import type { ChainFile, ChainGenesis } from "../chain-file.js";
+import { type NodeFolder, peersOf } from "../node-folder.js";
+import { portOf, rosterDigest } from "../roster.js";
+
+/** The contracts of EIP-4788 and EIP-2935. They change the state in each block, which makes geth write it regularly. */
+const HISTORIES = ["000f3df6d732807ef1319fb7b8bb8522d0beac02", "0000f90827f1c53a10cb7a02335b175320002935"];
+/**
+ * The request queue contracts of EIP-7002 and EIP-7251, which must have code. There is no beacon chain to serve their
+ * requests, so they get code that stops at once.
+ */
+const QUEUES = ["00000961ef480eb55e80d19ad83579a64c007002", "0000bbddc7ce488642fb579f8b00f3a590007251"];
+/** geth's default for the lowest tip in a block. Cheaper transactions would wait in the pool forever. */
+const LOWEST_TIP_WEI = 1_000_000;
+
+async function genesisOf({ time, balances, founders }: ChainGenesis): Promise<string> {
+  const { config, contracts } = await osakaRules(founders.chainId);
+  return JSON.stringify({
+    config,
+    difficulty: "0",
+    gasLimit: String(GAS_LIMIT),
+    timestamp: String(time),
+    extraData: rosterDigest(founders),
+    alloc: Object.fromEntries([
+      ...balances.map(({ account, wei }) => [account.slice(2).toLowerCase(), { balance: wei }]),
+      ...HISTORIES.map((address) => [address, contracts[address]]),
+      ...QUEUES.map((address) => [address, { balance: "0", code: "0x00" }]),
+    ]),
+  });
+}
+
+/** Starts geth with its Unix socket `geth` in the folder `sockets`. Its port for JSON-RPC stays closed. */
+export async function startGeth(
+  folder: NodeFolder,
+  { genesis, roster }: ChainFile,
+  sockets: string,
+  signal: AbortSignal,
+): Promise<NodeProcess> {
+  const file = (name: string): string => folder.file("data", name);
+  if ((await readIfPresent(file("geth.json"))) === undefined)
+    await writeAtomically(file("geth.json"), await genesisOf(genesis));
+  const peers = peersOf(folder, roster).map(
+    ({ gethId, endpoint }) => `enode://${gethId}@${formatEndpoint(portOf(endpoint, "geth"))}`,
+  );
+  const settings = [
+    "[Node.P2P]",
+    `ListenAddr = "${formatEndpoint(portOf(folder.settings.listen, "geth"))}"`,
+    "BootstrapNodes = []",
+    "BootstrapNodesV5 = []",
+    `StaticNodes = ${JSON.stringify(peers)}`,
+    `TrustedNodes = ${JSON.stringify(peers)}`,
+    // Reserves all peer slots for outgoing connections, so that only trusted nodes can connect inbound.
+    "DialRatio = 1",
+  ];
+  await writeAtomically(file("geth.toml"), `${settings.join("\n")}\n`);
+  await writeAtomically(file("geth.key"), bytesToHex(folder.secrets.geth));
+  return startNodeProcess({
+    kind: GETH,
+    program: GETH,
+    words: [
+      `--config=${file("geth.toml")}`,
+      `--datadir=${file("geth")}`,
+      `--override.genesis=${file("geth.json")}`,
+      `--nodekey=${file("geth.key")}`,
+      `--networkid=${roster.chainId}`,
+      `--ipcpath=${join(sockets, "geth")}`,
+      "--authrpc.addr=127.0.0.1",
+      "--authrpc.port=0",
+      "--nodiscover",
+      "--nat=none",
+      `--miner.gaslimit=${GAS_LIMIT}`,
+      `--txpool.pricelimit=${LOWEST_TIP_WEI}`,
+      "--history.state=10000",
+      "--datadir.minfreedisk=64",
+      ...GETH_STORAGE,
+    ],
+    env: gethEnvironment(),
+    ready: /IPC endpoint opened/,
+    explain: (line) => (/Low disk space/.test(line) ? "has too little disk space" : undefined),
+    signal,
+  });
+}

@@ -1,0 +1,167 @@
+/**
+ * The link port, on which the roster's nodes query each other over mutual TLS. CometBFT's state sync needs the RPC of
+ * other nodes, which has no authentication. The link port relays those requests for roster nodes only.
+ */
+import type { IncomingMessage, RequestListener } from "node:http";
+import { Agent } from "node:https";
+import type { TLSSocket } from "node:tls";
+
+import { pem } from "../../base/encoding/pem.js";
+import * as v from "../../base/encoding/schema.js";
+import { formatEndpoint } from "../../base/net/endpoint.js";
+import { type HttpLimits, type HttpListener, plainServer, tlsServer } from "../../base/net/http-listener.js";
+import { httpRequest } from "../../base/net/http-request.js";
+import { peerCertificate } from "../../base/net/peer-certificate.js";
+import { TLS_PROFILE } from "../../base/net/tls-profile.js";
+import { readStream } from "../../base/runtime/limited-stream.js";
+import type { NodeFolder } from "../node-folder.js";
+import {
+  type Approval,
+  type ChainNode,
+  type Roster,
+  portOf,
+  APPROVAL,
+  ROSTER,
+  badData,
+  readChainData,
+} from "../roster.js";
+import type { CometStatus } from "./comet.js";
+
+/** The methods of CometBFT's RPC that its light client needs. */
+const LIGHT_CLIENT = ["commit", "validators", "consensus_params"];
+const LIMITS: HttpLimits = {
+  connections: 512,
+  connectionsPerAddress: 64,
+  headerBytes: 4_096,
+  headerMilliseconds: 5_000,
+  requestMilliseconds: 5_000,
+  silenceMilliseconds: 30_000,
+};
+
+export interface Report extends CometStatus {
+  /** The digest of the newest roster that the node knows. */
+  readonly roster: string;
+  /** The lowest height at which the node may still vote. */
+  readonly votesFrom: number;
+  readonly approval?: Approval | undefined;
+}
+
+export interface PeerReport extends Report {
+  readonly node: ChainNode;
+}
+
+export interface LinkSource {
+  roster(): Roster;
+  report(): Promise<Report>;
+  askComet(request: object): Promise<Buffer>;
+}
+
+function credentials({ tls }: NodeFolder) {
+  return {
+    ...TLS_PROFILE,
+    key: tls.key.export({ format: "pem", type: "pkcs8" }),
+    cert: pem("CERTIFICATE", tls.certificate),
+  };
+}
+
+function shows(node: ChainNode, certificate: Uint8Array | undefined): boolean {
+  return certificate !== undefined && Buffer.from(node.certificate, "base64").equals(certificate);
+}
+
+const REPORT = v.object({
+  ...v.each(["height", "base", "time", "votesFrom"], v.integer()),
+  isCatchingUp: v.boolean(),
+  roster: v.text("a digest", /^0x[0-9a-f]{64}$/),
+  approval: v.optional(APPROVAL),
+});
+const BLOCK_ID = v.object({ hash: v.text("a hash", /^[0-9A-F]{64}$/) });
+const COMMIT = v.object({
+  result: v.object({ signed_header: v.object({ commit: v.object({ block_id: BLOCK_ID }) }) }),
+});
+
+/** A request that fails loses its connection: every caller treats all failures alike. */
+function answering(
+  answer: (body: Record<string, unknown>, request: IncomingMessage) => Promise<Buffer | string>,
+): RequestListener {
+  return (request, response) =>
+    void readStream(request, 4_096, () => new RangeError("the request is too large"))
+      .then((body) => answer(v.readJson(v.anyObject, body, badData), request))
+      .then(
+        (body) => response.end(body),
+        () => response.destroy(),
+      );
+}
+
+export function serveLink(folder: NodeFolder, source: LinkSource): Promise<HttpListener> {
+  const { server, listen } = tlsServer(LIMITS, {
+    ...credentials(folder),
+    requestCert: true,
+    rejectUnauthorized: false,
+  });
+  server.on(
+    "request",
+    answering(async ({ id, method, params }, { socket }) => {
+      const certificate = peerCertificate(socket as TLSSocket);
+      if (!source.roster().nodes.some((node) => shows(node, certificate))) throw new Error("not a node of the roster");
+      if (method === "report") return JSON.stringify(await source.report());
+      if (method === "roster") return JSON.stringify(source.roster());
+      if (!LIGHT_CLIENT.some((name) => name === method)) throw new Error("not a method of the link");
+      return source.askComet({ id, method, params });
+    }),
+  );
+  const { host, port } = portOf(folder.settings.listen, "link");
+  return listen(host, port);
+}
+
+export class LinkClient {
+  readonly #agent: Agent;
+
+  constructor(folder: NodeFolder) {
+    this.#agent = new Agent({ ...credentials(folder), keepAlive: true, maxCachedSessions: 0 });
+  }
+
+  async ask(node: ChainNode, request: object): Promise<string> {
+    const { body } = await httpRequest(`https://${formatEndpoint(portOf(node.endpoint, "link"))}/`, {
+      agent: this.#agent,
+      ca: pem("CERTIFICATE", Buffer.from(node.certificate, "base64")),
+      checkServerIdentity: (_, { raw }) => (shows(node, raw) ? undefined : new Error("not the node of the roster")),
+      method: "POST",
+      body: JSON.stringify(request),
+      maximumBytes: 1 << 18,
+      milliseconds: 4_000,
+    });
+    return body.toString();
+  }
+
+  /** Returns the reports of the nodes that answer, the highest block first. */
+  async reports(nodes: readonly ChainNode[]): Promise<PeerReport[]> {
+    const reports = await Promise.all(nodes.map((node) => this.#report(node).catch(() => [])));
+    return reports.flat().sort((a, b) => b.height - a.height);
+  }
+
+  async roster(node: ChainNode): Promise<Roster> {
+    return readChainData(ROSTER, await this.ask(node, { method: "roster" }), node.endpoint);
+  }
+
+  async blockHash(node: ChainNode, height: number): Promise<string> {
+    const answer = await this.ask(node, { id: 1, method: "commit", params: { height: String(height) } });
+    return readChainData(COMMIT, answer, node.endpoint).result.signed_header.commit.block_id.hash;
+  }
+
+  /** Opens a loopback port that leads to the link of `node`, for CometBFT's light client. */
+  forward(node: ChainNode): Promise<HttpListener> {
+    return plainServer(
+      LIMITS,
+      answering((body) => this.ask(node, body)),
+    ).listen("127.0.0.1", 0);
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+
+  async #report(node: ChainNode): Promise<PeerReport> {
+    const report = readChainData(REPORT, await this.ask(node, { method: "report" }), node.endpoint);
+    return { node, ...report, approval: report.approval };
+  }
+}

@@ -1,0 +1,73 @@
+/** A running node's knowledge of the other nodes: the roster, their reports, and their approvals. */
+import type { Logger } from "../../base/runtime/log.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
+import { CHAIN_FILE, type ChainFile, writeChainFile } from "../chain-file.js";
+import { type NodeFolder, peersOf, readOwnApproval } from "../node-folder.js";
+import { type Change, type Roster, rosterDigest, witnessCount } from "../roster.js";
+import { agreed } from "./joining.js";
+import { LinkClient, type PeerReport } from "./link.js";
+
+export class Membership {
+  readonly link: LinkClient;
+  chain: ChainFile;
+  /** The replacement that this node's operator wants. Its own approval is the first. */
+  change: Change | undefined;
+  readonly #folder: NodeFolder;
+  readonly #log: Logger;
+  readonly #writes = new WorkQueue();
+  #silent = "";
+
+  constructor(folder: NodeFolder, chain: ChainFile, log: Logger) {
+    this.link = new LinkClient(folder);
+    this.chain = chain;
+    this.#folder = folder;
+    this.#log = log;
+  }
+
+  /** Stores a roster, unless it is older than the known one. */
+  adopt(roster: Roster): Promise<void> {
+    return this.#writes.run(async () => {
+      if (roster.serial <= this.chain.roster.serial) return;
+      await writeChainFile(this.#folder.file(CHAIN_FILE), { ...this.chain, roster });
+      this.chain = { ...this.chain, roster };
+      this.#log.info({ serial: roster.serial, nodes: roster.nodes.map(({ name }) => name) }, "a node was replaced");
+    });
+  }
+
+  /** Asks the other nodes, and returns the reports of those that answer, the highest block first. */
+  async refresh(): Promise<PeerReport[]> {
+    const { roster } = this.chain;
+    const peers = peersOf(this.#folder, roster);
+    const reports = await this.link.reports(peers);
+    const silent = peers.filter((peer) => !reports.some(({ node }) => node === peer)).map(({ name }) => name);
+    if (silent.join() !== this.#silent) {
+      if (silent.length > 0) this.#log.warn({ nodes: silent }, "other nodes do not answer");
+      else this.#log.info("all nodes answer");
+    }
+    this.#silent = silent.join();
+    await this.#learnRoster(roster, reports);
+    const own = await readOwnApproval(this.#folder).catch((error: unknown) => void this.#log.warn(String(error)));
+    this.change = own?.from.serial === roster.serial ? withApprovals(own, reports) : undefined;
+    return reports;
+  }
+
+  /**
+   * Learns a newer roster from peers, since a new or previously offline node may never see the block that changed it.
+   */
+  async #learnRoster(known: Roster, reports: readonly PeerReport[]): Promise<void> {
+    const others = reports.map(({ roster }) => roster).filter((digest) => digest !== rosterDigest(known));
+    const digest = agreed(others, witnessCount(known));
+    for (const { node } of reports.filter(({ roster }) => roster === digest)) {
+      const roster = await this.link.roster(node).catch(() => undefined);
+      if (roster !== undefined && rosterDigest(roster) === digest) return this.adopt(roster);
+    }
+  }
+}
+
+/** Adds the approvals of other nodes. Each can speak only for its own seat, so it cannot displace another's approval. */
+export function withApprovals(own: Change, peers: readonly PeerReport[]): Change {
+  const approvals = peers.flatMap(({ node, approval }) =>
+    approval !== undefined && own.from.nodes[approval.by]?.certificate === node.certificate ? [approval] : [],
+  );
+  return { ...own, approvals: [...own.approvals, ...approvals] };
+}

@@ -1,0 +1,236 @@
+/**
+ * One run of geth, the bridge and CometBFT. They start and stop together, because CometBFT compares its height with
+ * geth's, and replays missing blocks, only when it starts.
+ */
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import * as v from "../../base/encoding/schema.js";
+import type { NodeProcess } from "../../base/ledger/node-process.js";
+import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { systemClock, untilAborted } from "../../base/runtime/clock.js";
+import type { Logger } from "../../base/runtime/log.js";
+import { decodeText } from "../../base/statements/text.js";
+import { openGethSocket, serveOnLoopback } from "../geth/geth-socket.js";
+import { serveAbci } from "../bridge/abci.js";
+import { createBridge } from "../bridge/bridge.js";
+import { Engine } from "../bridge/engine.js";
+import type { ChainFile } from "../chain-file.js";
+import { type NodeFolder, seatOf } from "../node-folder.js";
+import { quorumSize, witnessCount } from "../roster.js";
+import { type SnapshotTrust, cometHome, cometStatus, signedFile, startComet } from "./comet.js";
+import { startGeth } from "./geth.js";
+import { type OwnState, agreed, planStart } from "./joining.js";
+import type { PeerReport } from "./link.js";
+import type { Membership } from "./membership.js";
+
+const POLL_MILLISECONDS = 2_000;
+/**
+ * The engines are restarted after this long without a block, if progress should be possible. Doubles with each failure.
+ */
+const PATIENCE_MILLISECONDS = 20_000;
+const MOST_DOUBLINGS = 5;
+/** The time for a start, in which the engines may have to repair their databases. */
+const START_MILLISECONDS = 120_000;
+
+export interface SessionOptions {
+  readonly folder: NodeFolder;
+  readonly membership: Membership;
+  /** A private folder for Unix sockets, whose paths have to be short. */
+  readonly sockets: string;
+  readonly failures: number;
+  readonly voteFrom: number | undefined;
+  readonly retainedBlocks: number | undefined;
+  readonly log: Logger;
+  onServing(): void;
+}
+
+/** Reads CometBFT's record of its last vote. A damaged record counts as lost. */
+export async function readSigned(folder: NodeFolder): Promise<Pick<OwnState, "signed" | "hasVoted">> {
+  const content = await readIfPresent(signedFile(folder));
+  const state = v.tryJson(v.object({ height: v.integer(), step: v.integer() }), content);
+  return { signed: state?.height, hasVoted: (state?.step ?? 0) > 0 };
+}
+
+export class Session {
+  hasAdvanced = false;
+  readonly #options: SessionOptions;
+  readonly #chain: ChainFile;
+  readonly #ending = new AbortController();
+  readonly #cleanups: (() => unknown)[] = [];
+  /** This file marks CometBFT's database as complete. After a start from a snapshot, it has the hash of that block. */
+  readonly #mark: string;
+  #watchdog: NodeJS.Timeout | undefined;
+
+  constructor(options: SessionOptions) {
+    this.#options = options;
+    this.#chain = options.membership.chain;
+    this.#mark = join(cometHome(options.folder), "joined");
+  }
+
+  end(reason: unknown): void {
+    this.#ending.abort(reason);
+  }
+
+  /** Resolves with the reason for its end, after both engines have exited. */
+  async run(): Promise<unknown> {
+    await this.#run().catch((error: unknown) => this.end(error));
+    clearTimeout(this.#watchdog);
+    for (const cleanup of this.#cleanups.toReversed()) await cleanup();
+    return this.#ending.signal.reason;
+  }
+
+  async #run(): Promise<never> {
+    const { folder, membership, sockets, log } = this.#options;
+    const { signal } = this.#ending;
+    await makeFolder(folder.file("data"));
+    for (const name of ["geth", "abci", "comet"]) await rm(join(sockets, name), { force: true });
+    this.#allow(START_MILLISECONDS);
+    this.#supervise("geth", await startGeth(folder, this.#chain, sockets, signal));
+    const socket = await openGethSocket(join(sockets, "geth"));
+    this.#cleanups.push(() => socket.close());
+    const engine = new Engine({ ...socket, send: (...request) => untilAborted(socket.send(...request), signal) });
+    const trust = await this.#prepare((await engine.head()).number);
+    await this.#restoreOrigin(engine);
+    const bridge = await createBridge({
+      engine,
+      retainedBlocks: this.#options.retainedBlocks,
+      log,
+      admits: (id) => membership.chain.roster.nodes.some(({ cometId }) => cometId === id),
+      wantedChange: () => membership.change,
+      onRestored: (hash) => writeAtomically(this.#mark, hash),
+      onRoster: (roster) => membership.adopt(roster),
+    });
+    this.#cleanups.push(await serveAbci(join(sockets, "abci"), bridge, (error) => this.#onBridgeFailure(error)));
+    this.#supervise("cometbft", await startComet(folder, this.#chain, sockets, trust, signal));
+    this.#allow(trust === undefined ? PATIENCE_MILLISECONDS : 3 * PATIENCE_MILLISECONDS);
+    return this.#watch(engine);
+  }
+
+  /**
+   * Waits until the node may start, and prepares CometBFT's files. If it starts by state sync (from a CometBFT
+   * "snapshot"), returns the block to trust and the servers to ask.
+   */
+  async #prepare(head: number): Promise<SnapshotTrust | undefined> {
+    const { folder, failures, voteFrom, log } = this.#options;
+    const { roster } = this.#chain;
+    const own = { ...(await readSigned(folder)), hasBlocks: existsSync(this.#mark), head, failures, voteFrom };
+    for (let logged = ""; ; await this.#sleep()) {
+      this.#allow(START_MILLISECONDS);
+      const peers = await this.#peers();
+      const plan = planStart(own, roster, peers);
+      const isListed = seatOf(folder, roster) >= 0;
+      if (plan.start === "wait" || !isListed) {
+        const reason =
+          plan.start === "wait" && isListed ? plan.reason : "it is not in the roster; see `swarmkeep chain replace`";
+        if (reason !== logged) log.warn(`the node waits: ${(logged = reason)}`);
+        continue;
+      }
+      const trust = plan.start === "snapshot" ? await this.#trust(peers, plan.trustHeight, plan.witnesses) : undefined;
+      log.info({ ...plan, head }, "the node starts");
+      if (plan.firstVote !== undefined) {
+        await writeAtomically(
+          signedFile(folder),
+          JSON.stringify({ height: String(plan.firstVote), round: 0, step: 0 }),
+        );
+      }
+      if (plan.start !== "resume") {
+        await rm(this.#mark, { force: true });
+        await rm(cometHome(folder), { recursive: true, force: true });
+        await makeFolder(cometHome(folder));
+      }
+      if (plan.start === "genesis") await writeAtomically(this.#mark, "");
+      return trust;
+    }
+  }
+
+  /**
+   * Brings geth back to the block at which CometBFT's state sync began. A killed geth loses 128 blocks, and CometBFT
+   * cannot replay those before that block, since it never had them.
+   */
+  async #restoreOrigin(engine: Engine): Promise<void> {
+    const origin = decodeText((await readIfPresent(this.#mark)) ?? new Uint8Array());
+    if (origin === "") return;
+    const block = await engine.ask(v.nullable(v.object({ number: v.string() })), "eth_getBlockByHash", origin, false);
+    if (block === null || Number(block.number) > (await engine.head()).number) await engine.reach(origin);
+  }
+
+  async #trust(peers: readonly PeerReport[], height: number, witnesses: number): Promise<SnapshotTrust> {
+    const {
+      membership: { link },
+      failures,
+    } = this.#options;
+    const hashes = await Promise.all(peers.map(({ node }) => link.blockHash(node, height).catch(() => undefined)));
+    const hash = agreed(
+      hashes.filter((one) => one !== undefined),
+      witnesses,
+    );
+    if (hash === undefined) throw new Error(`fewer than ${witnesses} other nodes agree on block ${height}`);
+    const servers: string[] = [];
+    for (const { node } of peers.filter((_, i) => hashes[i] === hash)) {
+      const listener = await link.forward(node);
+      this.#cleanups.push(() => listener.close());
+      servers.push(`http://127.0.0.1:${listener.port}`);
+    }
+    // The light client needs two servers, and depends on the first one: each attempt begins with another.
+    const first = failures % servers.length;
+    return { height, hash, servers: [...servers, ...servers].slice(first, first + Math.max(2, servers.length)) };
+  }
+
+  async #watch(engine: Engine): Promise<never> {
+    const { folder, sockets, log } = this.#options;
+    const { roster } = this.#chain;
+    let { number: height } = await engine.head();
+    for (let isServing = false; ; await this.#sleep()) {
+      const [status, { number }] = await Promise.all([cometStatus(sockets).catch(() => undefined), engine.head()]);
+      if (status === undefined) continue;
+      // Open the JSON-RPC port only after catching up, so that no client sees the chain go back. Also wait for block 2,
+      // because block 1 carries the chain's founding time instead of the current time.
+      if (!isServing && !status.isCatchingUp && status.height > 1) {
+        await serveOnLoopback(engine, folder.settings.rpcPort);
+        isServing = true;
+        log.info({ height: number }, "the node has caught up");
+        this.#options.onServing();
+      }
+      const peers = await this.#peers();
+      const isBehind = peers.filter((peer) => peer.height > number).length >= witnessCount(roster);
+      const hasQuorum = peers.filter(({ votesFrom }) => votesFrom <= number + 1).length + 1 >= quorumSize(roster);
+      // Let the watchdog restart the engines if no block arrives although peers are ahead or a quorum is up. That helps
+      // even healthy engines: after a long outage, CometBFT waits for hours before it dials its peers again.
+      this.hasAdvanced ||= number > height;
+      if (number > height || !(isBehind || hasQuorum)) this.#allow(PATIENCE_MILLISECONDS);
+      height = number;
+    }
+  }
+
+  async #peers(): Promise<PeerReport[]> {
+    const { membership } = this.#options;
+    const peers = await untilAborted(membership.refresh(), this.#ending.signal);
+    if (membership.chain !== this.#chain) throw new Error("the roster has changed");
+    return peers;
+  }
+
+  /** Ends the session unless this is called again in time. */
+  #allow(milliseconds: number): void {
+    const limit = milliseconds * 2 ** (this.hasAdvanced ? 0 : Math.min(this.#options.failures, MOST_DOUBLINGS));
+    clearTimeout(this.#watchdog);
+    this.#watchdog = setTimeout(() => this.end(new Error(`there was no new block for ${limit / 1000} s`)), limit);
+  }
+
+  /** Delays a socket error, so that CometBFT's more informative exit reason is reported instead. */
+  #onBridgeFailure(error: unknown): void {
+    if (error instanceof Error && "syscall" in error) setTimeout(() => this.end(error), POLL_MILLISECONDS).unref();
+    else this.end(error);
+  }
+
+  #supervise(engine: string, child: NodeProcess): void {
+    this.#options.log.info({ engine, enginePid: child.pid }, "an engine runs");
+    this.#cleanups.push(() => child.stop());
+    void child.ended.then((error) => this.end(error));
+  }
+
+  #sleep(): Promise<void> {
+    return systemClock.sleep(POLL_MILLISECONDS, this.#ending.signal);
+  }
+}

@@ -1,0 +1,186 @@
+/** `attest`: evidence of what machines run, the policies for it, and the records that the committee signs. */
+import { randomBytes } from "node:crypto";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+import type { Command } from "commander";
+
+import { encodeEvidenceFile } from "../../attestation/evidence/evidence-file.js";
+import { evidenceKind } from "../../attestation/evidence/kinds.js";
+import { encodePolicy, policyDigest } from "../../attestation/evidence/policy.js";
+import { parsePolicyFile } from "../../attestation/evidence/policy-file.js";
+import { kindName } from "../../attestation/evidence/words.js";
+import {
+  ATTESTATION_REASON,
+  decodeAttestationRecord,
+  verifyAttestationRecord,
+} from "../../ca/core/attestation-record.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { expectSatisfied } from "../../device/attestation/attestation.js";
+import { sourceOf } from "../../attestation/client/collectors/settings.js";
+import { generateDeviceKey, softwareIdentity } from "../../ca/client/provisioning/identity.js";
+import { batchWith, withAttestationLog } from "../../attestation/client/attestation-log.js";
+import { ATTESTATION_PATH } from "../../attestation/core/paths.js";
+import { LEAVES_BYTES } from "../../attestation/core/attestation-chain.js";
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { writeOutput } from "../../base/runtime/output.js";
+import { pause } from "../../base/runtime/clock.js";
+import { readMeshFile } from "../../base/runtime/mesh-file.js";
+import { parseCount } from "../../base/runtime/option-values.js";
+import { HANDOVER_SECONDS, KEY_TYPE } from "../../base/statements/cose.js";
+import { refused } from "../../base/statements/errors.js";
+import { when } from "../../base/statements/time.js";
+import { registerClaims } from "./claims.js";
+import { registerEnforce } from "./enforce.js";
+import { registerFleetPolicy, registerLog } from "./ledger.js";
+import { registerPolicyFiles } from "./policy.js";
+import { registerTrial } from "./trial.js";
+import { withDevice } from "../device/device.js";
+import { withTrustOptions } from "../certificates/drl.js";
+import {
+  type CommandContext,
+  action,
+  asSwarmkeepError,
+  describe,
+  readInput,
+  renderError,
+} from "../../terminal/command.js";
+import { describeRecord } from "../shared/describe-objects.js";
+import {
+  type EvidenceOptions,
+  evidenceSettings,
+  withEndorsementOption,
+  withEvidenceOptions,
+} from "./evidence-options.js";
+import { type TrustOptions, commandTrust, fetchFromAny, nowSeconds, readObject } from "../shared/trust.js";
+
+interface RunOptions extends EvidenceOptions {
+  readonly policy?: string;
+  readonly watch?: boolean;
+}
+
+/** Minimum seconds between attempts with `--watch`. */
+const RETRY_SECONDS = 60;
+
+export function register(group: Command): void {
+  withEndorsementOption(withEvidenceOptions(group.command("run", { isDefault: true })))
+    // A misspelt subcommand is parsed as an argument of the default command, so report it here.
+    .allowExcessArguments()
+    .hook("preAction", (_, { args: [name] }) => {
+      if (name !== undefined) group.error(`error: unknown command '${name}'`, { code: "commander.unknownCommand" });
+    })
+    .description("send this machine's evidence to the committee, and store the signed verdict; `run` may be omitted")
+    .option("--policy <file>", "appraisal policy of the registrar; by default the one used last, or else the fleet's")
+    .option("--watch", "keep the record up to date until stopped")
+    .action(action(run));
+
+  withEvidenceOptions(group.command("evidence"))
+    .description("collect evidence of this machine, to make a policy from")
+    .requiredOption("--out <file>", "file for the evidence")
+    .action(action(collect));
+
+  withTrustOptions(group.command("verify"))
+    .description("verify a record offline; exits with 0 if the machine satisfied the policy, else 4")
+    .argument("<record>", "the record; - is the standard input")
+    .option("--policy <file>", "accept only records under this policy")
+    .option("--device <index>", "accept only records of this device")
+    .option("--log <file>", "accept only records that are in the log on the ledger of this mesh file")
+    .action(action(verify));
+  registerClaims(group);
+  registerLog(group);
+  registerEnforce(group);
+
+  const policy = group.command("policy").description("write and check appraisal policies");
+  registerPolicyFiles(policy);
+  registerTrial(policy);
+  registerFleetPolicy(policy);
+}
+
+async function run(context: CommandContext, options: RunOptions): Promise<void> {
+  const policy = options.policy === undefined ? undefined : await readInput(options.policy);
+  const evidence = await evidenceSettings(options);
+  await withDevice(context, { evidence }, async ({ agent }, signal) => {
+    const { source } = await agent.evidence();
+    /**
+     * Issue time of the last failing attestation record. It overrides a passing record with the same time, so the
+     * machine then has to attest again.
+     */
+    let failed = 0;
+    /** Returns the seconds until the record has to be renewed. */
+    const once = async (): Promise<number> => {
+      const record = await agent.attest(source, { signal, ...(policy && { policy }) });
+      if (record.reason !== ATTESTATION_REASON.accepted) failed = record.issued;
+      expectSatisfied(record);
+      const facts = describeRecord(record);
+      context.print(facts, `device ${record.index} until ${when(record.expires)}: ${facts.verdict}`);
+      if (record.issued <= failed) return RETRY_SECONDS;
+      // After a re-key, records signed by the old keys stay valid only for `HANDOVER_SECONDS`, so renew within that
+      // time.
+      const lifetime = Math.min(record.expires - record.issued, HANDOVER_SECONDS);
+      return Math.max(RETRY_SECONDS, record.issued + lifetime / 2 - nowSeconds());
+    };
+    if (options.watch !== true) return void (await once());
+    while (!signal.aborted) {
+      const seconds = await once().catch((error: unknown) => {
+        if (!signal.aborted) process.stderr.write(renderError(asSwarmkeepError(error), context.globals.json === true));
+        // A machine that fails is judged again soon, since it may have been repaired.
+        return RETRY_SECONDS;
+      });
+      // An interruption is the normal end.
+      await pause(1_000 * seconds, signal);
+    }
+  });
+}
+
+async function collect(context: CommandContext, options: EvidenceOptions & { readonly out: string }): Promise<void> {
+  const settings = (await evidenceSettings(options)) ?? { kind: "tpm2" };
+  const source = sourceOf(settings, softwareIdentity(generateDeviceKey(KEY_TYPE.ed25519)));
+  const { kind, evidence } = await source(new Uint8Array(randomBytes(32)));
+  evidenceKind(kind).verify(evidence, nowSeconds());
+  await writeOutput(options.out, encodeEvidenceFile({ kind, evidence }), PUBLIC_FILE);
+  const text = `evidence of this machine is in ${options.out}: \`swarmkeep attest policy init --from\` makes a policy of it`;
+  context.print({ file: options.out, kind: kindName(kind), bytes: evidence.length }, text);
+}
+
+interface VerifyOptions extends TrustOptions {
+  readonly policy?: string;
+  readonly device?: string;
+  readonly log?: string;
+}
+
+async function verify(context: CommandContext, options: VerifyOptions, file?: string): Promise<void> {
+  const index = options.device === undefined ? undefined : parseCount(options.device, "--device");
+  const encoded = await readObject(file as string);
+  const { trust, checks, endpoints } = await commandTrust(context, options);
+  const record = verifyAttestationRecord(encoded, trust, nowSeconds(), checks.bls);
+  if (index !== undefined && index !== record.index) {
+    throw refused(
+      "other-device",
+      `the record is about device ${record.index}, not about device ${index}`,
+      "Ask the machine for its own record.",
+      { expected: index, found: record.index },
+    );
+  }
+  if (options.policy !== undefined) {
+    const wanted = policyDigest(encodePolicy(parsePolicyFile(await readInput(options.policy), options.policy)));
+    if (!equalBytes(wanted, record.policy)) {
+      throw refused(
+        "other-policy",
+        `the record of device ${record.index} was not appraised under the policy ${options.policy}`,
+        "Have the machine attest with this policy.",
+        { expected: bytesToHex(wanted), found: bytesToHex(record.policy) },
+      );
+    }
+  }
+  const { payload } = decodeAttestationRecord(encoded);
+  const batch =
+    options.log === undefined
+      ? undefined
+      : await withAttestationLog(await readMeshFile(options.log), (log) =>
+          batchWith(log, record, payload, (number, read) =>
+            fetchFromAny(endpoints, `${ATTESTATION_PATH.leaves}/${number}`, read, LEAVES_BYTES),
+          ),
+        );
+  expectSatisfied(record);
+  const facts = { ...describeRecord(record), ...(batch && { batch: batch.number, block: batch.blockNumber }) };
+  context.print(facts, `accepted\n${describe(facts, "  ")}`);
+}

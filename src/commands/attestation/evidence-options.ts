@@ -1,0 +1,142 @@
+/** Options for commands that collect attestation evidence on this machine. */
+import { resolve } from "node:path";
+
+import type { Command } from "commander";
+
+import { REGISTERS } from "../../attestation/evidence/tpm/banks.js";
+import { certificatesIn } from "../../attestation/evidence/vendor-certificate.js";
+import { isPem, parsePem } from "../../base/encoding/pem.js";
+import { malformed } from "../../base/encoding/refusal.js";
+import { isServiceAddress } from "../../attestation/client/collectors/collateral.js";
+import type { EvidenceSettings } from "../../attestation/client/collectors/settings.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { parseCount } from "../../base/runtime/option-values.js";
+import { decodeText } from "../../base/statements/text.js";
+import { readInput } from "../../terminal/command.js";
+import { choose } from "../shared/options.js";
+
+export interface EvidenceOptions {
+  readonly evidence?: string;
+  readonly pcr?: readonly string[];
+  readonly endorsementAuthority?: readonly string[];
+  readonly endorsementCertificate?: string;
+  readonly eventLog?: string;
+  readonly file?: readonly string[];
+  readonly collect?: string;
+  readonly collateral?: readonly string[];
+}
+
+export function withEvidenceOptions(command: Command): Command {
+  return command
+    .option(
+      "--evidence <kind>",
+      "kind of evidence to collect: tpm2, sev-snp, tdx, nitro or software; by default the kind used last, or else tpm2",
+    )
+    .option(
+      "--pcr <number...>",
+      "registers of the TPM to quote besides those that the policy needs; for `attest evidence`, instead of those of the boot",
+    )
+    .option("--event-log <file>", "the firmware's log of measurements, instead of the kernel's copy")
+    .option("--file <file...>", "files to measure, for software evidence")
+    .option(
+      "--collect <command>",
+      "shell command that writes evidence for SWARMKEEP_NONCE to its working folder, instead of --evidence",
+    )
+    .option(
+      "--collateral <url...>",
+      "addresses from which to fetch the certificates and collateral of AMD or Intel; by default none",
+    );
+}
+
+/** Adds the options for devices whose certified key is in their TPM. */
+export function withEndorsementOption(command: Command): Command {
+  return command
+    .option(
+      "--endorsement-authority <file...>",
+      "certificates of the TPM's manufacturer, up to the one that the policy names: the device's key is then created in the TPM",
+    )
+    .option(
+      "--endorsement-certificate <file>",
+      "certificate of the TPM's endorsement key, if the TPM does not contain it",
+    );
+}
+
+/** Returns the certificates in files of PEM or DER. @throws SwarmkeepError of files and of PEM */
+export async function readCertificates(files: readonly string[]): Promise<readonly Uint8Array[]> {
+  const contents = await Promise.all(files.map((file) => readInput(file, 1 << 20)));
+  return contents.flatMap((content, at) => {
+    const text = decodeText(content);
+    const found = isPem(text) ? parsePem(text).flatMap(({ der }) => certificatesIn(der)) : certificatesIn(content);
+    if (found.length > 0) return found;
+    throw malformed(files[at] as string, "is not a certificate in PEM or DER");
+  });
+}
+
+/** For each kind of evidence, the mechanism that collects it on this machine. */
+const COLLECTORS = { tpm2: "tpm2", "sev-snp": "tsm", tdx: "tsm", nitro: "nitro", software: "software" } as const;
+
+function expectCollateral(addresses: readonly string[], kind: EvidenceSettings["kind"]): void {
+  if (kind !== "tsm" && kind !== "command") {
+    throw new SwarmkeepError("--collateral is only for evidence of AMD and Intel", {
+      kind: "usage",
+      code: "option-missing",
+      advice: "Add --evidence sev-snp, --evidence tdx or --collect.",
+    });
+  }
+  const wrong = addresses.find((one) => !isServiceAddress(one));
+  if (wrong === undefined) return;
+  throw new SwarmkeepError(`--collateral: ${JSON.stringify(wrong)} is not an HTTP or HTTPS URL without a query`, {
+    kind: "usage",
+    code: "bad-collateral-address",
+    advice: "Give the service's address without its paths, such as https://pccs.example:8081.",
+  });
+}
+
+/**
+ * Returns undefined without options: the settings then remain as they are.
+ * @throws SwarmkeepError `bad-choice`, `bad-collateral-address`, `option-missing`, and those of numbers and files
+ */
+export async function evidenceSettings(options: EvidenceOptions): Promise<EvidenceSettings | undefined> {
+  const { evidence, pcr, endorsementAuthority, endorsementCertificate, eventLog, file, collect, collateral } = options;
+  const given = [evidence, pcr, endorsementAuthority, endorsementCertificate, eventLog, file, collect, collateral];
+  if (given.every((one) => one === undefined)) return undefined;
+  const wanted = evidence ?? (file === undefined ? "tpm2" : "software");
+  const kind = collect === undefined ? choose(COLLECTORS, wanted, "--evidence") : "command";
+  if (collateral !== undefined) expectCollateral(collateral, kind);
+  if (kind !== "tpm2" && kind !== "software") {
+    return { kind, ...(collect !== undefined && { command: collect }), ...(collateral && { collateral }) };
+  }
+  if (kind === "software") {
+    if (file !== undefined) return { kind: "software", files: file, folder: process.cwd() };
+    throw new SwarmkeepError("--file is missing: software evidence consists of measured files", {
+      kind: "usage",
+      code: "option-missing",
+      advice: "Name the files that identify the system, such as --file /boot/vmlinuz.",
+    });
+  }
+  const registers = pcr && [...new Set(pcr.map((text) => parseCount(text, "--pcr", REGISTERS - 1)))];
+  if (endorsementCertificate !== undefined && endorsementAuthority === undefined) {
+    throw new SwarmkeepError(
+      "--endorsement-authority is missing: the TPM's certificate cannot be verified without its issuers",
+      {
+        kind: "usage",
+        code: "option-missing",
+        advice: "Name the manufacturer's certificates, up to the one in the policy.",
+      },
+    );
+  }
+  // The file of the TPM's certificate may continue with its chain.
+  const [certificate, ...issuers] =
+    endorsementCertificate === undefined ? [] : await inBase64([endorsementCertificate]);
+  return {
+    kind: "tpm2",
+    ...(registers && { registers: registers.toSorted((a, b) => a - b) }),
+    ...(endorsementAuthority && { authorities: [...(await inBase64(endorsementAuthority)), ...issuers] }),
+    ...(certificate !== undefined && { certificate }),
+    ...(eventLog !== undefined && { eventLog: resolve(eventLog) }),
+  };
+}
+
+async function inBase64(files: readonly string[]): Promise<readonly string[]> {
+  return (await readCertificates(files)).map((one) => Buffer.from(one).toString("base64"));
+}

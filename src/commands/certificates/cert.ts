@@ -1,0 +1,159 @@
+/** `cert show` and `cert verify`: decode and verify certificates and presentations, offline. */
+import type { Command } from "commander";
+
+import { type Certificate, decodeCertificate, verifyCertificate } from "../../ca/core/certificate.js";
+import { checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../../ca/core/drl.js";
+import { decodePresentation } from "../../ca/core/presentation.js";
+import { checkScope } from "../../ca/core/required-scope.js";
+import { DER } from "../../base/encoding/der.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { verifyPresentation } from "../../ca/core/verify.js";
+import { verifyDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { checkedScope } from "../../base/runtime/option-values.js";
+import { withTrustOptions } from "./drl.js";
+import { action, describe, parseHex } from "../../terminal/command.js";
+import { derOf, describeCertificate, describeHead, describeObject, describeX509 } from "../shared/describe-objects.js";
+import {
+  type CommandTrust,
+  MAXIMUM_MESSAGE_FILE,
+  type TrustOptions,
+  commandTrust,
+  nowSeconds,
+  readObject,
+} from "../shared/trust.js";
+import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
+
+interface VerifyOptions extends TrustOptions, GraceOption {
+  readonly challenge?: string;
+  readonly audience?: string;
+  readonly scope?: string;
+  readonly exactScope?: boolean;
+  readonly proof?: string;
+  /** False with `--no-revocation`. */
+  readonly revocation: boolean;
+}
+
+export function register(group: Command): void {
+  group
+    .command("show")
+    .description("decode a certificate, presentation, signed message, bundle, proof or head without verifying it")
+    .argument("<file>", "the object's bytes, or their hexadecimal digits; - is the standard input")
+    .action(
+      action(async (context, _options, file) => {
+        const { kind, fields } = describeObject(await readObject(file as string, MAXIMUM_MESSAGE_FILE));
+        context.print({ kind, ...fields }, `${kind}\n${describe(fields, "  ")}`);
+      }),
+    );
+
+  withTrustOptions(group.command("verify"))
+    .description(
+      "verify a presentation, or a compact or X.509 certificate with its revocation proof; exits with 0 if accepted, else 4",
+    )
+    .argument("<file>", "presentation or certificate; - is the standard input")
+    .option("--challenge <hex>", "the challenge that the presentation answers; required for a presentation")
+    .option("--audience <text>", "the expected audience of a presentation; by default none")
+    .option("--scope <scope>", "the required scope; mandatory for a presentation")
+    .option("--exact-scope", "require exactly this scope")
+    .option("--proof <file>", "revocation proof of a certificate; a presentation contains its own")
+    .option("--no-revocation", "verify a certificate without a revocation proof: a revoked one is accepted")
+    .addOption(graceOption())
+    .action(
+      action<VerifyOptions>(async (context, options, file) => {
+        const encoded = await readObject(file as string);
+        const setting = await commandTrust(context, options);
+        const standard = derOf(encoded);
+        const facts =
+          standard !== encoded || encoded[0] === DER.sequence
+            ? await judgeX509(standard, setting, options)
+            : isPresentation(encoded)
+              ? judgePresentation(encoded, setting, options)
+              : await judgeCertificate(encoded, setting, options);
+        context.print({ accepted: true, ...facts }, `accepted\n${describe(facts, "  ")}`);
+      }),
+    );
+}
+
+function isPresentation(encoded: Uint8Array): boolean {
+  try {
+    decodePresentation(encoded);
+    return true;
+  } catch (error) {
+    if (error instanceof Refusal) return false;
+    throw error;
+  }
+}
+
+function needed(value: string | undefined, option: string, why: string, without?: string): string {
+  if (value !== undefined) return value;
+  throw new SwarmkeepError(`${option} is missing: ${why}`, {
+    kind: "usage",
+    code: "option-missing",
+    advice: `Give it with ${option}${without === undefined ? "" : `, or skip the check with ${without}`}.`,
+  });
+}
+
+function judgePresentation(encoded: Uint8Array, { trust, checks, memory }: CommandTrust, options: VerifyOptions) {
+  if (options.proof !== undefined) {
+    throw new SwarmkeepError("--proof is for certificates; a presentation contains its own proof", {
+      kind: "usage",
+      code: "option-conflict",
+      advice: "Omit --proof. For a newer proof, the presenter has to fetch one and answer again.",
+    });
+  }
+  const challenge = needed(options.challenge, "--challenge", "a presentation is valid for one challenge only");
+  const result = verifyPresentation({
+    trust,
+    presentation: encoded,
+    challenge: parseHex(challenge, "--challenge"),
+    audience: options.audience ?? "",
+    scope: checkedScope(needed(options.scope, "--scope", "a certificate is valid within its scope only")),
+    scopeRule: options.exactScope === true ? "equal" : "overlap",
+    now: nowSeconds(),
+    graceSeconds: graceOf(options),
+    memory,
+    checks,
+  });
+  if (!result.accepted) throw result.refusal;
+  return { ...describeCertificate(result), head: describeHead(result.head), ...describeGrace(result.grace) };
+}
+
+/** Verifies a device's X.509 certificate. Possession of its key is proven by TLS, not here. */
+async function judgeX509(encoded: Uint8Array, setting: CommandTrust, options: VerifyOptions) {
+  const { trust, checks } = setting;
+  const certificate = verifyDeviceCertificate(encoded, trust, nowSeconds(), checks.device);
+  expectScope(certificate.scope, options);
+  return { ...describeX509(encoded), ...(await judgeRevocation(certificate.index, setting, options)) };
+}
+
+/** Verifies a certificate without a challenge, so possession of its key is not proven. */
+async function judgeCertificate(encoded: Uint8Array, setting: CommandTrust, options: VerifyOptions) {
+  const { trust, checks } = setting;
+  const certificate: Certificate = verifyCertificate(encoded, trust, nowSeconds(), checks);
+  expectScope(certificate.scope, options);
+  const facts = describeCertificate(decodeCertificate(encoded));
+  return { ...facts, ...(await judgeRevocation(certificate.index, setting, options)) };
+}
+
+function expectScope(found: string, options: VerifyOptions): void {
+  if (options.scope === undefined) return;
+  checkScope(found, {
+    scope: checkedScope(options.scope),
+    scopeRule: options.exactScope === true ? "equal" : "overlap",
+  });
+}
+
+async function judgeRevocation(index: number, { trust, checks, memory }: CommandTrust, options: VerifyOptions) {
+  if (!options.revocation && options.proof === undefined)
+    return { revocation: "not checked", possession: "not proven" };
+  const file = needed(
+    options.proof,
+    "--proof",
+    "revocation can be checked only with a proof, from `swarmkeep drl proof <index> --out <file>`",
+    "--no-revocation",
+  );
+  const proof = decodeDrlProof(await readObject(file));
+  const grace = verifyDrlHead(proof, trust, nowSeconds(), memory, checks, graceOf(options));
+  checkNotRevoked(proof, index);
+  return { head: describeHead(proof.head), ...describeGrace(grace), possession: "not proven" };
+}

@@ -1,0 +1,89 @@
+/**
+ * `drl show` and `drl proof`: the head of the revocation list, and proofs. Answers are verified before they are shown.
+ */
+import { bytesToHex } from "@noble/hashes/utils.js";
+import type { Command } from "commander";
+
+import { decodeSignedDrlHead, verifyDrlHead } from "../../ca/core/drl.js";
+import { CA_PATH } from "../../ca/core/paths.js";
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { writeOutput } from "../../base/runtime/output.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { COSE_ALG } from "../../base/statements/cose.js";
+import { parseCount } from "../../base/runtime/option-values.js";
+import { action, describe } from "../../terminal/command.js";
+import { describeHead, describeProof } from "../shared/describe-objects.js";
+import { collectValidator, parseAlgorithm } from "../shared/options.js";
+import { type TrustOptions, commandTrust, fetchFromAny, nowSeconds, readObject } from "../shared/trust.js";
+import { fetchNewestProof, fetchProof } from "./fetch-proof.js";
+import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
+
+interface ProofOptions extends TrustOptions, GraceOption {
+  readonly device?: string;
+  readonly alg: string;
+  readonly out?: string;
+}
+
+/** Adds options for the trust bundle and validators, for commands that need no device. */
+export function withTrustOptions(command: Command): Command {
+  return command
+    .option("--bundle <file>", "trust bundle; by default that of the device, or of a validator")
+    .option("--root <fingerprint>", "SHA-256 of the root certificate; by default that of the device")
+    .option("--validator <host:port>", "validator to ask; can be repeated", collectValidator)
+    .option("--memory <file>", "file that records the newest revocation head seen, so that older heads are rejected");
+}
+
+export function register(group: Command): void {
+  withTrustOptions(group.command("show"))
+    .description("show the newest head of the revocation list, or the one in a file")
+    .argument("[file]", "a head as a validator returns it; - is the standard input")
+    .addOption(graceOption())
+    .action(
+      action<TrustOptions & GraceOption>(async (context, options, file) => {
+        const { trust, checks, memory, endpoints } = await commandTrust(context, options);
+        const graceSeconds = graceOf(options);
+        const read = (body: Uint8Array) => {
+          const signed = decodeSignedDrlHead(body);
+          const bls = { head: signed.head, algorithm: COSE_ALG.bls, signature: signed.bls };
+          return { head: signed.head, grace: verifyDrlHead(bls, trust, nowSeconds(), memory, checks, graceSeconds) };
+        };
+        const { head, grace } =
+          file === undefined ? await fetchFromAny(endpoints, CA_PATH.drlHead, read) : read(await readObject(file));
+        context.print({ ...describeHead(head), ...describeGrace(grace) });
+      }),
+    );
+
+  withTrustOptions(group.command("proof"))
+    .description("fetch a device's revocation proof")
+    .option("--device <index>", "index of the device; by default this device")
+    .option("--alg <name>", "signature on the head: bls or ed25519", "bls")
+    .addOption(graceOption("use"))
+    .option("--out <file>", "write the proof to this file")
+    .action(
+      action<ProofOptions>(async (context, options) => {
+        const setting = await commandTrust(context, options);
+        const index = options.device === undefined ? setting.index : parseCount(options.device, "--device");
+        if (index === undefined) throw indexMissing();
+        const graceSeconds = graceOf(options);
+        // With a grace period, ask all validators, so that one cannot supply an expired head while others have a valid
+        // head.
+        const proof = await (graceSeconds > 0 ? fetchNewestProof : fetchProof)(
+          setting,
+          index,
+          parseAlgorithm(options.alg),
+          graceSeconds,
+        );
+        if (options.out !== undefined) await writeOutput(options.out, proof, PUBLIC_FILE);
+        const fields = describeProof(proof, index);
+        context.print({ ...fields, proof }, `${describe(fields)}\nproof  ${bytesToHex(proof)}`);
+      }),
+    );
+}
+
+function indexMissing(): SwarmkeepError {
+  return new SwarmkeepError("no device was given", {
+    kind: "usage",
+    code: "index-missing",
+    advice: "Give its index with --device.",
+  });
+}

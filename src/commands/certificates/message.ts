@@ -1,0 +1,137 @@
+/** `message sign` and `message verify`: signed telemetry and commands of devices (docs/applications.md). */
+import { bytesToHex } from "@noble/hashes/utils.js";
+import type { Command } from "commander";
+
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { checkedScope, parseDuration } from "../../base/runtime/option-values.js";
+import { writeOutput } from "../../base/runtime/output.js";
+import { secondsOf } from "../../base/statements/text.js";
+import { type CommandContext, action, describe, readInput } from "../../terminal/command.js";
+import { describeCertificate, describeHead, describeMessage } from "../shared/describe-objects.js";
+import { MAXIMUM_MESSAGE_FILE, type TrustOptions, commandTrust, nowSeconds, readObject } from "../shared/trust.js";
+import { COSE_ALG } from "../../base/statements/cose.js";
+import { openDevice } from "../../device/open.js";
+import { sharedSigner } from "../../device/shared-signer.js";
+import { decodeCertificate } from "../../ca/core/certificate.js";
+import { MAXIMUM_CONTENT_LENGTH, decodeSignedMessage } from "../../ca/core/signed-message.js";
+import { verifyMessage } from "../../ca/core/verify-message.js";
+import { interruptible } from "../device/device.js";
+import { type DiscoverOptions, discoveryOf, withDiscoverOption } from "../device/nearby.js";
+import { withTrustOptions } from "./drl.js";
+import { fetchNewestProof } from "./fetch-proof.js";
+import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
+
+interface SignOptions extends DiscoverOptions, GraceOption {
+  readonly audience: string;
+  readonly offline?: boolean;
+  readonly out?: string;
+}
+
+interface VerifyOptions extends TrustOptions, GraceOption {
+  readonly audience: string;
+  readonly scope: string;
+  readonly exactScope?: boolean;
+  readonly receivedAt?: string;
+  readonly maxAge: string;
+  readonly proof?: string;
+  readonly out?: string;
+}
+
+export function register(group: Command): void {
+  withDiscoverOption(group.command("sign"))
+    .description("sign telemetry or a command with this device's certified key")
+    .argument("<file>", "the content, at most 1 MiB; - is the standard input")
+    .requiredOption("--audience <text>", "receiver and purpose, which the verifier requires too")
+    .option("--offline", "make no connection; without a valid stored revocation proof, the verifier needs its own")
+    .addOption(graceOption("use"))
+    .option("--out <file>", "write the message to this file, instead of its hexadecimal digits to the standard output")
+    .action(action(sign));
+
+  withTrustOptions(group.command("verify"))
+    .description(
+      "verify a signed message, offline unless --validator is given, which supplies the newest revocation proof; exits with 0 if accepted, else 4",
+    )
+    .argument("<file>", "the message's bytes, or their hexadecimal digits; - is the standard input")
+    .requiredOption("--audience <text>", "the audience that the message must have")
+    .requiredOption("--scope <scope>", "the required scope")
+    .option("--exact-scope", "require exactly this scope")
+    .option(
+      "--received-at <date>",
+      "time at which the message arrived, by your own clock, such as 2027-01-15T08:00:00Z; by default now",
+    )
+    .option("--max-age <time>", "longest time from signing to receipt", "24h")
+    .option("--proof <file>", "revocation proof of the device, in place of that in the message")
+    .addOption(graceOption())
+    .option("--out <file>", "write the content of an accepted message to this file")
+    .action(action(verify));
+}
+
+async function sign(context: CommandContext, options: SignOptions, file: string): Promise<void> {
+  const { audience, offline = false, out } = options;
+  const graceSeconds = graceOf(options);
+  const content = await readInput(file, MAXIMUM_CONTENT_LENGTH);
+  const folder = context.dataFolder("device");
+  const passphrase = await context.passphrase(folder);
+  // Take the folder's lock if it is free, so that the revocation proof can be cached for later messages.
+  const device = await openDevice(folder, passphrase, discoveryOf(options)).catch((error: unknown) => {
+    if (error instanceof SwarmkeepError && error.code === "folder-locked") return undefined;
+    throw error;
+  });
+  const signer = device?.agent ?? { signMessage: sharedSigner(folder, passphrase, discoveryOf(options)) };
+  const signing = interruptible((signal) => signer.signMessage(content, { audience, offline, graceSeconds, signal }));
+  const message = await signing.finally(() => device?.agent.close());
+  if (out === undefined) return context.print({ message }, bytesToHex(message));
+  await writeOutput(out, message, PUBLIC_FILE);
+  const hasProof = decodeSignedMessage(message).drlProof !== undefined;
+  const text = `${message.length} bytes in ${out}${hasProof ? "" : ", without a revocation proof"}`;
+  context.print({ file: out, bytes: message.length, hasProof }, text);
+}
+
+async function verify(context: CommandContext, options: VerifyOptions, file: string): Promise<void> {
+  const expected = {
+    audience: options.audience,
+    scope: checkedScope(options.scope),
+    scopeRule: options.exactScope === true ? "equal" : "overlap",
+    receivedAt: options.receivedAt === undefined ? undefined : timeOfReceipt(options.receivedAt),
+    maximumAgeSeconds: parseDuration(options.maxAge, "--max-age"),
+    graceSeconds: graceOf(options),
+  } as const;
+  const message = await readObject(file, MAXIMUM_MESSAGE_FILE);
+  const setting = await commandTrust(context, options);
+  const { index } = decodeCertificate(decodeSignedMessage(message).certificate);
+  const drlProof =
+    options.proof !== undefined
+      ? await readObject(options.proof)
+      : options.validator && (await fetchNewestProof(setting, index, COSE_ALG.bls, expected.graceSeconds));
+  const { trust, checks, memory } = setting;
+  const result = verifyMessage({ ...expected, trust, message, drlProof, now: nowSeconds(), checks });
+  if (!result.accepted) throw result.refusal;
+  const { content, replayKey, head } = result;
+  // Grace accepts an expired head only during an outage. If this verifier knows a newer head that was issued before the
+  // message arrived, there was no outage, so reject the older head.
+  if (result.grace !== undefined && (memory.mark?.issued ?? Infinity) <= (expected.receivedAt ?? Infinity)) {
+    memory.checkOrder(head, trust.former?.since);
+  }
+  if (options.out !== undefined) await writeOutput(options.out, content);
+  const facts = {
+    ...describeMessage(result),
+    replayKey,
+    ...describeCertificate(result),
+    head: describeHead(head),
+    ...describeGrace(result.grace),
+  };
+  context.print({ accepted: true, ...facts, content }, `accepted\n${describe(facts, "  ")}`);
+}
+
+function timeOfReceipt(text: string): number {
+  // Drop fractions of a second, which message queues often include.
+  const seconds = secondsOf(text.replace(/\.\d+(?=Z$|[+-]\d\d:\d\d$|$)/, ""));
+  // Reject a date without a time. It would mean midnight, and so accept a device that was revoked later that day.
+  if (seconds !== undefined && !/^\s*\d+-\d+-\d+\s*$/.test(text)) return seconds;
+  throw new SwarmkeepError(`--received-at must be a time, not ${JSON.stringify(text.slice(0, 80))}`, {
+    kind: "usage",
+    code: "bad-time",
+    advice: "Write it with its zone, such as 2027-01-15T08:00:00Z, or as seconds since 1970.",
+  });
+}

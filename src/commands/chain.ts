@@ -1,0 +1,115 @@
+/** `swarmkeep chain ...`: commands for an organisation's node of a consortium's ledger. */
+import type { Command } from "commander";
+
+import * as v from "../base/encoding/schema.js";
+import { parseAddress } from "../base/ledger/address.js";
+import { createLogger } from "../base/runtime/log.js";
+import { limitYoungGeneration } from "../base/runtime/memory.js";
+import { parseCount } from "../base/runtime/option-values.js";
+import { stopOnSignal } from "../base/runtime/signals.js";
+import { formatEther } from "../base/statements/ether.js";
+import { quotedText } from "../base/statements/text.js";
+import { when } from "../base/statements/time.js";
+import { NODE, readChainData } from "../chain/roster.js";
+import { type CommandContext, action, parseAmount, readInput } from "../terminal/command.js";
+import { type NodeFolder, openNodeFolder } from "../chain/node-folder.js";
+import { runNode } from "../chain/node/supervisor.js";
+import { approveReplacement, chainStatus } from "../chain/operation.js";
+
+/** Shutdown timeout, long enough for both geth and CometBFT to exit. */
+const STOP_MILLISECONDS = 25_000;
+
+export function register(group: Command): void {
+  group
+    .command("run")
+    .description(
+      "run the ledger node of a validator's folder until stopped; it starts and supervises geth and CometBFT",
+    )
+    .option("--chain-file <file>", "chain.json from the founder or from a running node; required in the first run")
+    .option(
+      "--vote-from <number>",
+      "vote from this block on, although the record of earlier votes is lost; only if the chain has halted just before it",
+    )
+    .action(action(run));
+  group.command("status").description("show the nodes of the ledger, and which of them vote").action(action(status));
+  group
+    .command("replace")
+    .description("approve the replacement of another operator's node; it takes effect when a quorum has approved it")
+    .argument("<operator>", "name of the operator whose node leaves")
+    .requiredOption("--member <file>", "member.json with the node that takes its place")
+    .action(action(replace));
+  group
+    .command("pay")
+    .description("send funds from this validator's account, for example to a new registrar or validator")
+    .argument("<address>", "the account that receives it")
+    .argument("<amount>", "such as 10ETH")
+    .requiredOption("--mesh <file>", "the mesh file (mesh.json)")
+    .action(action(pay));
+}
+
+function folderOf(context: CommandContext): Promise<NodeFolder> {
+  return openNodeFolder(context.dataFolder("validator"));
+}
+
+async function run(
+  context: CommandContext,
+  options: { readonly chainFile?: string; readonly voteFrom?: string },
+): Promise<void> {
+  limitYoungGeneration();
+  const voteFrom = options.voteFrom === undefined ? undefined : parseCount(options.voteFrom, "--vote-from");
+  const folder = await folderOf(context);
+  const stopping = new AbortController();
+  stopOnSignal(() => stopping.abort(), STOP_MILLISECONDS);
+  let isAnnounced = false;
+  await runNode({
+    folder,
+    chainFile: options.chainFile,
+    voteFrom,
+    log: createLogger({ name: "chain" }),
+    signal: stopping.signal,
+    onServing() {
+      if (!isAnnounced) context.print({ ready: true, rpc: `http://127.0.0.1:${folder.settings.rpcPort}` });
+      isAnnounced = true;
+    },
+  });
+}
+
+async function status(context: CommandContext): Promise<void> {
+  const found = await chainStatus(await folderOf(context));
+  const voting = found.nodes.filter(({ state }) => state === "voting").length;
+  const lines = [
+    `chain        ${found.chainId}`,
+    `roster       ${found.roster}`,
+    `quorum       ${voting} of ${found.nodes.length} nodes vote, and ${found.quorum} are needed`,
+    ...found.nodes.map(
+      ({ name, endpoint, state, height }) =>
+        `${state.padEnd(12)} ${endpoint}  block ${height ?? "unknown"}  operator ${quotedText(name)}`,
+    ),
+  ];
+  context.print(found, lines.join("\n"));
+}
+
+async function replace(context: CommandContext, { member }: { readonly member: string }, name: string): Promise<void> {
+  const { node } = readChainData(v.object({ node: NODE }), await readInput(member, 65_536), member);
+  const result = await approveReplacement(await folderOf(context), name, node);
+  const lines = [
+    `approved     ${node.endpoint} of ${quotedText(node.name)} replaces the node of ${quotedText(name)}`,
+    `approvals    ${result.approvals} of the ${result.needed} that are needed; yours counts until ${when(result.until)}`,
+  ];
+  context.print(result, lines.join("\n"));
+}
+
+async function pay(
+  context: CommandContext,
+  options: { readonly mesh: string },
+  address: string,
+  amount: string,
+): Promise<void> {
+  const [to, value] = [parseAddress(address, "the account"), parseAmount(amount, "the amount")];
+  // Loaded on demand: a running node does not need the contracts.
+  const { asValidator } = await import("./shared/sessions.js");
+  await asValidator(context, options, async (_, sender) => {
+    const { transactionHash: transaction } = await sender.send({ to, data: "0x", value, action: `pay ${to}` });
+    context.print({ account: to, amount: value, transaction }, `paid         ${formatEther(value)} to ${to}`);
+  });
+}

@@ -1,0 +1,115 @@
+/** The options of `keys run` for the transit API of HashiCorp Vault. */
+import type { Command } from "commander";
+
+import { withCustodians } from "../../custody/client/choosing.js";
+import { type KeyAccess, createKey } from "../../custody/client/custody-keys.js";
+import { newKeyOf } from "../../custody/client/new-key.js";
+import { type KeyMaker, TransitKeys } from "../../custody/vault/keys.js";
+import { DEFAULT_MOUNT, mountProblem } from "../../custody/vault/mounts.js";
+import { SCHEMES } from "../../custody/vault/schemes.js";
+import { startTransitServer } from "../../custody/vault/server.js";
+import type { TlsFiles } from "../../custody/vault/tls-files.js";
+import { formatEndpoint, parseListen } from "../../base/net/endpoint.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { Logger } from "../../base/runtime/log.js";
+import { parseCount } from "../../base/runtime/option-values.js";
+import { type NewKeyOptions, parseNewKey, parseSources, withNewKeyOptions } from "./options.js";
+
+const TOKENS = "vault-tokens";
+
+export interface TransitOptions extends NewKeyOptions {
+  readonly vault?: string;
+  readonly vaultCert?: string;
+  readonly vaultKey?: string;
+  readonly vaultMount?: readonly string[];
+}
+
+export interface ServedTransit {
+  /** The field `vault` of the agent's JSON output. */
+  readonly vault: { readonly address: string; readonly tokens: string };
+  /** Shell commands that direct Vault's clients to the server. */
+  readonly lines: readonly string[];
+  stop(): Promise<void>;
+}
+
+/** Adds the transit server's options, and the options of `keys create`, which apply to keys created through the API. */
+export function withTransitOptions(command: Command): Command {
+  return withNewKeyOptions(
+    command
+      .option(
+        "--vault <port>",
+        "also serve Vault's transit API, on this port of 127.0.0.1 or at host:port; the options below concern it",
+      )
+      .option("--vault-cert <file>", "certificate chain in PEM, to serve it by TLS; required beyond loopback")
+      .option("--vault-key <file>", "private key of that certificate")
+      .option("--vault-mount <path...>", `where it serves the keys of this folder (default: ${DEFAULT_MOUNT})`),
+  );
+}
+
+/** Returns undefined without `--vault`. @throws SwarmkeepError of the options, and errors from `startTransitServer` */
+export async function serveTransit(
+  options: TransitOptions,
+  access: KeyAccess,
+  log: Logger,
+): Promise<ServedTransit | undefined> {
+  if (options.vault === undefined) {
+    if ((options.vaultCert ?? options.vaultKey ?? options.vaultMount) === undefined) return undefined;
+    throw new SwarmkeepError("options of the transit API are given, but not its address", {
+      kind: "usage",
+      code: "transit-address",
+      advice: "Add --vault with a port.",
+    });
+  }
+  const { host, port } = options.vault.includes(":")
+    ? parseListen(options.vault)
+    : { host: "127.0.0.1", port: parseCount(options.vault, "--vault", 65_535) };
+  const [tls, mounts] = [tlsOf(options, host), mountsOf(options)];
+  const tokens = `${access.folder.path}/${TOKENS}`;
+  const keys = new TransitKeys(access, await keyMaker(options, access), undefined, await parseSources(options));
+  const server = await startTransitServer({ host, port, tls, mounts, keys, tokens, log });
+  const address = `${tls ? "https" : "http"}://${formatEndpoint({ host, port: server.port })}`;
+  return {
+    vault: { address, tokens },
+    lines: [`export VAULT_ADDR=${address}`, `export VAULT_TOKEN=$(head -n 1 '${tokens}')`],
+    stop: () => server.close(),
+  };
+}
+
+function tlsOf({ vaultCert: certificate, vaultKey: key }: TransitOptions, host: string): TlsFiles | undefined {
+  if (certificate !== undefined && key !== undefined) return { certificate, key };
+  const isLoopback = /^(localhost|::1|127(\.[0-9]{1,3}){3})$/.test(host);
+  if (isLoopback && (certificate ?? key) === undefined) return undefined;
+  const problem = isLoopback
+    ? "TLS takes a certificate and its key"
+    : `tokens and plaintexts would reach ${host} unencrypted`;
+  throw new SwarmkeepError(`the transit API cannot be served: ${problem}`, {
+    kind: "usage",
+    code: "transit-without-tls",
+    advice: "Give both --vault-cert and --vault-key, or neither and a port of 127.0.0.1.",
+  });
+}
+
+function mountsOf({ vaultMount }: TransitOptions): string[] | undefined {
+  const paths = vaultMount?.map((path) => path.replace(/\/$/, ""));
+  const problem = paths?.map((path, i) => mountProblem(path, paths.slice(0, i))).find((one) => one !== undefined);
+  if (problem === undefined) return paths;
+  throw new SwarmkeepError(`--vault-mount is wrong: ${problem}`, {
+    kind: "usage",
+    code: "transit-mount",
+    advice: "Give paths such as transit or team/sops that are not nested in each other.",
+  });
+}
+
+async function keyMaker(options: TransitOptions, access: KeyAccess): Promise<KeyMaker | undefined> {
+  if (options.custodian === undefined && options.custodians === undefined) return undefined;
+  const { custodians, ...first } = await parseNewKey(options);
+  // Validate the custodians at start-up, instead of failing the first request that creates a key.
+  if (typeof custodians !== "number") newKeyOf({ ...first, custodians }, access.folder.identity.pin);
+  return async (name, kind) => {
+    // Parsed again for each key: its lifetime begins now, and the file of candidates may have changed.
+    const { operations, ...settings } = await parseNewKey(options);
+    // `--allow` restricts what a key signs, so apply it to signing keys only.
+    const allowed = SCHEMES[kind] && operations && { operations };
+    return withCustodians(access, name, { ...settings, ...allowed, kind }, (key) => createKey(access, name, key));
+  };
+}

@@ -1,0 +1,480 @@
+/** `device` commands, for the owner of a device. The work is done in src/device/mesh. */
+import { join } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+import type { Command } from "commander";
+
+import { decodeCertificate, type Certificate } from "../../ca/core/certificate.js";
+import { runOnce } from "../../device/run-once.js";
+import { decodeCommitteeList } from "../../ca/core/committee-list.js";
+import { enrolmentAttribute, makeCertificateRequest } from "../../ca/core/x509/csr-proofs.js";
+import { isPem, parseSinglePem, pem } from "../../base/encoding/pem.js";
+import { REQUEST_LABELS } from "../../ca/core/x509/pkcs10.js";
+import { deviceName, meshLabel } from "../../base/encoding/x509/x509-names.js";
+import { decodeBundle } from "../../ca/core/bundle.js";
+import { CHALLENGE_LENGTH } from "../../ca/core/presentation.js";
+import { finalEnrolment } from "../../ca/client/provisioning/early-delivery.js";
+import { type OpenOptions, openDevice } from "../../device/open.js";
+import { keyTypeName } from "../../ca/client/provisioning/provisioning.js";
+import { EXCLUSION_FILE, recordedExclusion } from "../../device/shards/shard-exclusion.js";
+import { currentRoot } from "../../ca/client/roots/device-roots.js";
+import { readDeviceFiles } from "../../device/store.js";
+import { type TlsFolderEvent, keepTlsFolder } from "../../device/tls/tls-folder.js";
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { writeOutput } from "../../base/runtime/output.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { limitYoungGeneration } from "../../base/runtime/memory.js";
+import { decodeText } from "../../base/statements/text.js";
+import { when } from "../../base/statements/time.js";
+import { parseCount, parseDuration, checkedScope } from "../../base/runtime/option-values.js";
+import { derOfPem } from "../../device/certificates/x509-files.js";
+import { decodeDrlProof } from "../../ca/core/drl.js";
+import {
+  type CommandContext,
+  LIFETIMES,
+  action,
+  asSwarmkeepError,
+  describe,
+  parseHex,
+  readInput,
+  renderError,
+} from "../../terminal/command.js";
+import { describeCertificate, describeHead, describeX509 } from "../shared/describe-objects.js";
+import {
+  type EvidenceOptions,
+  evidenceSettings,
+  withEndorsementOption,
+  withEvidenceOptions,
+} from "../attestation/evidence-options.js";
+import { collectValidator, parseAlgorithm, parseKeyType, parseReason } from "../shared/options.js";
+import { YES, confirmPermanent } from "../shared/terminal.js";
+import { nowSeconds, readObject } from "../shared/trust.js";
+import { registerCoap } from "./coap.js";
+import { type FileOptions, fileSettings, withFileOptions } from "./file-options.js";
+import { readPrivateKey, registerInit } from "./init.js";
+import {
+  type AnnounceOptions,
+  type DiscoverOptions,
+  discoveryOf,
+  neighbourService,
+  registerDiscover,
+  withAnnounceOptions,
+  withDiscoverOption,
+} from "./nearby.js";
+import { standingOf } from "./standing.js";
+import { type WithShards, registerShardCommands } from "../shards/device.js";
+import { registerSealingCommands } from "../sealing/device.js";
+import type { SealingShards } from "../../device/sealing.js";
+import { type GraceOption, graceOf, graceOption } from "../certificates/grace-option.js";
+
+type Device = Awaited<ReturnType<typeof openDevice>>;
+
+interface CertificateOptions extends DiscoverOptions {
+  readonly alg?: string;
+  readonly lifetime?: string;
+  readonly scope?: string;
+  readonly newKey?: string;
+  readonly attempts?: string;
+  /** False if `--no-x509` is given. */
+  readonly x509?: boolean;
+  readonly name?: readonly string[];
+}
+
+interface EnrollOptions extends CertificateOptions, EvidenceOptions {
+  readonly bundle?: string;
+  readonly validator?: readonly string[];
+  readonly csr?: string;
+  readonly key?: string;
+}
+
+interface RecoverOptions extends DiscoverOptions {
+  readonly fingerprint: string;
+  readonly validator?: readonly string[];
+  readonly bundle?: string;
+}
+
+interface CsrOptions {
+  readonly out?: string;
+  readonly scope?: string;
+  readonly name?: readonly string[];
+}
+
+interface ProveOptions extends DiscoverOptions, GraceOption {
+  readonly challengeFile?: string;
+  readonly audience?: string;
+  readonly stapled?: boolean;
+  readonly out?: string;
+}
+
+function withCertificateOptions(command: Command): Command {
+  return withDiscoverOption(command)
+    .option("--alg <name>", "the group key that signs the certificate: bls or ed25519")
+    .option(
+      "--lifetime <time>",
+      "lifetime of the certificate, such as 24h; by default taken from the provisioning file",
+    )
+    .option("--scope <scope>", "scope of the certificate; by default taken from the provisioning file")
+    .option("--new-key <type>", "generate a new key and certify it: ed25519 or p256")
+    .option(
+      "--name <name...>",
+      "additional DNS names of the X.509 certificate, below the device's own or of its fleet's patterns",
+    )
+    .option("--no-x509", "request the compact certificate only")
+    .option("--attempts <number>", "number of attempts to get a quorum of valid responses; by default 5");
+}
+
+export function register(group: Command): void {
+  registerInit(group);
+  registerDiscover(group);
+
+  withEndorsementOption(withEvidenceOptions(withCertificateOptions(group.command("enroll"))))
+    .alias("enrol")
+    .description("request this device's certificate from the committee")
+    .option("--bundle <file>", "initial trust bundle")
+    .option("--validator <host:port>", "validator to ask for a bundle; can be repeated", collectValidator)
+    .option("--csr <file>", "certificate request (PKCS#10, PEM or DER) for the key to certify")
+    .option("--key <file>", "private key of the certificate request, PEM, if it is not the device's key")
+    .action(action(enroll));
+
+  withAnnounceOptions(withCertificateOptions(group.command("renew")))
+    .description("renew the certificate now; stop `device run` first")
+    .option("--watch", "keep renewing before expiry until stopped")
+    .action(action(renew));
+
+  withFileOptions(withAnnounceOptions(withDiscoverOption(group.command("run"))))
+    .description(
+      "keep certificate, key, CA certificate and revocation list up to date for other programs until stopped",
+    )
+    .requiredOption("--out <folder>", "folder for the files: tls.key, tls.crt, ca.crt, crl.pem")
+    .option(
+      "--hook <command>",
+      "shell command to run at the start and after each change, for example to reload a server",
+    )
+    .option("--once", "renew if that is due, write the files, and exit; fails unless they are valid")
+    .action(action(runDevice));
+
+  group
+    .command("csr")
+    .description("create a certificate request with the manifest key, which any EST client can submit")
+    .option("--scope <scope>", "scope of the certificate; by default taken from the provisioning file")
+    .option("--name <name...>", "DNS names to request, below the device's own")
+    .option("--out <file>", "write the request to this file, in PEM, instead of the standard output")
+    .action(action(makeCsr));
+
+  registerCoap(group, (context, work) => withDevice(context, {}, work));
+
+  group
+    .command("show")
+    .description("show this device, its certificate, and whether it is revoked; needs no passphrase")
+    .option("--offline", "do not ask the validators, which takes up to 2 s without a network")
+    .action(action(show));
+
+  withDiscoverOption(group.command("prove"))
+    .description("answer a challenge with a presentation")
+    .argument("[challenge]", "16 to 64 bytes in hexadecimal digits")
+    .option("--challenge-file <file>", "file with the challenge's bytes; - is the standard input")
+    .option("--audience <text>", "the verifier that the answer is for")
+    .option("--stapled", "use the stored revocation proof if it is still valid, without a connection")
+    .addOption(graceOption("use"))
+    .option(
+      "--out <file>",
+      "write the presentation to this file, instead of its hexadecimal digits to the standard output",
+    )
+    .action(action(prove));
+
+  withDiscoverOption(group.command("recover"))
+    .description("accept recovered group keys that the root CA certified, after the old ones were lost or compromised")
+    .requiredOption(
+      "--fingerprint <sha256>",
+      "fingerprint of the new keys' certificate, as `swarmkeep mesh certify` printed it",
+    )
+    .option("--validator <host:port>", "validator to ask for a bundle; can be repeated", collectValidator)
+    .option("--bundle <file>", "trust bundle with the new keys, instead of asking a validator")
+    .action(action(recover));
+
+  const withShards: WithShards<SealingShards> = (context, work) =>
+    withDevice(context, {}, async ({ agent }, signal) => work(await agent.shards(), signal));
+  registerShardCommands(group, withShards);
+  registerSealingCommands(group, withShards);
+
+  withDiscoverOption(group.command("revoke"))
+    .description("revoke this device permanently")
+    .requiredOption("--reason <reason>", "keyCompromise, cessationOfOperation, superseded, unspecified, ...")
+    .option("--yes", YES)
+    .action(
+      action<DiscoverOptions & { reason: string; yes?: boolean }>(async (context, { reason, yes, ...options }) => {
+        const code = parseReason(reason);
+        await withDevice(context, discoveryOf(options), async ({ agent }) => {
+          const { index } = agent.provisioning;
+          await confirmPermanent(yes === true, () => [
+            `about to revoke device ${index} permanently: it has to be registered again, with a new index`,
+          ]);
+          await agent.revoke(code);
+          context.print(
+            { index, revoked: true, reason },
+            `device ${index} is revoked; validators submit the revocation to the ledger`,
+          );
+        });
+      }),
+    );
+}
+
+function warningsOf(context: CommandContext): (warning: SwarmkeepError) => void {
+  return ({ code, message, advice }) => {
+    const json = JSON.stringify({ warning: { code, message, advice } });
+    process.stderr.write(context.globals.json === true ? `${json}\n` : `warning: ${message} (${code})\n  ${advice}\n`);
+  };
+}
+
+/** Opens the device in the data folder, and ends `work` on an interruption. */
+export async function withDevice(
+  context: CommandContext,
+  options: OpenOptions,
+  work: (device: Device, signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const folder = context.dataFolder("device");
+  const device = await openDevice(folder, await context.passphrase(folder), {
+    ...options,
+    onWarning: warningsOf(context),
+  });
+  try {
+    await interruptible((signal) => work(device, signal));
+  } finally {
+    await device.agent.close();
+  }
+}
+
+/** Runs `work` with a signal that an interruption aborts. */
+export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const controller = new AbortController();
+  const stop = (): void =>
+    controller.abort(
+      new SwarmkeepError("interrupted before completion", {
+        kind: "environment",
+        code: "stopped",
+        advice: "Run the same command again to continue.",
+      }),
+    );
+  process.once("SIGINT", stop).once("SIGTERM", stop);
+  try {
+    return await work(controller.signal);
+  } finally {
+    process.off("SIGINT", stop).off("SIGTERM", stop);
+  }
+}
+
+function certificateOptions({ alg, lifetime, scope, newKey, attempts, x509, name }: CertificateOptions) {
+  return {
+    // By default, X.509 is skipped for a fleet that is not eligible for it, unless `--name` was given.
+    ...(x509 === false && { x509 }),
+    ...(name !== undefined && { names: name }),
+    ...(alg !== undefined && { algorithm: parseAlgorithm(alg) }),
+    ...(lifetime !== undefined && { lifetimeSeconds: parseDuration(lifetime, "--lifetime", LIFETIMES) }),
+    ...(scope !== undefined && { scope: checkedScope(scope) }),
+    ...(newKey !== undefined && { newKey: parseKeyType(newKey) }),
+    ...(attempts !== undefined && { attempts: parseCount(attempts, "--attempts", 1_000) }),
+  };
+}
+
+async function enroll(context: CommandContext, options: EnrollOptions): Promise<void> {
+  const wanted = certificateOptions(options);
+  const csr = options.csr === undefined ? undefined : requestOf(await readInput(options.csr, 16_384));
+  const key = options.key === undefined ? undefined : await readPrivateKey(options.key);
+  const bundle = options.bundle === undefined ? undefined : await readObject(options.bundle);
+  const evidence = await evidenceSettings(options);
+  await withDevice(context, { evidence, ...discoveryOf(options) }, async ({ agent, keystore }, signal) => {
+    if (bundle !== undefined) await agent.adoptBundle(bundle);
+    if (key !== undefined) await keystore.add(key);
+    const validators = options.validator ?? [];
+    const certificate = await agent.enrol({ ...wanted, ...(csr && { csr }), validators, signal });
+    // If the fleet is not eligible for X.509, the certificate is issued without it; report that here.
+    const isWithout = options.x509 !== false && (await agent.tlsFiles()) === undefined;
+    report(context, certificate, isWithout ? ", without X.509: its fleet is not eligible" : "");
+  });
+}
+
+async function recover(context: CommandContext, options: RecoverOptions): Promise<void> {
+  const certificate = parseHex(options.fingerprint.replaceAll(":", ""), "--fingerprint", 32);
+  const bundle = options.bundle === undefined ? undefined : await readObject(options.bundle);
+  await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
+    const taken =
+      bundle === undefined
+        ? await agent.refreshBundle(options.validator, signal, certificate)
+        : await agent.adoptBundle(bundle, certificate);
+    const generation = agent.trust?.generation;
+    const text = taken
+      ? `accepted     group keys of generation ${generation}`
+      : `nothing newer than generation ${generation}`;
+    context.print({ taken, generation }, text);
+  });
+}
+
+/** The DER of a request in DER or PEM. */
+function requestOf(content: Uint8Array): Uint8Array {
+  const text = decodeText(content);
+  return isPem(text) ? parseSinglePem(text, ...REQUEST_LABELS) : content;
+}
+
+async function renew(
+  context: CommandContext,
+  options: CertificateOptions & AnnounceOptions & { readonly watch?: boolean },
+): Promise<void> {
+  const wanted = certificateOptions(options);
+  const besideNeighbours = neighbourService(context, options, options.watch === true);
+  await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
+    if (options.watch !== true) return report(context, await agent.renew({ ...wanted, signal }));
+    try {
+      await besideNeighbours(agent, () =>
+        agent.keepCertified(signal, (event) => {
+          if (event.event === "certified") report(context, event.certificate);
+          else process.stderr.write(renderError(asSwarmkeepError(event.error), context.globals.json === true));
+        }),
+      );
+    } catch (error) {
+      // An interruption is the normal end of --watch.
+      if (!signal.aborted) throw error;
+    }
+  });
+}
+
+async function makeCsr(context: CommandContext, { out, scope, name: names = [] }: CsrOptions): Promise<void> {
+  await withDevice(context, {}, async ({ agent, keystore }) => {
+    const { index, meshId, scope: own } = agent.provisioning;
+    const enrolment = finalEnrolment(agent.provisioning);
+    const { key } = keystore.identity;
+    const attribute = enrolmentAttribute({ index, enrolment, scope: scope === undefined ? own : checkedScope(scope) });
+    const fields = { commonName: deviceName(meshLabel(meshId), index), key, names, attributes: [attribute] };
+    const csr = pem(
+      "CERTIFICATE REQUEST",
+      await makeCertificateRequest(fields, (message) => keystore.identity.sign(message)),
+    );
+    if (out === undefined) return context.print({ index, csr }, csr.trimEnd());
+    await writeOutput(out, csr, PUBLIC_FILE);
+    context.print(
+      { index, file: out },
+      `the request of device ${index} is in ${out}: send it to /.well-known/est/simpleenroll`,
+    );
+  });
+}
+
+interface RunOptions extends DiscoverOptions, AnnounceOptions, FileOptions {
+  readonly out: string;
+  readonly hook?: string;
+  readonly once?: boolean;
+}
+
+async function runDevice(context: CommandContext, options: RunOptions): Promise<void> {
+  limitYoungGeneration();
+  const { out: folder, hook, once = false } = options;
+  const failed = (error: unknown): void => {
+    process.stderr.write(renderError(asSwarmkeepError(error), context.globals.json === true));
+  };
+  const written = (files: readonly string[]): void => {
+    const news = files.length > 0 ? files.join(", ") : "no changes";
+    context.print({ folder, files }, `${news} in ${folder}`);
+  };
+  const onWarning = warningsOf(context);
+  const settings = await fileSettings(options);
+  const besideNeighbours = neighbourService(context, options, !once);
+  const sources = { ...discoveryOf(options), mirrors: options.mirror };
+  await withDevice(context, sources, async ({ agent, keystore }, signal) => {
+    const common = { ...settings, agent, keystore, folder, hook, onWarning };
+    const onEvent = (event: TlsFolderEvent): void => {
+      if (event.event === "written") written(event.files);
+      else failed(event.error);
+    };
+    const isNew = (await agent.certificate()) === undefined;
+    const onCertified = (issued: Certificate): void => {
+      // With `--json`, an already enrolled device skips this report, because scripts expect a single JSON object.
+      if (isNew || context.globals.json !== true) report(context, issued);
+    };
+    if (once) return runOnce({ ...common, onEvent, onCertified }, signal);
+    if (isNew) report(context, await agent.enrol({ signal }));
+    try {
+      await besideNeighbours(agent, () =>
+        Promise.all([
+          keepTlsFolder({ ...common, onEvent }, signal),
+          agent.keepCertified(signal, (event) => {
+            if (event.event === "certified") report(context, event.certificate);
+            else failed(event.error);
+          }),
+        ]),
+      );
+    } catch (error) {
+      // An interruption is the normal end.
+      if (!signal.aborted) throw error;
+    }
+  });
+}
+
+function report(context: CommandContext, certificate: Certificate, more = ""): void {
+  const { index, scope, expires } = certificate;
+  const text = `device ${index} is certified for ${scope} until ${when(expires)}${more}`;
+  context.print(describeCertificate(certificate), text);
+}
+
+async function show(context: CommandContext, { offline }: { readonly offline?: boolean }): Promise<void> {
+  const folder = context.dataFolder("device");
+  const { provisioning, bundle, certificate, x509, proof, pendingRequest } = await readDeviceFiles(folder);
+  const standard = x509 === undefined ? undefined : derOfPem(x509);
+  const { index, meshId, scope, joinMethod, rootFingerprint, enrolment } = provisioning;
+  const current = certificate === undefined ? undefined : decodeCertificate(certificate);
+  const list = bundle === undefined ? undefined : decodeBundle(bundle).committeeList;
+  const committee = list === undefined ? undefined : decodeCommitteeList(list);
+  const exclusion = await recordedExclusion(join(folder, EXCLUSION_FILE));
+  const state = current === undefined ? "not enrolled" : current.expires > nowSeconds() ? "certified" : "expired";
+  const { listed, checked } = await standingOf(context, index, offline !== true && bundle !== undefined);
+  const fields = {
+    folder,
+    index,
+    state: exclusion === "revoked" ? exclusion : (listed ?? state),
+    revocationChecked: checked === undefined ? "not now" : when(checked),
+    exclusion,
+    meshId,
+    rootFingerprint,
+    currentRoot: bundle && currentRoot(bundle),
+    scope,
+    joinMethod,
+    identityKey: { type: keyTypeName(enrolment.key), publicKey: enrolment.key.bytes },
+    certificate: current === undefined ? undefined : describeCertificate(current),
+    x509: standard && { file: join(folder, "certificate.pem"), ...describeX509(standard) },
+    stapledHead: proof === undefined ? undefined : describeHead(decodeDrlProof(proof).head),
+    committee:
+      committee === undefined
+        ? undefined
+        : { generation: committee.generation, epoch: committee.epoch, validators: committee.members.length },
+    unfinished:
+      pendingRequest && `${pendingRequest.kind}, certificate ${pendingRequest.k} of period ${pendingRequest.period}`,
+  };
+  context.print(fields, describe(fields));
+}
+
+async function prove(context: CommandContext, options: ProveOptions, text?: string): Promise<void> {
+  if (text === undefined && options.challengeFile === undefined) {
+    throw new SwarmkeepError("the challenge is missing", {
+      kind: "usage",
+      code: "option-missing",
+      advice: "Give the verifier's challenge in hexadecimal digits, or its file with --challenge-file.",
+    });
+  }
+  const challenge =
+    text === undefined ? await readInput(options.challengeFile as string, 1_024) : parseHex(text, "the challenge");
+  if (challenge.length < CHALLENGE_LENGTH.minimum || challenge.length > CHALLENGE_LENGTH.maximum) {
+    throw new SwarmkeepError(
+      `a challenge has ${CHALLENGE_LENGTH.minimum} to ${CHALLENGE_LENGTH.maximum} bytes, not ${challenge.length}`,
+      { kind: "usage", code: "bad-challenge", advice: "Copy the verifier's complete challenge." },
+    );
+  }
+  await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
+    const { audience, stapled, out } = options;
+    const presentation = await agent.prove(challenge, {
+      ...(audience !== undefined && { audience }),
+      fresh: stapled !== true,
+      graceSeconds: graceOf(options),
+      signal,
+    });
+    if (out === undefined) return context.print({ presentation }, bytesToHex(presentation));
+    await writeOutput(out, presentation, PUBLIC_FILE);
+    context.print({ file: out, bytes: presentation.length }, `${presentation.length} bytes in ${out}`);
+  });
+}

@@ -1,0 +1,75 @@
+/** Options of `device run` that choose its files, and how they are kept up to date. */
+import { type Command, Option } from "commander";
+
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { readPkcs12Password } from "../../base/runtime/passphrase.js";
+import { choose, parseIssuer } from "../shared/options.js";
+import { COMBINED_PEM, type TlsFolderOptions, type TlsForm } from "../../device/tls/tls-folder.js";
+import { parseDuration } from "../../base/runtime/option-values.js";
+import { CHECK_SECONDS } from "../../device/schedule.js";
+
+export interface FileOptions {
+  readonly interval?: string;
+  /** False by --no-crl. */
+  readonly crl?: boolean;
+  readonly mirror?: readonly string[];
+  readonly issuer?: string;
+  readonly form?: readonly string[];
+  readonly pkcs12PasswordFile?: string;
+}
+
+export function withFileOptions(command: Command): Command {
+  return command
+    .option("--interval <time>", "interval between checks for revocations; by default 30s, and 4h with --no-crl")
+    .option("--no-crl", "fetch no revocation list and write no crl.pem, for a device that verifies no peers")
+    .option("--mirror <url...>", "HTTP caches in front of validators, which are asked first for revocation lists")
+    .option("--issuer <name>", "ed25519, or p256 (experimental), which adds root.pem; by default the fleet's choice")
+    .option(
+      "--form <name...>",
+      "further files: combined (tls.pem, for HAProxy), pkcs12 (tls.p12, for Java and Windows)",
+    )
+    .addOption(
+      new Option(
+        "--pkcs12-password-file <file>",
+        "file with the password of tls.p12; by default SWARMKEEP_PKCS12_PASSWORD_FILE or SWARMKEEP_PKCS12_PASSWORD",
+      ),
+    );
+}
+
+/** @throws SwarmkeepError `bad-choice`, `option-unused`, `package-missing`, and those of `readPkcs12Password` */
+export async function fileSettings(
+  options: FileOptions,
+): Promise<Pick<TlsFolderOptions, "issuer" | "forms" | "crl" | "intervalSeconds">> {
+  const { interval, crl, issuer, form = [], pkcs12PasswordFile: file } = options;
+  const makers = { combined: async () => COMBINED_PEM, pkcs12: () => pkcs12(file) };
+  const chosen = [...new Set(form)].map((name) => choose<() => Promise<TlsForm>>(makers, name, "--form"));
+  if (file !== undefined && !form.includes("pkcs12")) {
+    throw new SwarmkeepError("--pkcs12-password-file has no effect without --form pkcs12", {
+      kind: "usage",
+      code: "option-unused",
+      advice: "Add --form pkcs12.",
+    });
+  }
+  const usual = crl === false ? CHECK_SECONDS.standing : CHECK_SECONDS.list;
+  return {
+    crl,
+    intervalSeconds: interval === undefined ? usual : parseDuration(interval, "--interval"),
+    issuer: issuer === undefined ? undefined : parseIssuer(issuer),
+    forms: await Promise.all(chosen.map((make) => make())),
+  };
+}
+
+async function pkcs12(file: string | undefined): Promise<TlsForm> {
+  const password = await readPkcs12Password({ file });
+  const { pkcs12Form } = await import("../../device/tls/tls-pkcs12.js").catch((cause: unknown) => {
+    if ((cause as { code?: unknown }).code !== "ERR_MODULE_NOT_FOUND") throw cause;
+    throw new SwarmkeepError("--form pkcs12 requires the package pkijs, which is not installed", {
+      kind: "environment",
+      code: "package-missing",
+      advice:
+        "Repeat the installation with --include=optional (docs/install.md), or run `npm install pkijs@4` beside it.",
+      cause,
+    });
+  });
+  return pkcs12Form(password);
+}

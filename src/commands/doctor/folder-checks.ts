@@ -1,0 +1,198 @@
+/** Checks of a data folder's own files, for every role. They work while its process runs, and repair nothing. */
+import { constants, existsSync } from "node:fs";
+import { access, mkdtemp, rm, stat, statfs } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { basename, dirname, join } from "node:path";
+
+import * as v from "../../base/encoding/schema.js";
+import { readLimited } from "../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { checkJournal } from "../../base/runtime/journal.js";
+import { expectResealed } from "../../base/runtime/resealed.js";
+import { expectSealedForm, openSealer } from "../../base/runtime/sealed-file.js";
+import { openSqlite } from "../../base/runtime/sqlite.js";
+import { parseJsonObject } from "../../base/statements/json.js";
+import { shellWord } from "../../base/statements/shell.js";
+import { decodeText } from "../../base/statements/text.js";
+import { takeSnapshot } from "../folders/snapshot.js";
+import type { Found } from "../folders/walk.js";
+import { type Finding, attempt, ok, problem, warning } from "./finding.js";
+
+const MEGABYTE = 1 << 20;
+/** Free-space thresholds as [problem, warning]. They are lower for devices, which write only a few kilobytes. */
+const FREE_BYTES = { device: [MEGABYTE, 8 * MEGABYTE], other: [64 * MEGABYTE, 1_024 * MEGABYTE] } as const;
+const FREE_INODES = 1_000;
+/** Size limit for checking a database. It has to be copied first, because the daemon holds an exclusive lock. */
+const MAXIMUM_DATABASE_BYTES = 256n << 20n;
+const MAXIMUM_SEALED_BYTES = 256 * MEGABYTE;
+const MAXIMUM_FINDINGS = 10;
+const REBUILD = "Restart the validator: it sets this file aside, and rebuilds it from the other members.";
+const RESTORE = "Restore it from a backup: `swarmkeep restore` into a new folder has the file.";
+
+/** The files that each role needs to start. Each inner list contains alternatives. */
+const REQUIRED: ReadonlyMap<string, readonly (readonly string[])[]> = new Map([
+  ["validator", [["validator.json"], ["kdf.json"], ["tls.sealed"], ["identity.json"], ["account.json"]]],
+  ["holder", [["holder.json"], ["kdf.json"], ["tls.sealed"]]],
+  ["keys", [["kdf.json"], ["tls.sealed"]]],
+  ["operator", [["seal.json"], ["root.pem"], ["account.json", "account-custody.json"]]],
+  ["registrar", [["seal.json"], ["mesh.json"], ["account.json", "token.json", "custody.json"]]],
+  ["device", [["provisioning.json"]]],
+  ["coap-gateway", [["gateway.json"], ["seal.json"]]],
+  ["own-mesh", [["start.json"], ["passphrase"]]],
+]);
+/** Files that name a path outside the folder, and their field. */
+const LINKS = [
+  [/(^|-)token\.json$/, "module", "the PKCS#11 module"],
+  [/(^|-)custody\.json$/, "folder", "the folder of the key in custody"],
+] as const;
+
+export interface Examined {
+  readonly path: string;
+  readonly role: string;
+  /** The folder's entries, excluding the contents of nested data folders. */
+  readonly entries: readonly Found[];
+}
+
+export async function checkPermissions({ path, entries }: Examined): Promise<Finding[]> {
+  const { uid, mode } = await stat(path);
+  const [word, findings] = [shellWord(path), [] as Finding[]];
+  if (process.platform !== "win32") {
+    const foreign = entries.find(({ stats }) => stats !== undefined && Number(stats.uid) !== uid);
+    const exposed = entries.find(
+      ({ name, stats }) => /\.sealed$|^passphrase$/.test(name) && (Number(stats?.mode) & 0o077) !== 0,
+    );
+    if (foreign !== undefined && uid !== 0) {
+      findings.push(
+        problem("permissions", `${foreign.path} is not owned by the folder's owner`, `Run: chown -R ${uid} ${word}`),
+      );
+    }
+    if ((mode & 0o077) !== 0)
+      findings.push(warning("permissions", "other users can enter the folder", `Run: chmod 700 ${word}`));
+    if (exposed !== undefined) {
+      findings.push(warning("permissions", `other users may read ${exposed.path}`, `Run: chmod -R go-rwx ${word}`));
+    }
+  }
+  await access(path, constants.W_OK).catch(() => {
+    findings.push(
+      problem(
+        "permissions",
+        "this user cannot write to the folder",
+        "Run as its owner, on a disk that is not read-only.",
+      ),
+    );
+  });
+  return findings.length > 0 ? findings : [ok("permissions", "only its owner has access")];
+}
+
+export function diskFinding(
+  role: string,
+  space: { bavail: number; bsize: number; files: number; ffree: number },
+): Finding {
+  const [least, enough] = role === "device" ? FREE_BYTES.device : FREE_BYTES.other;
+  const free = space.bavail * space.bsize;
+  const text = `${Math.floor(free / MEGABYTE)} MB are free`;
+  const remedy = "Free some space or enlarge the disk: a process that cannot store a record sends nothing.";
+  // File systems without a limit report no inodes.
+  if (space.files > 0 && space.ffree < FREE_INODES)
+    return problem("disk", `only ${space.ffree} more files fit`, remedy);
+  if (free >= enough) return ok("disk", text);
+  return (free < least ? problem : warning)("disk", `only ${text}`, remedy);
+}
+
+export async function checkDisk({ path, role }: Examined): Promise<Finding> {
+  return diskFinding(role, await statfs(path));
+}
+
+export async function checkFiles({ path, role, entries }: Examined): Promise<Finding[]> {
+  const findings = (REQUIRED.get(role) ?? [])
+    .filter((names) => !names.some((name) => existsSync(join(path, name))))
+    .map((names) =>
+      problem("files", `${names.join(" or ")} is missing`, `${RESTORE} If its \`init\` was interrupted, repeat that.`),
+    );
+  const journals = new Set<string>();
+  for (const found of entries) {
+    if (findings.length >= MAXIMUM_FINDINGS) break;
+    const file = join(path, found.path);
+    if (found.name.endsWith(".journal") && journals.has(dirname(file))) continue;
+    if (found.name.endsWith(".journal")) journals.add(dirname(file));
+    const results = await attempt("files", () => checkFile(file, found));
+    // A running process may have removed the file meanwhile.
+    findings.push(...results.filter(({ code }) => code !== "file-missing"));
+  }
+  return findings.length > 0 ? findings : [ok("files", `${entries.length} files and folders, none found damaged`)];
+}
+
+async function checkFile(file: string, { name, path, stats }: Found): Promise<Finding[]> {
+  // Skip chain.json: in a folder of `up`, it contains either the whole chain or a plain-text note.
+  if (stats?.isFile() !== true || path === "chain.json") return [];
+  if (name.endsWith(".journal")) await checkJournal(dirname(file));
+  // Skip retained-keys.sealed, which is encrypted under the device's shard root in a different format.
+  if (name.endsWith(".sealed") && name !== "retained-keys.sealed")
+    expectSealedForm(file, await readLimited(file, MAXIMUM_SEALED_BYTES));
+  if (name.endsWith(".sqlite") && stats.size <= MAXIMUM_DATABASE_BYTES) return checkDatabase(file);
+  // Check the syntax of top-level JSON files and of the files in `LINKS`, some of which users edit.
+  if (
+    !name.endsWith(".json") ||
+    stats.size > MEGABYTE ||
+    (path.includes("/") && !LINKS.some(([form]) => form.test(name)))
+  )
+    return [];
+  const text = decodeText(await readLimited(file));
+  if (v.tryJson(v.unknown(), text) !== undefined && !LINKS.some(([form]) => form.test(name))) return [];
+  const { fields } = parseJsonObject(text, (what) => {
+    const advice = "Correct this field, or restore the file from a backup.";
+    return new SwarmkeepError(`${file} cannot be read: ${what}`, {
+      kind: "environment",
+      code: "folder-damaged",
+      advice,
+    });
+  });
+  return LINKS.flatMap(([form, field, what]) => {
+    const target = String(fields[field]);
+    const isGone = form.test(name) && target.startsWith("/") && !existsSync(target);
+    return isGone
+      ? problem("files", `${what}, ${target}, does not exist`, `Put it there, or correct \`${field}\` in ${file}.`)
+      : [];
+  });
+}
+
+async function checkDatabase(file: string): Promise<Finding[]> {
+  const [copy, name] = [await mkdtemp(join(tmpdir(), "swarmkeep-doctor-")), basename(file)];
+  try {
+    const isWanted = (found: Found): boolean => found.path === name || found.path === `${name}-wal`;
+    await takeSnapshot(dirname(file), copy, { isWanted, areIndependent: false });
+    const result = await quickCheck(join(copy, name)).catch((error: unknown) => String(error));
+    return result === "ok"
+      ? []
+      : [
+          problem(
+            "files",
+            `the database ${file} is damaged: ${result.split("\n").join(" ").slice(0, 200)}`,
+            name === "issued.sqlite" ? REBUILD : RESTORE,
+          ),
+        ];
+  } finally {
+    await rm(copy, { recursive: true, force: true });
+  }
+}
+
+async function quickCheck(path: string): Promise<string> {
+  const database = await openSqlite(path);
+  try {
+    return String((database.prepare("PRAGMA quick_check(1)").all()[0] as { quick_check: unknown }).quick_check);
+  } finally {
+    database.close();
+  }
+}
+
+/** @param passphrase undefined if none was given: the other checks need none */
+export async function checkPassphrase(
+  { path }: Examined,
+  passphrase: ((folder: string) => Promise<string>) | undefined,
+): Promise<Finding[]> {
+  expectResealed(path);
+  const header = ["seal.json", "kdf.json"].map((name) => join(path, name)).find((one) => existsSync(one));
+  if (header === undefined || passphrase === undefined) return [];
+  (await openSealer(header, await passphrase(path))).wipe();
+  return [ok("passphrase", "it opens the folder")];
+}

@@ -1,0 +1,154 @@
+/** Checks that query validators instead of the ledger, since devices have no ledger access. */
+import { Refusal } from "../../base/encoding/refusal.js";
+import { CLOCK_SKEW_SECONDS, COSE_ALG } from "../../base/statements/cose.js";
+import { deadlineOf } from "../../base/statements/deadlines.js";
+import { quorumOf } from "../../base/statements/quorum.js";
+import { fetchProof } from "../certificates/fetch-proof.js";
+import { readDeviceFiles } from "../../device/store.js";
+import { type MeshTrust, verifyBundle } from "../../ca/core/bundle.js";
+import { decodeCertificate } from "../../ca/core/certificate.js";
+import { checkNotRevoked, decodeDrlProof } from "../../ca/core/drl.js";
+import { HeadMemory } from "../../ca/core/head-memory.js";
+import { WHOLE_BUNDLE } from "../../ca/core/paths.js";
+import {
+  REPORT_PATH,
+  type StatusReport,
+  decodeStatusReport,
+  describeCondition,
+  isWell,
+} from "../../committee/core/condition.js";
+import { loadChecks } from "../../device/open.js";
+import { fetchFromAny, nowSeconds } from "../shared/trust.js";
+import { type Finding, attempt, expiry, ok, problem, warning } from "./finding.js";
+
+export const SYNCHRONISE = "Synchronise this machine's clock with NTP: timedatectl set-ntp true";
+
+/** `ahead` has the seconds by which this clock is ahead of the validator's. */
+type Reports = ReadonlyMap<string, StatusReport & { readonly ahead: number }>;
+
+/** Returns each responding validator's status report. The servers are not authenticated; this is only for diagnosis. */
+export async function reportsOf(endpoints: readonly string[]): Promise<Reports> {
+  const asked = endpoints.map((endpoint) =>
+    fetchFromAny([endpoint], REPORT_PATH, decodeStatusReport).then(
+      (report) => [[endpoint, { ...report, ahead: nowSeconds() - report.time }] as const],
+      () => [],
+    ),
+  );
+  return new Map((await Promise.all(asked)).flat());
+}
+
+/** Names the validators that answer, but do not sign. */
+function signingFindings(reports: Reports, needed: number): Finding[] {
+  const faults = [...reports].flatMap(([endpoint, { condition }]) =>
+    condition === undefined || isWell(condition) ? [] : `${endpoint} ${describeCondition(condition)}`,
+  );
+  const remedy = "If this persists, ask the mesh's operators to run `swarmkeep doctor`.";
+  const finding = reports.size - faults.length < needed ? problem : warning;
+  return faults.length === 0 ? [] : [finding("signing", faults.join("; "), remedy)];
+}
+
+/** Compares with the median, so that one validator with a wrong clock changes nothing. */
+export function clockFinding(ahead: readonly number[]): Finding | undefined {
+  const median = ahead.toSorted((a, b) => a - b)[ahead.length >> 1];
+  if (median === undefined) return undefined;
+  if (Math.abs(median) <= CLOCK_SKEW_SECONDS / 2)
+    return ok("clock", "this machine's clock agrees with the validators' clocks");
+  const text = `this machine's clock is ${Math.abs(median)} s ${median > 0 ? "ahead of" : "behind"} those of the validators`;
+  return (Math.abs(median) > CLOCK_SKEW_SECONDS ? problem : warning)("clock", text, SYNCHRONISE);
+}
+
+function rootExpiry({ validity }: MeshTrust): Finding {
+  return expiry(deadlineOf("root", validity.notAfter), nowSeconds());
+}
+
+/** Checks the bundle that validators serve. */
+export async function checkBundle(endpoints: readonly string[], rootFingerprint: Uint8Array): Promise<Finding> {
+  const checks = await loadChecks();
+  return rootExpiry(
+    await fetchFromAny(endpoints, WHOLE_BUNDLE, (body) =>
+      verifyBundle(body, { rootFingerprint, now: nowSeconds() }, checks),
+    ),
+  );
+}
+
+export async function checkDevice(path: string): Promise<Finding[]> {
+  const { provisioning, bundle, certificate } = await readDeviceFiles(path);
+  const { rootFingerprint, meshId, index } = provisioning;
+  const checks = await loadChecks();
+  const findings: Finding[] = [];
+  if (certificate === undefined) {
+    findings.push(warning("certificate", "the device has no certificate", "Run `swarmkeep device enroll`."));
+  } else {
+    const { notBefore, expires } = decodeCertificate(certificate);
+    const remedy = "Run `swarmkeep device renew`, or `device enroll` if that is refused; `device run` renews in time.";
+    findings.push(
+      expiry(
+        deadlineOf("device-certificate", expires, { warnsFrom: expires - (expires - notBefore) / 10 }),
+        nowSeconds(),
+        remedy,
+      ),
+    );
+  }
+  let trust: MeshTrust | undefined;
+  if (bundle !== undefined) {
+    const verified = async (): Promise<Finding> =>
+      rootExpiry((trust = verifyBundle(bundle, { rootFingerprint, meshId, now: nowSeconds() }, checks)));
+    findings.push(...(await attempt("certificate", verified)));
+  }
+  const members = trust?.committee?.members.map(({ endpoint }) => endpoint);
+  const endpoints = (members ?? provisioning.validators).filter((endpoint) => endpoint !== "");
+  const reports = await reportsOf(endpoints);
+  const needed = members === undefined ? 1 : quorumOf(members.length).t;
+  findings.push(reachFinding(endpoints, [...reports.keys()], needed), ...signingFindings(reports, needed));
+  findings.push(...[clockFinding([...reports.values()].map(({ ahead }) => ahead)) ?? []].flat());
+  if (trust === undefined || reports.size === 0) return findings;
+  const setting = {
+    trust,
+    checks,
+    index,
+    memory: new HeadMemory(undefined, () => undefined),
+    endpoints: [...reports.keys()],
+  };
+  return [
+    ...findings,
+    await fetchProof(setting, index, COSE_ALG.bls).then((proof) => standingOf(proof, index), noProof),
+  ];
+}
+
+function reachFinding(endpoints: readonly string[], answering: readonly string[], needed: number): Finding {
+  const away = endpoints.filter((endpoint) => !answering.includes(endpoint));
+  const count = `${answering.length} of ${endpoints.length} validators answer, and ${needed} are needed`;
+  if (away.length === 0 && answering.length >= needed) return ok("reachability", count);
+  const remedy =
+    "Check this machine's network, DNS and proxy. If the committee has changed, `swarmkeep device renew` finds the new one.";
+  return (answering.length < needed ? problem : warning)(
+    "reachability",
+    `${count}; no answer from ${away.join(", ")}`,
+    remedy,
+  );
+}
+
+function standingOf(proof: Uint8Array, index: number): Finding {
+  try {
+    checkNotRevoked(decodeDrlProof(proof), index);
+    return ok("registration", `device ${index} is not revoked`);
+  } catch {
+    return problem(
+      "registration",
+      `device ${index} is revoked or held`,
+      "Ask its registrar to release a hold. A revocation is final: the device has to be registered anew.",
+    );
+  }
+}
+
+function noProof(error: unknown): Finding {
+  const remedy =
+    error instanceof Refusal && error.code === "head-stale"
+      ? "The committee signs no heads, or this clock is ahead. The mesh's operators have to check their chain and their validators."
+      : "If the mesh has new keys, run `swarmkeep device renew`; otherwise ask its operators for `swarmkeep mesh status`.";
+  return problem(
+    "signing",
+    `no valid revocation proof is available: ${error instanceof Error ? error.message : ""}`,
+    remedy,
+  );
+}

@@ -1,0 +1,134 @@
+/** `swarmkeep fleet factory-keys`: lets stock EST clients enrol with their factory certificates. */
+import { type Command, Option } from "commander";
+
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { decodeText, visibleText } from "../../base/statements/text.js";
+import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { withRegistrar, withValidators } from "../shared/sessions.js";
+import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
+import { type BatchFolder, openBatchFolder } from "../../fleet/batch-folder.js";
+import { type FactoryKeyOf, giveFactoryKeys, keysOfCertificates, keysOfManifest } from "../../fleet/factory-keys.js";
+import { openInventory } from "../../fleet/inventory/inventory.js";
+import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import type { Registered } from "../../fleet/registrar.js";
+import { batchPath } from "./batches.js";
+
+const MAXIMUM_FILE_BYTES = 256 << 20;
+/** The largest batch whose keys are sent automatically. Larger batches take minutes, and much validator memory. */
+const LARGEST_UNASKED = 50_000;
+const NEW_KEYS = {
+  allowed:
+    "new keys     allowed: a dishonest validator that a device contacts can get its own key certified as that device",
+  refused: "new keys     refused: the factory key has to sign the request; see `fleet factory-keys --any-key`",
+} as const;
+
+interface FactoryOptions {
+  readonly certificates?: string;
+  readonly anyKey?: boolean;
+  readonly needsLabel?: boolean;
+  readonly withdraw?: boolean;
+}
+
+export function registerFactoryKeys(group: Command): void {
+  group
+    .command("factory-keys")
+    .description(
+      "let the devices of a batch enrol by EST with their factory certificates (802.1AR); replaces the previous choice",
+    )
+    .argument("<name>", "name of the batch")
+    .option(
+      "--certificates <file>",
+      "all certificates of the batch in PEM, matched by serial number; by default the inventory's keys",
+    )
+    .option(
+      "--any-key",
+      "also certify keys other than the factory's; a dishonest validator that a device contacts can then get its own key certified as that device",
+    )
+    .option(
+      "--needs-label",
+      "serve only clients that name the fleet in their EST label; for keys that another fleet has listed first",
+    )
+    .addOption(
+      new Option("--withdraw", "accept no factory certificate of this batch any more").conflicts([
+        "certificates",
+        "anyKey",
+        "needsLabel",
+      ]),
+    )
+    .action(action(factoryKeys));
+}
+
+async function factoryKeys(context: CommandContext, options: FactoryOptions, name = ""): Promise<void> {
+  await withRegistrar(context, async (registrar) => {
+    const batch = await openBatchFolder(batchPath(registrar, name));
+    const fleetId = batch.facts.registered?.fleetId;
+    if (fleetId === undefined) {
+      throw new SwarmkeepError(`the batch ${name} is not registered yet`, {
+        kind: "usage",
+        code: "not-registered",
+        advice: `Run \`swarmkeep fleet register ${name}\` first.`,
+      });
+    }
+    const { anyKey = false, needsLabel = false } = options;
+    const keyOf = await chosenKeys(registrar, batch, fleetId, options);
+    const order = { batch, fleetId, keyOf, anyKey, needsLabel };
+    const keys = await withLedger(registrar.mesh, (ledger) =>
+      withValidators(ledger, (validators) => giveFactoryKeys(ledger, validators, registrar.wallet, order)),
+    );
+    const lines = [
+      listedLine(keys),
+      ...(keys === 0 ? [] : [anyKey ? NEW_KEYS.allowed : NEW_KEYS.refused]),
+      ...(needsLabel ? [`address      /.well-known/est/fleet${fleetId}/simpleenroll`] : []),
+    ];
+    context.print({ fleet: fleetId, keys, anyKey, needsLabel }, lines.join("\n"));
+  });
+}
+
+async function chosenKeys(
+  { folder }: RegistrarFolder,
+  batch: BatchFolder,
+  fleetId: number,
+  { certificates, withdraw }: FactoryOptions,
+): Promise<FactoryKeyOf> {
+  if (withdraw === true) return () => undefined;
+  if (certificates === undefined) return keysOfManifest(batch);
+  const { base, count } = batch.facts;
+  const devices = new Map<string, number>();
+  for await (const { index, serial } of (await openInventory(folder.path)).devices({ fleetId })) {
+    if (serial !== undefined && index >= base && index < base + count) devices.set(serial, index);
+  }
+  return keysOfCertificates(decodeText(await readInput(certificates, MAXIMUM_FILE_BYTES)), devices);
+}
+
+const listedLine = (keys: number): string =>
+  `factory keys ${keys} devices can enrol by EST with their factory certificate`;
+
+/**
+ * Sends the keys of a batch that was just registered, if they came from its factory. A failure does not fail the registration.
+ * @returns the number of keys that validators have, and the lines to print
+ */
+export async function sendAfterRegistration(
+  context: CommandContext,
+  {
+    ledger,
+    registrar,
+    name,
+  }: { readonly ledger: MeshLedger; readonly registrar: RegistrarFolder; readonly name: string },
+  { batch, fleetId, receipt }: Registered,
+): Promise<{ readonly keys?: number; readonly lines: readonly string[] }> {
+  if (batch.facts.hasFactoryKeys !== true) return { lines: [] };
+  const later = `factory keys for EST with factory certificates, run: ${context.next(`fleet factory-keys ${name}`)}`;
+  // Without a receipt, the batch was registered earlier. Sending its keys again could undo options that the user has
+  // set with `fleet factory-keys` since.
+  if (receipt === undefined || batch.facts.count > LARGEST_UNASKED) return { lines: [later] };
+  const order = { batch, fleetId, keyOf: await keysOfManifest(batch) };
+  try {
+    const keys = await withValidators(ledger, (validators) =>
+      giveFactoryKeys(ledger, validators, registrar.wallet, order),
+    );
+    return { keys, lines: [listedLine(keys), NEW_KEYS.refused] };
+  } catch (error) {
+    if (!(error instanceof SwarmkeepError)) throw error;
+    return { keys: 0, lines: [`factory keys not sent: ${visibleText(error.message)}`, later] };
+  }
+}

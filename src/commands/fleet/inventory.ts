@@ -1,0 +1,73 @@
+/** `swarmkeep fleet inventory`: attaches an inventory to an existing batch. */
+import { existsSync } from "node:fs";
+
+import type { Command } from "commander";
+
+import { during } from "../../base/runtime/activity.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { type CommandContext, action } from "../../terminal/command.js";
+import { withRegistrar } from "../shared/sessions.js";
+import { openBatchFolder } from "../../fleet/batch-folder.js";
+import { ROLES } from "../../fleet/inventory/headings.js";
+import { matchInventory, saveInventory } from "../../fleet/inventory/import.js";
+import { INVENTORY_FILE } from "../../fleet/inventory/inventory-file.js";
+import { storedSerials } from "../../fleet/serial-file.js";
+import { batchPath, expectName } from "./batches.js";
+import { type ListFlags, describeList, listOptionsOf, listSourceOf, withListOptions } from "./list-options.js";
+
+const MATCHES = { key: "by their keys", index: "by their indexes", order: "in the order of the rows" } as const;
+
+export function registerInventory(group: Command): void {
+  withListOptions(
+    group
+      .command("inventory")
+      .description("give an existing batch the serial numbers, MAC addresses, names and other columns of a list")
+      .argument("<name>", "name of the batch")
+      .argument(
+        "<file>",
+        "CSV, xlsx or PEM; rows belong to devices by key, by a column `index`, or else by their order",
+      )
+      .option("--replace", "replace the batch's whole inventory, if it has one"),
+    ROLES,
+  ).action(action(inventory));
+}
+
+async function inventory(
+  context: CommandContext,
+  options: ListFlags & { readonly replace?: boolean },
+  name = "",
+  file = "",
+): Promise<void> {
+  expectName(name);
+  const listOptions = listOptionsOf(options, ROLES);
+  const source = await listSourceOf(file);
+  await withRegistrar(context, async (registrar) => {
+    const batch = await openBatchFolder(batchPath(registrar, name));
+    const { base, count, registered } = batch.facts;
+    const isStored = options.dryRun !== true;
+    if (isStored && options.replace !== true && existsSync(batch.file(INVENTORY_FILE))) {
+      throw new SwarmkeepError(`the batch ${name} has an inventory already`, {
+        kind: "usage",
+        code: "inventory-exists",
+        advice: "Add --replace to discard it; devices that the new list lacks lose their labels.",
+        details: { batch: name },
+      });
+    }
+    const serials = registered
+      ? (await storedSerials(registrar.folder.path, registered.fleetId)).serials
+      : new Map<number, string>();
+    const list = await during("reading the list", (report) =>
+      matchInventory(batch, serials, source, { ...listOptions, onProgress: (share) => report("", share) }),
+    );
+    if (isStored) await saveInventory(batch, list.inventory);
+    const { value, lines } = describeList(list);
+    context.print(
+      { batch: name, base, count, matchedBy: list.matchedBy, isStored, inventory: value },
+      [
+        ...lines,
+        `matched      ${list.reading.devices} of the devices ${base} to ${base + count - 1}, ${MATCHES[list.matchedBy]}`,
+        isStored ? `stored       ${batch.file(INVENTORY_FILE)}` : "stored       nothing (--dry-run)",
+      ].join("\n"),
+    );
+  });
+}

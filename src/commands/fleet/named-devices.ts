@@ -1,0 +1,113 @@
+/** Resolves the devices that a registrar names on the command line, and asks for confirmation of permanent changes. */
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { visibleText } from "../../base/statements/text.js";
+import type { CommandContext } from "../../terminal/command.js";
+import { withSharedRegistrar } from "../shared/sessions.js";
+import { confirmPermanent, ownTerminal } from "../shared/terminal.js";
+import type { Terminal } from "../../operator/mesh/key-holders.js";
+import { type FoundDevice, deviceInWords, isPadded, openDeviceFinder } from "../../fleet/answers/device-finder.js";
+import { deviceOfCertificate } from "../../fleet/answers/validators-record.js";
+import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import { safeJson } from "./listing.js";
+
+/** Help text that lists the ways to name a device. */
+export const DEVICE = "index, serial number, MAC address, name or certificate serial";
+
+/** Maximum number of devices shown in a confirmation prompt. */
+const LISTED = 50;
+
+export function warn({ globals }: CommandContext, warning: string): void {
+  process.stderr.write(`${globals.json === true ? safeJson({ warning }) : `warning: ${visibleText(warning)}`}\n`);
+}
+
+/**
+ * Warns that a padded number such as `002` was read as an index. That happens only in folders without serial numbers,
+ * such as those from older versions.
+ */
+export function warnIfPadded(context: CommandContext, text: string, index: number): void {
+  if (!isPadded(text) || Number(text) !== index) return;
+  warn(context, `${text} is read as the index ${index}, since this folder has no serial numbers`);
+}
+
+/**
+ * Returns the device for each text.
+ * @param batch only devices of this batch
+ * @throws SwarmkeepError `no-such-device`, `ambiguous-device`
+ */
+export async function namedDevices(
+  context: CommandContext,
+  registrar: RegistrarFolder,
+  texts: readonly string[],
+  batch?: string,
+): Promise<FoundDevice[]> {
+  try {
+    const finder = await openDeviceFinder(registrar.folder.path, (serial) => deviceOfCertificate(registrar, serial));
+    const devices: FoundDevice[] = [];
+    for (const text of texts) {
+      const found = await finder.find(text, batch);
+      if (found.by === "index") warnIfPadded(context, text, found.index);
+      devices.push(found);
+    }
+    return devices;
+  } catch (error) {
+    // If the inventory is damaged, still accept devices given as `index:N`, so that a stolen device can be revoked at
+    // once.
+    const indexes = texts.map((text) => Number(/^index:([0-9]{1,9})$/.exec(text)?.[1]));
+    const isDamage = error instanceof SyntaxError || (error instanceof SwarmkeepError && error.kind === "environment");
+    if (!isDamage || indexes.some(Number.isNaN)) throw error;
+    warn(context, error.message);
+    return indexes.map((index) => ({ index, by: "index", device: undefined }));
+  }
+}
+
+/** Resolves a single device; see `namedDevices`. */
+export async function namedDevice(
+  context: CommandContext,
+  registrar: RegistrarFolder,
+  text: string,
+  batch?: string,
+): Promise<FoundDevice> {
+  return (await namedDevices(context, registrar, [text], batch))[0] as FoundDevice;
+}
+
+/** Opens the registrar's folder, and returns the index of the named device. */
+export async function indexOfNamed(context: CommandContext, text: string): Promise<number> {
+  return (await withSharedRegistrar(context, (registrar) => namedDevice(context, registrar, text))).index;
+}
+
+/**
+ * Returns the output field with the devices' serial numbers, MAC addresses and names, or no field if they have none.
+ */
+export function labelsOf(devices: readonly FoundDevice[]) {
+  const labelled = devices.flatMap(({ index, device: { serial = null, mac = null, name = null } = {} }) =>
+    (serial ?? mac ?? name) === null ? [] : [{ index, serialNumber: serial, mac, name }],
+  );
+  return labelled.length === 0 ? {} : { labels: labelled };
+}
+
+/**
+ * Lists the devices before a permanent change, and asks for confirmation at a terminal. Without a terminal, it lists
+ * only devices that have a serial number, MAC address or name, so that the output stays the same for scripts written
+ * for older versions.
+ * @param change completes "about to", such as `revoke permanently`
+ * @throws SwarmkeepError `not-confirmed`
+ */
+export async function confirmDevices(
+  { globals }: Pick<CommandContext, "globals">,
+  change: string,
+  devices: readonly FoundDevice[],
+  isAgreed: boolean,
+  terminal: Terminal = ownTerminal(),
+): Promise<void> {
+  const lines = devices.slice(0, LISTED).map(({ index, device }) => {
+    const place = device === undefined ? "" : `, fleet ${device.fleetId}, batch ${device.batch}`;
+    return `  ${deviceInWords({ index, device })}${place}`;
+  });
+  if (devices.length > LISTED) lines.push(`  and ${devices.length - LISTED} more`);
+  lines.unshift(`about to ${change}:`);
+  const isScript = terminal.ask === undefined || (isAgreed && globals.json === true);
+  if (!isScript) return confirmPermanent(isAgreed, () => lines, terminal);
+  const { labels } = labelsOf(devices);
+  if (labels === undefined) return;
+  terminal.write(`${globals.json === true ? safeJson({ about: change, labels }) : lines.join("\n")}\n`);
+}

@@ -1,0 +1,41 @@
+/** Opens the data sources for queries about a registrar's devices. Used by commands and the explorer. */
+import { deadlineSources } from "../attestation/enforce.js";
+import { attestationStanding } from "../../attestation/client/attestation-standing.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { withLedger } from "../../committee/client/ledger.js";
+import { shardStanding } from "../../shards/client/registrar/shard-standing.js";
+import { ShardMapState } from "../../shards/ledger/shard-map-state.js";
+import { openDeviceFinder } from "../../fleet/answers/device-finder.js";
+import { readFleetLedger } from "../../fleet/answers/fleet-ledger.js";
+import { RegistrarAnswers } from "../../fleet/answers/registrar-answers.js";
+import { openValidatorsRecord } from "../../fleet/answers/validators-record.js";
+import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+
+/**
+ * Runs `work` with a query interface to the current state. Validators are contacted only if a query needs them.
+ * @throws LedgerError; SwarmkeepError `batch-damaged`, `inventory-damaged`
+ */
+export function withFleetAnswers<T>(
+  registrar: RegistrarFolder,
+  work: (answers: RegistrarAnswers) => Promise<T>,
+): Promise<T> {
+  return withLedger(registrar.mesh, async (meshLedger) => {
+    const now = seconds(systemClock);
+    const ledger = await readFleetLedger(meshLedger, registrar.address, [ShardMapState]);
+    const record = openValidatorsRecord(meshLedger, registrar.wallet, ledger);
+    try {
+      return await work(
+        new RegistrarAnswers({
+          now,
+          ledger,
+          record,
+          finder: await openDeviceFinder(registrar.folder.path, (serial) => record.deviceOf(serial)),
+          attestation: (device) => attestationStanding(meshLedger, () => deadlineSources(meshLedger), device, now),
+          shards: (device, scope) => shardStanding(ledger.projection.stateOf(ShardMapState), { ...device, scope }, now),
+        }),
+      );
+    } finally {
+      record.close();
+    }
+  });
+}

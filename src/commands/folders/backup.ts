@@ -1,0 +1,135 @@
+/** Backup of a data folder of any role, also while its process runs. Secrets stay sealed, so it needs no passphrase. */
+import { createHash } from "node:crypto";
+import { existsSync, realpathSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join, resolve, sep } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { writeAtomically } from "../../base/runtime/atomic-file.js";
+import { roleOfFolder, setAside } from "../../base/runtime/data-folder.js";
+import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
+import { BACKUP, keyMaterialIn } from "../../base/runtime/key-material.js";
+import { lockHolder } from "../../base/runtime/lock.js";
+import { isStandardOutput, outputFile, writeOutput } from "../../base/runtime/output.js";
+import { expectResealed } from "../../base/runtime/resealed.js";
+import { type LeftOut, type Manifest, packed } from "./archive.js";
+import { isTransient, isWholeMesh, omissionOf } from "./roles.js";
+import { takeSnapshot } from "./snapshot.js";
+import { type Found, statsOf, walk } from "./walk.js";
+
+export type Backup = Manifest & {
+  /** The archive's SHA-256, in hexadecimal. */
+  readonly sha256: string;
+  /** Files that kept changing during the backup. Each copy is intact, but they were taken at different times. */
+  readonly changing: readonly string[];
+  /** The path to which an earlier backup with the same name was moved. */
+  readonly previous: string | undefined;
+};
+
+/**
+ * @param out the archive's path, or `-`
+ * @throws SwarmkeepError `no-data-folder`, `backup-inside`, `folder-busy`, `passphrase-change-unfinished`, and those of files
+ */
+export async function backUp(folder: string, out: string, withShares: boolean): Promise<Backup> {
+  const role = await roleOfFolder(folder);
+  const root = realpathSync(folder);
+  const roles = await rolesWithin(root);
+  for (const path of roles.keys()) expectResealed(join(root, path));
+  const leftOut = new Map<string, string>();
+  const isWanted = (found: Found): boolean => {
+    if (isTransient(found.name)) return false;
+    const reason = reasonToOmit(found, roles, withShares || isWholeMesh(role));
+    if (reason !== undefined) leftOut.set(found.path, reason);
+    return reason === undefined;
+  };
+  const copy = await scratchFor(out, root);
+  try {
+    const wasInUse = (await lockHolder(root)) !== undefined;
+    const changing = await takeSnapshot(root, copy, {
+      isWanted,
+      areIndependent: role === "validator" || role === "holder",
+    });
+    for (const path of roles.keys()) expectResealed(join(copy, path));
+    if (role === "validator" && (wasInUse || (await lockHolder(root)) !== undefined)) {
+      const { LeaseStore } = await import("../../committee/node/signing/lease-store.js");
+      await (await LeaseStore.open(join(copy, "presence.cbor"))).markAsOld();
+    }
+    const omitted: LeftOut[] = [...leftOut].map(([path, reason]) => ({ path: path.replace(/\p{Cc}/gu, "?"), reason }));
+    const { manifest, content } = packed(copy, { role, createdAt: Math.floor(Date.now() / 1_000), leftOut: omitted });
+    const hash = createHash("sha256");
+    const previous = await writeArchive(out, hashed(content, hash));
+    return { ...manifest, sha256: bytesToHex(hash.digest()), changing, previous };
+  } finally {
+    await rm(copy, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Writes the archive. An existing backup is renamed, because it may contain keys that the folder has since lost.
+ * @returns the earlier backup's new path
+ */
+async function writeArchive(out: string, content: AsyncIterable<Uint8Array>): Promise<string | undefined> {
+  const file = await outputFile(out);
+  let previous: string | undefined;
+  // Rename only after the last chunk, so that a failed backup leaves the earlier backup in place.
+  async function* thenSetAside(path: string): AsyncGenerator<Uint8Array> {
+    yield* content;
+    previous = await setAside(path);
+  }
+  if (file !== undefined && (await keyMaterialIn(file)) === BACKUP) await writeAtomically(file, thenSetAside(file));
+  else await writeOutput(out, content);
+  return previous;
+}
+
+export async function* hashed(
+  pieces: AsyncIterable<Uint8Array>,
+  hash: { update(piece: Uint8Array): unknown },
+): AsyncGenerator<Uint8Array> {
+  for await (const piece of pieces) {
+    hash.update(piece);
+    yield piece;
+  }
+}
+
+/** Maps the relative paths of `root` ("") and of its nested data folders to their roles, outermost first. */
+export async function rolesWithin(root: string): Promise<Map<string, string>> {
+  const roles = new Map([["", await roleOfFolder(root)]]);
+  for (const { path } of walk(root, ({ name, stats }) => stats?.isDirectory() === true && !isTransient(name))) {
+    if (existsSync(join(root, path, "folder.json"))) roles.set(path, await roleOfFolder(join(root, path)));
+  }
+  return roles;
+}
+
+function reasonToOmit(
+  { path, name, stats }: Found,
+  roles: ReadonlyMap<string, string>,
+  withShares: boolean,
+): string | undefined {
+  if (stats === undefined) return "a link without a target, or removed meanwhile";
+  if (!stats.isFile() && !stats.isDirectory()) return "neither a file nor a folder";
+  if (/[\\\p{Cc}]/u.test(name)) return "a name with a backslash or a control character";
+  const [owner = "", role = ""] = [...roles].findLast(([inner]) => inner === "" || path.startsWith(`${inner}/`)) ?? [];
+  return omissionOf(role, owner === "" ? path : path.slice(owner.length + 1), withShares);
+}
+
+/**
+ * Creates the folder for a temporary copy of the data folder. It is placed beside the archive if possible, since the
+ * system's temporary folder may be in memory.
+ */
+async function scratchFor(out: string, root: string): Promise<string> {
+  const isFile = !isStandardOutput(out) && statsOf(out)?.isFile() !== false;
+  const parent = isFile ? dirname(resolve(out)) : tmpdir();
+  try {
+    if (!`${realpathSync(parent)}${sep}`.startsWith(`${root}${sep}`))
+      return await mkdtemp(join(parent, ".swarmkeep-backup-"));
+  } catch (error) {
+    throw fileError(parent, error);
+  }
+  throw new SwarmkeepError(`the backup would be written to ${parent}, inside the folder that it copies`, {
+    kind: "usage",
+    code: "backup-inside",
+    advice: "Give --out a path outside the data folder, preferably on another disk.",
+  });
+}

@@ -1,0 +1,153 @@
+/** `swarmkeep backup`, `restore` and `passphrase change`. */
+import { createReadStream, existsSync, readdirSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { isatty } from "node:tty";
+
+import type { Command } from "commander";
+
+import { roleOfFolder } from "../../base/runtime/data-folder.js";
+import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
+import { PASSPHRASE_VARIABLE, givenPassphrase, readPassphrase } from "../../base/runtime/passphrase.js";
+import { action, parseHex } from "../../terminal/command.js";
+import { shownRole } from "../../terminal/contexts.js";
+import { typedPassphrase } from "../../terminal/typed-passphrase.js";
+import type { Manifest } from "./archive.js";
+import { backUp } from "./backup.js";
+import { type RoleOption, chosenFolder, withRoleOption } from "./chosen-folder.js";
+import { changePassphrase } from "./passphrase-change.js";
+import { restore } from "./restore.js";
+import { isWholeMesh, stepsAfterRestore } from "./roles.js";
+
+/** Files that name a folder of `swarmkeep keys`, which needs the same passphrase. */
+const CUSTODY_LINKS = ["custody.json", "root-custody.json", "account-custody.json"];
+const SHOWN_PATHS = 5;
+
+export function registerBackup(group: Command): void {
+  withRoleOption(group)
+    .description("write a backup of a data folder of any role, even while it is in use; secrets stay sealed")
+    .requiredOption("--out <file>", "the archive (tar.gz); - for the standard output")
+    .option("--with-shares", "include a validator's shares of the group keys; destroy this backup within the epoch")
+    .action(
+      action<RoleOption & { out: string; withShares?: boolean }>(async (context, options) => {
+        const folder = chosenFolder(context, options);
+        const backup = await backUp(folder, options.out, options.withShares === true);
+        const { role, sha256, changing } = backup;
+        const lines = [
+          `${options.out}: ${contentOf(backup)}`,
+          `SHA-256 ${sha256}`,
+          ...(backup.previous === undefined
+            ? []
+            : [`The previous backup is now ${backup.previous}: delete it when it is no longer needed.`]),
+          ...omissionsOf(backup),
+          ...(changing.length === 0 ? [] : [`files that kept changing, each copied intact: ${some(changing)}`]),
+          ...(hasCustomerShares(folder)
+            ? [
+                "The backup contains shares of customers' keys, which rotating or deleting a key does not erase: keep only the newest backup.",
+              ]
+            : []),
+          isWholeMesh(role)
+            ? "The backup contains every share of this mesh and their passphrase: encrypt it before it leaves this machine."
+            : "Store the passphrase separately from the backup: a restored folder needs today's passphrase.",
+        ];
+        context.print({ file: options.out, folder: resolve(folder), ...backup }, lines.join("\n"));
+      }),
+    );
+}
+
+export function registerRestore(group: Command): void {
+  withRoleOption(group)
+    .description("restore a data folder from its backup")
+    .argument("<backup>", "a file of `swarmkeep backup`; - for the standard input")
+    .option("--replace", "move an existing data folder aside; it is not deleted")
+    .option("--sha256 <digest>", "refuse a backup that does not have this digest, which `backup` printed")
+    .action(
+      action<RoleOption & { replace?: boolean; sha256?: string }>(async (context, options, name) => {
+        const sha256 = options.sha256 === undefined ? undefined : parseHex(options.sha256, "--sha256", 32);
+        const folder = chosenFolder(context, options);
+        const restored = await restore(piecesOf(name), folder, { name, replace: options.replace === true, sha256 });
+        const next = stepsAfterRestore(restored.role);
+        const lines = [
+          `${restored.folder}: ${contentOf(restored)}, as of ${new Date(restored.createdAt * 1_000).toISOString()}`,
+          ...(restored.setAside === undefined ? [] : [`The earlier data is in ${restored.setAside}.`]),
+          ...omissionsOf(restored),
+          ...next,
+        ];
+        context.print({ ...restored, next }, lines.join("\n"));
+      }),
+    );
+}
+
+export function registerPassphrase(group: Command): void {
+  withRoleOption(group.command("change"))
+    .description(
+      "seal all secrets of a data folder under a new passphrase; stop its process first, and repeat this after a crash",
+    )
+    .option("--new-passphrase-file <file>", "the new passphrase; prompted for if omitted")
+    .action(
+      action<RoleOption & { newPassphraseFile?: string }>(async (context, options) => {
+        const folder = resolve(chosenFolder(context, options));
+        const hasOwn = isWholeMesh(await roleOfFolder(folder));
+        const old = (inner: string): Promise<string> =>
+          hasOwn ? readPassphrase({ file: join(folder, "passphrase") }, inner) : context.passphrase(inner);
+        // Read the old passphrase now, so that a terminal prompts for it before the new one. Ignore the error about an
+        // interrupted earlier change, which `changePassphrase` finishes once it holds the lock.
+        await old(folder).catch((error: unknown) => {
+          if (!(error instanceof SwarmkeepError) || error.code !== "passphrase-change-unfinished") throw error;
+        });
+        const change = await changePassphrase(folder, { old, next: await newPassphrase(options.newPassphraseFile) });
+        const lines = [
+          `${folder} has the new passphrase; ${change.files} files were sealed again`,
+          ...(change.unchanged.length === 0
+            ? []
+            : [`unchanged, since the old passphrase does not open them: ${some(change.unchanged)}`]),
+          ...(CUSTODY_LINKS.some((name) => existsSync(join(folder, name)))
+            ? ["Its keys are in custody: give the folder of `swarmkeep keys` the same passphrase."]
+            : []),
+          change.former === undefined
+            ? "Write the new passphrase to the file from which this folder's passphrase is read."
+            : `Folders elsewhere that used its passphrase still need the old one, now in ${change.former}: change them too, then remove it.`,
+          "Earlier backups still open with the old passphrase: replace them.",
+        ];
+        context.print({ folder, ...change }, lines.join("\n"));
+      }),
+    );
+}
+
+function hasCustomerShares(folder: string): boolean {
+  const path = join(folder, "custody", "keys");
+  return existsSync(path) && readdirSync(path).length > 0;
+}
+
+async function newPassphrase(file: string | undefined): Promise<string> {
+  if (file !== undefined) return readPassphrase({ file });
+  if (!isatty(0) || !isatty(2)) {
+    throw new SwarmkeepError("no new passphrase was given", {
+      kind: "usage",
+      code: "passphrase-missing",
+      advice: "Give --new-passphrase-file, with a file that only you can read.",
+    });
+  }
+  const environment = { [PASSPHRASE_VARIABLE]: await typedPassphrase(undefined, true) };
+  return (await givenPassphrase({ environment })).for();
+}
+
+async function* piecesOf(path: string): AsyncGenerator<Uint8Array> {
+  try {
+    yield* path === "-" ? process.stdin : createReadStream(path);
+  } catch (error) {
+    throw fileError(path, error);
+  }
+}
+
+function contentOf({ role, entries, bytes }: Manifest): string {
+  return `role ${shownRole(role)}, ${entries} files and folders, ${bytes} bytes`;
+}
+
+function omissionsOf({ leftOut }: Manifest): string[] {
+  return leftOut.map(({ path, reason }) => `left out: ${path} (${reason})`);
+}
+
+function some(paths: readonly string[]): string {
+  const more = paths.length - SHOWN_PATHS;
+  return paths.slice(0, SHOWN_PATHS).join(", ") + (more > 0 ? ` and ${more} more` : "");
+}

@@ -1,0 +1,103 @@
+/**
+ * The files of each role that a backup leaves out, and the steps after a restore. A backup takes every file that no rule
+ * here names, so a file that a later version adds is included.
+ */
+import { isLockEntry } from "../../base/runtime/lock.js";
+import { RESEALED } from "../../base/runtime/resealed.js";
+import { OWN_MESH } from "../../terminal/contexts.js";
+
+interface Omission {
+  /** Matches the path of a file or folder within its data folder, with `/`. */
+  readonly path: RegExp;
+  readonly reason: string;
+  /** Whether `--with-shares` includes it. */
+  readonly isShare?: true;
+}
+
+/**
+ * The custodian's files that a backup omits. Shares of customers' keys are not among them: they are backed up, because
+ * other members cannot repair them.
+ */
+const CUSTODY: readonly Omission[] = [
+  { path: /^custody\/runs$/, reason: "secrets of unfinished dealings, which their customers repeat" },
+  { path: /^custody\/approvals$/, reason: "approvals, which must not be used a second time" },
+];
+
+const LOGS: Omission = { path: /^logs$/, reason: "logs" };
+
+const OMISSIONS: Readonly<Record<string, readonly Omission[]>> = {
+  validator: [
+    {
+      path: /^(ceremonies|issuer-keys)$/,
+      reason: "shares of the group keys: a copy would outlast their term; the other members repair them",
+      isShare: true,
+    },
+    {
+      path: /^chain\/data$/,
+      reason: "the ledger's blocks and the record of its node's votes; the node rejoins without them",
+    },
+    ...CUSTODY,
+  ],
+  holder: CUSTODY,
+  keys: [{ path: /^recovery$/, reason: "recovery files, which may be unencrypted and belong to their keepers" }],
+  [OWN_MESH]: [LOGS],
+  "local-mesh": [LOGS],
+};
+
+/** Locks, unfinished writes and a replaced database, which mean nothing in a copy. */
+const TRANSIENT = /^(\..+\.[0-9a-f]{12}\.tmp|.+\.sqlite(-shm|\.lock|\.copying)|issued\.(new|damaged)|lost\+found)$/;
+
+export function isTransient(name: string): boolean {
+  return isLockEntry(name) || TRANSIENT.test(name) || name === RESEALED.draft;
+}
+
+/** Whether a folder has all validators of its mesh, so that no other member could repair a share. */
+export function isWholeMesh(role: string): boolean {
+  return role === OWN_MESH || role === "local-mesh";
+}
+
+/** Returns why a path of a role's folder is left out; undefined if it is not. */
+export function omissionOf(role: string, path: string, withShares: boolean): string | undefined {
+  const rules = Object.hasOwn(OMISSIONS, role) ? OMISSIONS[role] : undefined;
+  return rules?.find((rule) => rule.path.test(path) && !(withShares && rule.isShare))?.reason;
+}
+
+const WHOLE_MESH =
+  "The chain and the record of issued certificates are back at the time of the backup. Later revocations, codes and rules are kept only if --replace has set the earlier data aside: otherwise repeat them before devices reach the validators.";
+const RECOVERY_FILES =
+  "A backup has no recovery files. Before you delete an earlier folder, save those in its folder `recovery`.";
+const CUSTOMERS = "For a key in custody that was created or rotated since, its owner has to replace this custodian.";
+
+const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
+  validator: [
+    "Make sure that the original is stopped, then start it with `swarmkeep validator run`. The other members repair its shares.",
+    "If the original ran after the backup began, it signs nothing until another committee takes office or a certificate period is over.",
+    "It gets later codes and rules from the other members, and channel keys from the `swarmkeep fleet run` of each registrar.",
+    CUSTOMERS,
+  ],
+  holder: [
+    "Start it with `swarmkeep holder run`. Shards that it lacks are repaired by `swarmkeep shards run`.",
+    CUSTOMERS,
+  ],
+  operator: ["Its commands take the newest CRLs and issuers from the validators. Check it with `swarmkeep doctor`."],
+  registrar: [
+    "Batches that were provisioned after the backup are missing; their devices can still be revoked by index.",
+    "If `swarmkeep shards delegate --replace` was used since, run it again.",
+    "If `swarmkeep fleet keys NAME --withhold` was used since, run it again before you start a daemon.",
+  ],
+  keys: [
+    RECOVERY_FILES,
+    "Settings, mounts and tokens of the transit API are those of the backup: repeat later changes.",
+    "Run `swarmkeep keys held`: it adds the keys and versions that were created after the backup.",
+  ],
+  device: [
+    "Make sure that the original is stopped, then run `swarmkeep device renew`.",
+    "It signs with one-time keys again when its registrar has generated the next version of the shards.",
+  ],
+  [OWN_MESH]: [WHOLE_MESH, RECOVERY_FILES, "Start it with `swarmkeep up`."],
+  "local-mesh": [WHOLE_MESH],
+};
+
+export function stepsAfterRestore(role: string): readonly string[] {
+  return (Object.hasOwn(AFTER_RESTORE, role) ? AFTER_RESTORE[role] : undefined) ?? [];
+}

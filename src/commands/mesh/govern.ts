@@ -1,0 +1,107 @@
+/**
+ * `swarmkeep mesh grant | admit | ...`, one command for each kind of proposal, which the swarm signs only if the validators' operators
+ * approve it. Each creates a proposal, or with --statement collects the signature and submits it.
+ */
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+
+import type { Command } from "commander";
+
+import { withLedger, withSender } from "../../committee/client/ledger.js";
+import { OPERATOR_ROLE } from "../../operator/mesh/operator-folder.js";
+import { PROPOSAL_KINDS } from "../../operator/proposals/kinds.js";
+import type { ProposalDomain } from "../../operator/proposals/proposal-fields.js";
+import { type AnyProposalKind, proposedDigest } from "../../operator/proposals/proposal-kind.js";
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { readReplaced, writeOutput } from "../../base/runtime/output.js";
+import { shellWord } from "../../base/statements/shell.js";
+import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { text, withOperator, withValidators } from "../shared/sessions.js";
+import { YES, confirmPermanent } from "../shared/terminal.js";
+
+export function registerGovernance(group: Command): void {
+  for (const kind of PROPOSAL_KINDS.filter(({ command }) => command.isCustom !== true)) {
+    const { name, alias, description, options } = kind.command;
+    const command = group.command(name).description(description);
+    if (alias !== undefined) command.alias(alias);
+    for (const option of options) command.option(...option);
+    if (kind.isPermanent) command.option("--yes", YES);
+    command
+      .option("--out <file>", "file for the proposal", kind.fileName)
+      .option("--statement <file>", "a proposal that enough operators have approved")
+      .action(action<GovernOptions>((context, given) => govern(context, given, kind)));
+  }
+}
+
+interface GovernOptions {
+  readonly out: string;
+  readonly statement?: string;
+  readonly yes?: boolean;
+}
+
+async function govern(context: CommandContext, options: GovernOptions, kind: AnyProposalKind): Promise<void> {
+  const read = async (path: string): Promise<string> => text(await readInput(path, 65_536));
+  const statement = options.statement === undefined ? undefined : kind.parse(await read(options.statement));
+  await withOperator(context, async (operator) =>
+    withLedger(await operator.meshFile(), async (ledger) => {
+      if (statement === undefined) {
+        const proposal = await kind.propose(ledger, options, read);
+        return propose(context, kind, proposal, await kind.notes(ledger, proposal), options.out);
+      }
+      const { description } = kind.proposed(statement);
+      if (kind.isPermanent) {
+        await confirmPermanent(options.yes === true, async () => {
+          await kind.expectPossible(ledger, statement);
+          return [description, ...(await kind.notes(ledger, statement))];
+        });
+      }
+      const { receipt, outcome } = await withValidators(ledger, (validators) =>
+        withSender(ledger.endpoint, operator.wallet, (sender) => kind.submit(ledger, validators, sender, statement)),
+      );
+      const transaction = receipt.transactionHash;
+      const { grantId } = outcome;
+      const done = grantId === undefined ? `transaction ${transaction}` : `grant ${grantId}`;
+      const notes = await kind.notes(ledger, statement);
+      context.print({ ...outcome, transaction, ...listed(notes) }, [description, ...notes, done].join("\n"));
+    }),
+  );
+}
+
+const listed = (notes: readonly string[]) => (notes.length === 0 ? {} : { notes });
+
+/** Writes a proposal, and prints the next steps. */
+export async function propose(
+  context: CommandContext,
+  kind: AnyProposalKind,
+  proposal: ProposalDomain,
+  notes: readonly string[],
+  out: string,
+): Promise<void> {
+  const isReplaced = (await readReplaced(out)) !== undefined;
+  await writeOutput(out, kind.format(proposal), PUBLIC_FILE);
+  const proposed = kind.proposed(proposal);
+  context.print(
+    { statement: out, digest: proposedDigest(proposed), ...listed(notes) },
+    [
+      proposed.description,
+      ...notes,
+      "This is a proposal: nothing has changed yet.",
+      `written to ${out}. To approve it, each operator runs: swarmkeep validator approve --statement ${shellWord(out)}`,
+      ...localApproval(context.dataFolder(OPERATOR_ROLE), out),
+      `then: ${context.next(`mesh ${kind.command.name} --statement ${shellWord(out)}`)}`,
+      ...(isReplaced
+        ? ["it replaces an earlier proposal: operators who approved that one have to approve this one too"]
+        : []),
+    ].join("\n"),
+  );
+}
+
+/** Returns the hint for a founder's folder within a mesh of `swarmkeep up`, whose user operates all validators. */
+function localApproval(founder: string, statement: string): string[] {
+  const mesh = resolve(founder, "..");
+  if (!existsSync(join(mesh, "start.json"))) return [];
+  return [
+    "on this machine, run it for a quorum of validators (N = 1, 2 and 3 if there are four):",
+    `  swarmkeep validator approve --statement ${shellWord(statement)} --data ${shellWord(join(mesh, "validators", "N"))} --passphrase-file ${shellWord(join(mesh, "passphrase"))} --yes`,
+  ];
+}

@@ -1,0 +1,257 @@
+/** `swarmkeep mesh issuer ...` and `swarmkeep mesh root-crl`: the P-256 issuer, and the CRLs of both roots. */
+import { type Command, Option } from "commander";
+
+import { meshLabel } from "../../base/encoding/x509/x509-names.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { quorumOf } from "../../base/statements/quorum.js";
+import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { type TokenOptions, missing, tokenKeyLocation, withTokenOptions } from "../shared/options.js";
+import { meshFileOf, text, withOperator } from "../shared/sessions.js";
+import { ownTerminal } from "../shared/terminal.js";
+import { type MeshLedger, rootNumber, withLedger } from "../../committee/client/ledger.js";
+import type { OperatorFolder } from "../../operator/mesh/operator-folder.js";
+import { linkRootToToken } from "../../operator/mesh/root-ca.js";
+import { type Published, documentHolders } from "../../operator/issuer/document-holders.js";
+import { handoverWarnings } from "../../operator/issuer/issuer-key.js";
+import { type ChainChange, IssuerOperator } from "../../operator/issuer/issuer-operator.js";
+import {
+  describeIssuer,
+  fetchRootDocuments,
+  issuerCost,
+  issuerReport,
+  writePublicFiles,
+} from "../../operator/issuer/issuer-report.js";
+import { type OperatedMesh, operatedMesh, readOperatedMesh } from "../../operator/issuer/operated-mesh.js";
+import { ROOT_CRL_LIFETIMES, renewFirstRootCrl } from "../../operator/issuer/root-lists.js";
+import { type RootOwner, secondRootFolder } from "../../operator/issuer/second-root.js";
+import { usableIssuers } from "../../ca/core/issuer/chain.js";
+import { type RootDocuments, asDeadlines, rootDeadlines } from "../../ca/core/issuer/root-deadlines.js";
+
+const LIFETIME = "lifetime of the CRL, 1d to 365d (default: the previous CRL's lifetime, or else 365d)";
+const COMPROMISED = "give compromise as the revocation reason, instead of replacement";
+
+export function registerIssuer(mesh: Command): void {
+  const group = mesh
+    .command("issuer")
+    .description("the P-256 issuer (experimental), for TLS software that cannot read Ed25519");
+  const adding = group
+    .command("add")
+    .description("add the experimental P-256 issuer with a root of its own; repeat the command after a failure")
+    .addOption(
+      new Option("--external-root <file>", "certificate (PEM) of a P-256 root whose key is held externally").conflicts(
+        "pkcs11",
+      ),
+    );
+  withTokenOptions(adding, "swarmkeep-p256-root and the mesh's label")
+    .option("--root-key-label <label>", "label of the first root's key in the same token, to sign there from now on")
+    .option(
+      "--replace-root",
+      "replace a P-256 root that expires within a year, or whose folder p256 is lost or was moved away",
+    )
+    .option("--yes", "do not ask for confirmation of the issuer's lower threshold")
+    .action(action(add));
+  group
+    .command("renew")
+    .description("certify a new key of the experimental issuer beside the old one, and sign its root's CRL, if due")
+    .option("--force", "certify a new key although more than 37 days are left")
+    .action(action(renew));
+  group
+    .command("revoke")
+    .description("revoke an experimental issuer in its root's CRL, and have validators erase its key")
+    .argument("<number>", "the issuer's number")
+    .option("--compromised", COMPROMISED)
+    .action(action(revoke));
+  group
+    .command("crl")
+    .description("sign the CRL of the experimental issuer's root again")
+    .option("--lifetime <time>", LIFETIME)
+    .action(action(crl));
+  group
+    .command("show")
+    .description("show the experimental issuer and the roots' CRLs as the validators serve them")
+    .option("--mesh <file>", "mesh.json; by default that of the data folder")
+    .option("--out <folder>", "write the roots, their CRLs and the issuers' certificates there, in PEM")
+    .action(action(show));
+  mesh
+    .command("root-crl")
+    .description("sign a CRL of the root CA, for software that checks the revocation of a whole chain")
+    .option("--lifetime <time>", LIFETIME)
+    .option("--revoke <generation>", "revoke the cross-certificates of this generation of group keys")
+    .option("--compromised", COMPROMISED)
+    .action(action(rootCrl));
+}
+
+const now = (): number => seconds(systemClock);
+
+function withMesh<T>(
+  context: CommandContext,
+  work: (operator: OperatorFolder, mesh: OperatedMesh) => Promise<T>,
+  read = operatedMesh,
+): Promise<T> {
+  return withOperator(context, async (operator) =>
+    withLedger(await operator.meshFile(), async (ledger) => work(operator, await read(ledger))),
+  );
+}
+
+function issuerOperator(keeper: RootOwner, mesh: OperatedMesh): IssuerOperator {
+  return new IssuerOperator({ keeper, mesh, now, onWait: (what) => ownTerminal().write(`${what}\n`) });
+}
+
+function printChange(
+  context: CommandContext,
+  { generation, quorum }: OperatedMesh,
+  documents: Partial<RootDocuments>,
+  { isChanged, members, failures }: Published & { readonly isChanged: boolean },
+): void {
+  const report = issuerReport({ chain: undefined, firstRootCrl: undefined, ...documents }, generation, now());
+  const lines = [
+    ...describeIssuer(report, now()),
+    `validators   ${members} of ${quorum.n} in office have it${isChanged ? "" : "; nothing had to be signed"}`,
+    ...failures.map((failure) => `not stored   ${failure}`),
+    `files        ${context.next("mesh issuer show")} --out FOLDER`,
+  ];
+  context.print({ ...report, changed: isChanged, members, failures }, lines.join("\n"));
+}
+
+function change(
+  context: CommandContext,
+  work: (issuer: IssuerOperator) => Promise<ChainChange>,
+  read = operatedMesh,
+): Promise<void> {
+  return withMesh(
+    context,
+    async (operator, mesh) => {
+      const changed = await work(issuerOperator(operator, mesh));
+      printChange(context, mesh, { chain: changed.chain }, changed);
+    },
+    read,
+  );
+}
+
+interface AddCommand extends TokenOptions {
+  readonly externalRoot?: string;
+  readonly rootKeyLabel?: string;
+  readonly replaceRoot?: boolean;
+  readonly yes?: boolean;
+}
+
+async function add(context: CommandContext, options: AddCommand): Promise<void> {
+  const { externalRoot, rootKeyLabel, replaceRoot, yes = false } = options;
+  const external = externalRoot === undefined ? undefined : text(await readInput(externalRoot, 16_384));
+  await withMesh(context, async (operator, mesh) => {
+    const token = tokenKeyLocation(options, `swarmkeep-p256-root-${meshLabel(mesh.meshId)}`);
+    let { root } = operator;
+    if (rootKeyLabel !== undefined) {
+      const place = { ...(token ?? missing("--pkcs11 <module>")), key: rootKeyLabel };
+      root = await linkRootToToken(operator.folder.path, root, place);
+    }
+    const confirm = (): Promise<void> => confirmCost(mesh, yes);
+    const onRootKept = (): void =>
+      ownTerminal().write(
+        `warning: the mesh keeps its P-256 root. To replace it, move ${secondRootFolder(operator)} away, then give --replace-root.\n`,
+      );
+    const adding = { external, token, replaceRoot, confirm, onRootKept };
+    const changed = await issuerOperator({ ...operator, root }, mesh).add(adding);
+    printChange(context, mesh, { chain: changed.chain }, changed);
+  });
+}
+
+/** @throws SwarmkeepError `not-confirmed` */
+async function confirmCost({ quorum }: OperatedMesh, isAgreed: boolean): Promise<void> {
+  const { write, ask } = ownTerminal();
+  write(`${issuerCost(quorum).join("\n")}\n`);
+  if (isAgreed || ask === undefined || /^y(es)?$/i.test((await ask("Add it? [y/N] ")).trim())) return;
+  throw new SwarmkeepError("the P-256 issuer was not added: its lower threshold was not confirmed", {
+    kind: "refused",
+    code: "not-confirmed",
+    advice: "docs/issuer.md says which issuer to choose.",
+  });
+}
+
+function renew(context: CommandContext, { force }: { readonly force?: boolean }): Promise<void> {
+  return change(context, (issuer) => issuer.renew(force));
+}
+
+interface ListCommand {
+  readonly lifetime?: string;
+  readonly revoke?: string;
+  readonly compromised?: boolean;
+}
+
+const reasonOf = ({ compromised }: ListCommand) => (compromised === true ? "compromised" : "replaced");
+
+function lifetimeOf({ lifetime }: ListCommand): number | undefined {
+  return lifetime === undefined ? undefined : parseDuration(lifetime, "--lifetime", ROOT_CRL_LIFETIMES);
+}
+
+function revoke(context: CommandContext, options: ListCommand, given: string): Promise<void> {
+  const number = parseCount(given, "the issuer's number", 0xffff_ffff, 1);
+  return change(context, (issuer) => issuer.revoke(number, reasonOf(options)), readOperatedMesh);
+}
+
+function crl(context: CommandContext, options: ListCommand): Promise<void> {
+  const lifetime = lifetimeOf(options);
+  return change(context, (issuer) => issuer.renewCrl(lifetime));
+}
+
+async function rootCrl(context: CommandContext, options: ListCommand): Promise<void> {
+  const lifetime = lifetimeOf(options);
+  if (options.compromised === true && options.revoke === undefined) missing("--revoke <generation>");
+  const listed =
+    options.revoke === undefined
+      ? undefined
+      : ({ generation: parseCount(options.revoke, "--revoke", 0xffff_ffff, 1), reason: reasonOf(options) } as const);
+  await withMesh(
+    context,
+    async (keeper, mesh) => {
+      const { list, ...published } = await renewFirstRootCrl({ keeper, mesh, now: now(), lifetime, revoke: listed });
+      printChange(context, mesh, { firstRootCrl: list }, { ...published, isChanged: true });
+    },
+    listed === undefined ? operatedMesh : readOperatedMesh,
+  );
+}
+
+/**
+ * Fetches the issuer chain and the root CAs' CRLs from the committee in office. Returns them with a report, as a value
+ * and as text lines.
+ */
+export async function issuerStatus(ledger: MeshLedger) {
+  const [holders, office] = await Promise.all([
+    documentHolders(ledger, "committee"),
+    ledger.contracts.groupKeys.office(),
+  ]);
+  // Avoid reading the ledger's history unless the root key has been replaced.
+  const trust = (await rootNumber(ledger)) === 0 ? ledger.mesh : await readOperatedMesh(ledger);
+  const documents = await fetchRootDocuments(trust, holders);
+  const generation = Number(office.generation);
+  const report = issuerReport(documents, generation, now());
+  if (documents.chain !== undefined) {
+    const numbers = usableIssuers(documents.chain, generation, now()).map(({ number }) => number);
+    const term = { epoch: Number(office.epoch), needed: quorumOf(office.committee.length).t };
+    report.warnings.push(...(await handoverWarnings(holders, numbers, term)));
+  }
+  const deadlines = asDeadlines(rootDeadlines(documents, generation, now()));
+  return { documents, report, deadlines, lines: describeIssuer(report, now()) };
+}
+
+async function show(
+  context: CommandContext,
+  options: { readonly mesh?: string; readonly out?: string },
+): Promise<void> {
+  await withLedger(await meshFileOf(context, options.mesh), async (ledger) => {
+    const { documents, report, lines } = await issuerStatus(ledger);
+    if (documents.answering === 0) {
+      throw new SwarmkeepError("no member of the committee answered", {
+        kind: "network",
+        code: "validators-unreachable",
+        advice: "Check that the validators run and can be reached from this machine.",
+      });
+    }
+    const files =
+      options.out === undefined ? [] : await writePublicFiles(options.out, await readOperatedMesh(ledger), documents);
+    const none = report.p256 === undefined ? ["P-256 issuer none; `swarmkeep mesh issuer add` adds it"] : [];
+    context.print({ ...report, files }, [...lines, ...none, ...files.map((path) => `file         ${path}`)].join("\n"));
+  });
+}

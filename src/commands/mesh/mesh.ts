@@ -1,0 +1,182 @@
+/** `swarmkeep mesh ...`: creating and managing a mesh. */
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+import { type Command, Option } from "commander";
+
+import { deadlineStatus } from "./deadlines.js";
+import { registerNames } from "./names.js";
+import { CHAIN_PARAMETERS, DEFAULT_CHAIN } from "../../committee/client/chains.js";
+import { addCompanion } from "../../operator/mesh/companions.js";
+import type { Custody } from "../../committee/client/custody-link.js";
+import { uplink } from "../../base/net/link-speed.js";
+import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
+import { foundingMembers } from "../../operator/mesh/founders.js";
+import { describeStatus, expectSigning, meshStatus } from "../../operator/mesh/mesh-status.js";
+import { createOperatorFolder, parametersPath } from "../../operator/mesh/operator-folder.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { fingerprintOf } from "../../base/runtime/mesh-file.js";
+import { parseCount } from "../../base/runtime/option-values.js";
+import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../../base/statements/quorum.js";
+import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { type CustodyOptions, custodyLocations, withCustody, withCustodyOptions } from "../shared/custody.js";
+import { type KeystoreOptions, choose, fastKeystore, keystoreCost } from "../shared/options.js";
+import { meshFileOf, text, withOperator } from "../shared/sessions.js";
+import { registerAnonymousCredentials } from "../attestation/anonymous-credentials.js";
+import { issuerStatus, registerIssuer } from "./issuer.js";
+import { registerFounding } from "./found.js";
+import { registerGovernance } from "./govern.js";
+import { registerMigrate } from "./migrate.js";
+import { registerNext } from "./next.js";
+import { registerRecover } from "./recover.js";
+import { ROOT_LIFETIME, registerRoot, rootLifetimeOf } from "./root.js";
+
+const ROLE = "operator";
+const CHAIN_NAMES = Object.keys(CHAIN_PARAMETERS);
+
+export function register(group: Command): void {
+  withCustodyOptions(
+    group
+      .command("init")
+      .description("create a root CA, the founder's account and the parameters of a new mesh")
+      .option("--name <text>", "common name of the root CA", "Swarmkeep root CA")
+      .addOption(new Option("--root-lifetime <time>", ROOT_LIFETIME).conflicts("externalRoot"))
+      .option("--external-root <file>", "root certificate (PEM) whose key is held externally, such as in an HSM")
+      .option(
+        "--chain <name>",
+        `the chain for which to choose timing parameters: ${CHAIN_NAMES.join(", ")} (default: ${DEFAULT_CHAIN}, which also works on faster chains)`,
+      )
+      .option(
+        "--seats <number>",
+        `size of the committee, ${MINIMUM_COMMITTEE} to ${MAXIMUM_COMMITTEE} (default: 7; 4 for consortium)`,
+      )
+      .option("--local", "same as --chain local: parameters for a chain on this machine"),
+  )
+    .option(
+      "--root-key <name>",
+      "the root CA's key is this p256 key in custody (experimental), also with --external-root",
+    )
+    .addOption(fastKeystore())
+    .action(
+      action<InitOptions>((context, options) => withCustody(context, (custody) => init(context, options, custody))),
+    );
+  registerFounding(group);
+  registerNext(group);
+  group
+    .command("status")
+    .description(
+      "show the state of a mesh, and which of its validators answer; with the founder's folder also their operators' names",
+    )
+    .option("--mesh <file>", "mesh.json; by default that of the data folder")
+    .option("--check", "exit with a failure if too few validators are ready to sign")
+    .action(action(status));
+  group
+    .command("directory")
+    .description("add the directory of custody keys to a mesh that has none, and to its mesh file")
+    .action(action(directory));
+  group
+    .command("attestation-log")
+    .description("add the log of attestation records to a mesh that has none, and to its mesh file")
+    .action(action(attestationLog));
+  registerRoot(group);
+  registerIssuer(group);
+  registerNames(group);
+  registerAnonymousCredentials(group);
+  registerGovernance(group);
+  registerRecover(group);
+  registerMigrate(group);
+}
+
+interface InitOptions extends KeystoreOptions, CustodyOptions {
+  readonly name: string;
+  readonly rootLifetime?: string;
+  readonly externalRoot?: string;
+  readonly chain?: string;
+  readonly seats?: string;
+  readonly local?: boolean;
+}
+
+/** @throws SwarmkeepError `bad-choice` */
+function chainNamed({ chain, local = false }: InitOptions): keyof typeof CHAIN_PARAMETERS {
+  const names = Object.fromEntries(CHAIN_NAMES.map((name) => [name, name as keyof typeof CHAIN_PARAMETERS]));
+  const named = chain === undefined ? undefined : choose(names, chain, "--chain");
+  if (!local || named === undefined || named === "local") return local ? "local" : (named ?? DEFAULT_CHAIN);
+  throw new SwarmkeepError(`--local and --chain ${named} contradict each other`, {
+    kind: "usage",
+    code: "bad-choice",
+    advice: "Give one of them.",
+  });
+}
+
+async function init(context: CommandContext, options: InitOptions, custody: Custody): Promise<void> {
+  const chain = chainNamed(options);
+  const { seats = String(CHAIN_PARAMETERS[chain].committeeSize) } = options;
+  const committeeSize = parseCount(seats, "--seats", MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE);
+  const externalRoot =
+    options.externalRoot === undefined ? undefined : text(await readInput(options.externalRoot, 16_384));
+  const passphrase = await context.passphrase();
+  const operator = await createOperatorFolder(context.dataFolder(ROLE), passphrase, {
+    rootName: options.name,
+    rootLifetime: rootLifetimeOf(options.rootLifetime, "--root-lifetime"),
+    externalRoot,
+    parameters: { ...CHAIN_PARAMETERS[chain], committeeSize },
+    now: Math.floor(Date.now() / 1000),
+    cost: keystoreCost(options),
+    inCustody: { custody, ...custodyLocations(options) },
+  });
+  try {
+    const fingerprint = fingerprintOf(operator.root.certificate);
+    const parameters = parametersPath(operator);
+    context.print(
+      { folder: operator.folder.path, account: operator.address, rootFingerprint: fingerprint, parameters, chain },
+      [
+        `root CA      SHA-256 ${bytesToHex(fingerprint)}`,
+        `account      ${operator.address}; ${chain === "consortium" ? "the ledger's genesis will fund it" : "fund it: it pays for the deployment"}`,
+        `parameters   ${parameters}; edit them before the deployment: afterwards only a move changes them`,
+        `times        for ${chain}${options.chain === undefined && chain === DEFAULT_CHAIN ? ", as no --chain was named" : ""}; mesh deploy checks them against the chain`,
+        `next         swarmkeep validator init${chain === "consortium" ? " --chain-listen HOST:PORT" : ""} for each of ${committeeSize} validators, then ${context.next("mesh found")}`,
+      ].join("\n"),
+    );
+  } finally {
+    await operator.close();
+  }
+}
+
+async function status(
+  context: CommandContext,
+  options: { readonly mesh?: string; readonly check?: boolean },
+): Promise<void> {
+  const show = async (ledger: MeshLedger): Promise<void> => {
+    const known = await foundingMembers(context.dataFolder(ROLE));
+    const [found, { report, lines, deadlines }] = await Promise.all([meshStatus(ledger, known), issuerStatus(ledger)]);
+    const ending = await deadlineStatus(ledger, deadlines);
+    context.print(
+      { ...found, deadlines: ending.report, issuer: lines.length === 0 ? undefined : report },
+      describeStatus(found, [...lines, ...ending.lines]),
+    );
+    if (options.check === true) expectSigning(found);
+  };
+  const mesh = await meshFileOf(context, options.mesh);
+  await withLedger(mesh, (ledger) => (options.check === true ? uplink.promptly(() => show(ledger)) : show(ledger)));
+}
+
+async function directory(context: CommandContext): Promise<void> {
+  await withOperator(context, async (operator) => {
+    const keyDirectory = await addCompanion(operator, "keyDirectory");
+    const path = operator.folder.file("mesh.json");
+    context.print(
+      { keyDirectory, meshFile: path },
+      `directory    ${keyDirectory}\nmesh file    ${path}; give it to customers of custodians and to explorers`,
+    );
+  });
+}
+
+async function attestationLog(context: CommandContext): Promise<void> {
+  await withOperator(context, async (operator) => {
+    const address = await addCompanion(operator, "attestationLog");
+    const path = operator.folder.file("mesh.json");
+    context.print(
+      { attestationLog: address, meshFile: path },
+      `log          ${address}\nmesh file    ${path}; give it to validators, registrars and explorers`,
+    );
+  });
+}

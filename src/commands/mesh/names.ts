@@ -1,0 +1,95 @@
+/** `swarmkeep mesh names ...` and `mesh update-profile`: the names that the issuers may certify, and their encoding. */
+import type { Command } from "commander";
+
+import { checkedNameSpace } from "../../base/encoding/x509/name-spaces.js";
+import { when } from "../../base/statements/time.js";
+import { type CommandContext, action } from "../../terminal/command.js";
+import { meshFileOf, withOperator } from "../shared/sessions.js";
+import { withLedger, withSender } from "../../committee/client/ledger.js";
+import { meshNames } from "../../operator/names/mesh-names.js";
+import { type ChangedNames, type NameChange, changeOwnNames } from "../../operator/names/permitting.js";
+import { obstacleOf } from "../../ca/core/names/name-grants.js";
+
+const NAMES = "DNS domains such as example.com, IP addresses, or ranges such as 10.20.0.0/16";
+
+export function registerNames(mesh: Command): void {
+  mesh
+    .command("update-profile")
+    .description("certify both issuers again in the current X.509 profile, for a mesh founded before Swarmkeep 0.4.0")
+    .option("--force", "ignore validators that do not answer, and those without a seat")
+    .action(
+      action((context, { force }: Pick<NameChange, "force">) => change(context, { updatesProfile: true, force })),
+    );
+  const group = mesh.command("names").description("DNS domains and IP ranges that the mesh may certify for registrars");
+  group
+    .command("permit")
+    .description("add names to the certificates of both issuers; `mesh grant --domain` then gives them to registrars")
+    .argument("<name...>", NAMES)
+    .option("--force", "permit an IP range even if some validators are unreachable and may not support ranges")
+    .action(
+      action((context, { force }: Pick<NameChange, "force">, ...names) =>
+        change(context, { permit: names.flat().map(checkedNameSpace), force }),
+      ),
+    );
+  group
+    .command("withdraw")
+    .description("remove names from the certificates of both issuers; issued certificates stay valid")
+    .argument("<name...>", NAMES)
+    .action(action((context, _, ...names) => change(context, { withdraw: names.flat().map(checkedNameSpace) })));
+  group
+    .command("share")
+    .description("set DNS names that all validators' certificates share, for example for a load balancer")
+    .argument("[name...]", "such as ca.example.com; they replace earlier ones")
+    .option("--force", "set the names even if some validators are unreachable and may not support shared names")
+    .action(
+      action((context, { force }: Pick<NameChange, "force">, ...names) =>
+        change(context, { shared: names.flat().map(checkedNameSpace), force }),
+      ),
+    );
+  group
+    .command("show")
+    .description("show the permitted names, and the registrars that have them")
+    .option("--mesh <file>", "mesh.json; by default that of the data folder")
+    .action(action(show));
+}
+
+function namesLines({ permitted, shared }: Pick<ChangedNames, "permitted" | "shared">): string[] {
+  const ofValidators = shared.length === 0 ? [] : [`validators   ${shared.join(", ")}`];
+  return [`permitted    ${permitted.join(", ") || "none"}`, ...ofValidators];
+}
+
+async function change(context: CommandContext, wanted: NameChange): Promise<void> {
+  const { permitted, shared, receipt, p256 } = await withOperator(context, async (operator) =>
+    withLedger(await operator.meshFile(), (ledger) =>
+      withSender(ledger.endpoint, operator.wallet, (sender) => changeOwnNames(ledger, operator, sender, wanted)),
+    ),
+  );
+  const transaction = receipt?.transactionHash;
+  const failures = p256?.failures ?? [];
+  const [first] = wanted.permit ?? [];
+  context.print(
+    { permitted, shared, transaction, p256Changed: p256?.isChanged, failures },
+    [
+      ...namesLines({ permitted, shared }),
+      `Ed25519      ${transaction === undefined ? "as before" : `certified again, transaction ${transaction}`}`,
+      ...(p256 === undefined ? [] : [`P-256        ${p256.isChanged ? "certified again" : "as before"}`]),
+      ...failures.map((failure) => `not stored   ${failure}`),
+      ...(first === undefined
+        ? []
+        : [`next         ${context.next(`mesh grant --domain ${first}`)} --registrar ACCOUNT`]),
+    ].join("\n"),
+  );
+}
+
+async function show(context: CommandContext, options: { readonly mesh?: string }): Promise<void> {
+  const names = await withLedger(await meshFileOf(context, options.mesh), meshNames);
+  const grants = names.grants.map((grant) => ({ ...grant, obstacle: obstacleOf(grant, names) }));
+  const lines = grants.map(({ grantId, space, registrar, expiry, obstacle }) => {
+    const note = obstacle === undefined ? "" : `; ${obstacle}`;
+    return `${`grant ${grantId}`.padEnd(12)} ${space} for ${registrar} until ${when(expiry)}${note}`;
+  });
+  context.print(
+    { permitted: names.permitted, shared: names.shared, grants },
+    [...namesLines(names), ...lines].join("\n"),
+  );
+}

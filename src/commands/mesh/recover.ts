@@ -1,0 +1,62 @@
+/**
+ * `swarmkeep mesh recover`: new group keys requested by the root CA, after the current ones were lost or compromised.
+ */
+import type { Command } from "commander";
+
+import { parseMember } from "../../operator/mesh/genesis.js";
+import { namingNotes, withSender, withLedger } from "../../committee/client/ledger.js";
+import { continueRecovery, requestRecovery } from "../../operator/mesh/recovery.js";
+import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { text, withOperator } from "../shared/sessions.js";
+
+interface RecoverOptions {
+  readonly member?: readonly string[];
+  readonly compromised?: boolean;
+}
+
+export function registerRecover(group: Command): void {
+  group
+    .command("recover")
+    .description(
+      "request new group keys, held by these members, with the root CA's signature; without --member, continue the recovery",
+    )
+    .option("--member <file...>", "member.json of each validator that will hold the new keys, 4 to 32")
+    .option(
+      "--compromised",
+      "the keys are compromised, which members in office have to confirm; by default they are lost",
+    )
+    .action(action<RecoverOptions>(recover));
+}
+
+async function recover(context: CommandContext, { member: paths, compromised }: RecoverOptions): Promise<void> {
+  const read = async (path: string): Promise<string> => text(await readInput(path, 65_536));
+  const members = await Promise.all((paths ?? []).map(async (path) => parseMember(await read(path), path)));
+  await withOperator(context, async (operator) =>
+    withLedger(await operator.meshFile(), (ledger) =>
+      withSender(ledger.endpoint, operator.wallet, async (sender) => {
+        for (const line of await namingNotes(ledger)) process.stderr.write(`${line}\n`);
+        if (members.length === 0) {
+          const step = await continueRecovery(ledger, sender);
+          const next =
+            step.step === "begun"
+              ? "next         the members register; then swarmkeep mesh recover again, which starts the ceremony"
+              : "next         wait until `swarmkeep mesh status` shows the next generation, then swarmkeep mesh certify";
+          return context.print({ ...step }, [`request      ${step.number}: ${step.step}`, next].join("\n"));
+        }
+        const isCompromised = compromised === true;
+        const { request, receipt } = await requestRecovery(ledger, operator.root, sender, { members, isCompromised });
+        const waits = isCompromised
+          ? "more than a third of the committee to declare: swarmkeep validator declare-compromise"
+          : "the end of the window in which the committee can cancel it with swarmkeep mesh cancel-recovery";
+        context.print(
+          { number: request.number, generation: request.generation, transaction: receipt.transactionHash },
+          [
+            `request      ${request.number}, for new keys to replace generation ${request.generation}`,
+            `waits for    ${waits}`,
+            "then         swarmkeep mesh recover",
+          ].join("\n"),
+        );
+      }),
+    ),
+  );
+}

@@ -1,0 +1,311 @@
+/** `swarmkeep mesh root ...`: renewal and replacement of the root CA. */
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+import { type Command, Option } from "commander";
+
+import { meshLabel, meshName } from "../../base/encoding/x509/x509-names.js";
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { fingerprintOf } from "../../base/runtime/mesh-file.js";
+import { parseDuration } from "../../base/runtime/option-values.js";
+import { writeOutput } from "../../base/runtime/output.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import { when } from "../../base/statements/time.js";
+import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { type CustodyOptions, custodyLocations } from "../shared/custody.js";
+import {
+  type KeystoreOptions,
+  type TokenOptions,
+  fastKeystore,
+  keystoreCost,
+  tokenKeyLocation,
+  withTokenOptions,
+} from "../shared/options.js";
+import { meshFileOf, text, withOperator } from "../shared/sessions.js";
+import { YES, confirmPermanent, ownTerminal } from "../shared/terminal.js";
+import { propose } from "./govern.js";
+import { type MeshLedger, rootNumber, withLedger, withSender } from "../../committee/client/ledger.js";
+import { createOperatorFolder, openOperatorFolder } from "../../operator/mesh/operator-folder.js";
+import {
+  ROOT_LIFETIMES,
+  addLaterRoot,
+  adoptRoot,
+  createRoot,
+  createRootInCustody,
+  createRootInToken,
+  successorLifetime,
+} from "../../operator/mesh/root-ca.js";
+import {
+  expectChangeableRoot,
+  pinOf,
+  readRoots,
+  waitingRoot,
+  describeWaitingRoot,
+} from "../../operator/mesh/root-state.js";
+import { ROOT_REPLACEMENT } from "../../operator/proposals/kinds/root-replacement.js";
+import { rootsPem } from "../../ca/client/roots/device-roots.js";
+import {
+  type RootWork,
+  importSpare,
+  nameSpare,
+  proposeReplacement,
+  renewRoot,
+  replaceRoot,
+} from "../../operator/roots/root-operator.js";
+import { signDocumentsAgain, untilRootServed } from "../../operator/roots/root-publishing.js";
+import { trustedRoots } from "../../ca/core/roots/root-history.js";
+
+export const ROOT_LIFETIME =
+  "lifetime of the root certificate from now, 1h to 36525d (default: 7305d, which is 20 years)";
+const SUCCESSOR_LIFETIME =
+  "lifetime of the new root from now, 1h to 36525d (default: 20 years, or until a day after the present root if that is later)";
+
+/** @throws SwarmkeepError `bad-duration` */
+export function rootLifetimeOf(given: string | undefined, flag = "--lifetime"): number | undefined {
+  return given === undefined ? undefined : parseDuration(given, flag, ROOT_LIFETIMES);
+}
+
+export function registerRoot(mesh: Command): void {
+  const group = mesh.command("root").description("renew or replace the root CA, without touching devices");
+  const external = (): Option =>
+    new Option("--external-root <file>", "certificate (PEM) of a new root whose key is held externally").conflicts([
+      "lifetime",
+      "pkcs11",
+    ]);
+  group
+    .command("status")
+    .description("show the current root, its expiry, and any pending replacement")
+    .option("--mesh <file>", "mesh.json; by default that of the data folder")
+    .option("--out <file>", "write the root there in PEM, with the previous one during an overlap")
+    .action(action(status));
+  group
+    .command("renew")
+    .description("extend the root certificate under the same key, even after it has expired")
+    .option("--lifetime <time>", ROOT_LIFETIME)
+    .action(action(renew));
+  group
+    .command("spare")
+    .description("create a spare key and name it in advance: only such a key can replace a lost root key")
+    .requiredOption(
+      "--out <folder>",
+      "folder for the spare key, under the same passphrase; keep it apart from the root",
+    )
+    .option("--lifetime <time>", SUCCESSOR_LIFETIME)
+    .addOption(external())
+    .addOption(fastKeystore())
+    .action(action(spare));
+  const replacing = group
+    .command("replace")
+    .description(ROOT_REPLACEMENT.command.description)
+    .option("--lifetime <time>", SUCCESSOR_LIFETIME)
+    .option(
+      "--overlap <time>",
+      "how long TLS software still receives the old root, at most until that root expires",
+      "365d",
+    )
+    .addOption(new Option("--stolen", "the old key is stolen: there is no overlap").conflicts("overlap"))
+    .addOption(
+      new Option("--spare <folder>", "the old key is lost: use this spare key, after a public waiting time").conflicts([
+        "lifetime",
+        "externalRoot",
+        "pkcs11",
+        "custody",
+      ]),
+    )
+    .addOption(external());
+  withTokenOptions(replacing, "swarmkeep-root, the mesh's label and the key's number")
+    .addOption(new Option("--custody <folder>", "data folder of `swarmkeep keys` with the new key").conflicts("pkcs11"))
+    .option("--root-key <name>", "the new key is this p256 key in custody (experimental)")
+    .option("--out <file>", "file for the proposal", ROOT_REPLACEMENT.fileName)
+    .option("--statement <file>", "a proposal that enough operators have approved")
+    .option("--yes", YES)
+    .action(action(replace));
+}
+
+interface RootOptions extends TokenOptions, CustodyOptions, KeystoreOptions {
+  readonly out: string;
+  readonly overlap: string;
+  readonly lifetime?: string;
+  readonly externalRoot?: string;
+  readonly stolen?: boolean;
+  readonly spare?: string;
+  readonly statement?: string;
+  readonly yes?: boolean;
+}
+
+const now = (): number => seconds(systemClock);
+
+function withWork(context: CommandContext, run: (work: RootWork) => Promise<void>): Promise<void> {
+  return withOperator(context, async (operator) =>
+    withLedger(await operator.meshFile(), async (ledger) => {
+      await expectChangeableRoot(ledger);
+      await withSender(ledger.endpoint, operator.wallet, (sender) => run({ operator, ledger, sender, now: now() }));
+    }),
+  );
+}
+
+/** Returns the current root and a waiting replacement, as a value and in lines. */
+async function rootStatus(ledger: MeshLedger) {
+  const [roots, waiting] = await Promise.all([readRoots(ledger), waitingRoot(ledger)]);
+  const {
+    current: { notAfter },
+    replaced,
+    overlapUntil,
+  } = roots;
+  const value = { number: replaced.length, rootFingerprint: pinOf(roots), notAfter, overlapUntil, waiting };
+  const lines = [
+    `root key     ${value.number === 0 ? "the original" : `replacement ${value.number}`}, ${now() > notAfter ? "expired at" : "valid until"} ${when(notAfter)}`,
+    `to pin       SHA-256 ${bytesToHex(value.rootFingerprint)}`,
+    "             (of this key's first certificate; renewals do not change it)",
+    ...(now() < overlapUntil
+      ? [`overlap      TLS software is given the previous root too, until ${when(overlapUntil)}`]
+      : []),
+    ...describeWaitingRoot(waiting),
+  ];
+  return { roots, value, lines };
+}
+
+async function report(context: CommandContext, ledger: MeshLedger, ...further: string[]): Promise<void> {
+  const { value, lines } = await rootStatus(ledger);
+  context.print(value, [...lines, ...further].join("\n"));
+}
+
+async function status(
+  context: CommandContext,
+  { mesh, out }: { readonly mesh?: string; readonly out?: string },
+): Promise<void> {
+  await withLedger(await meshFileOf(context, mesh), async (ledger) => {
+    const { roots, value, lines } = await rootStatus(ledger);
+    if (out !== undefined) await writeOutput(out, rootsPem(trustedRoots(roots, now())), PUBLIC_FILE);
+    context.print(value, lines.join("\n"));
+  });
+}
+
+async function awaitValidators(context: CommandContext, ledger: MeshLedger): Promise<void> {
+  if (context.globals.json !== true)
+    ownTerminal().write("waiting for the committee to sign the change with its next head\n");
+  await untilRootServed(ledger);
+}
+
+const filesLine = (context: CommandContext): string =>
+  `files        agents follow by themselves; for other TLS software: ${context.next("mesh root status --out roots.pem")}`;
+
+function renew(context: CommandContext, options: RootOptions): Promise<void> {
+  const lifetime = rootLifetimeOf(options.lifetime);
+  return withWork(context, async (work) => {
+    await renewRoot(work, lifetime);
+    await awaitValidators(context, work.ledger);
+    await report(context, work.ledger, filesLine(context));
+  });
+}
+
+async function termsOf({ ledger }: RootWork, { lifetime, externalRoot }: RootOptions) {
+  const [label, number] = [meshLabel(ledger.mesh.meshId), (await rootNumber(ledger)) + 1];
+  const start = now() - CLOCK_SKEW_SECONDS;
+  return {
+    // Each key has its own name, since some TLS software finds an issuer by name alone.
+    name: `${meshName(label)} root ${number}`,
+    keyLabel: `swarmkeep-root-${label}-${number}`,
+    now: start,
+    lifetime: rootLifetimeOf(lifetime) ?? successorLifetime((await readRoots(ledger)).current.notAfter, start),
+    external: externalRoot === undefined ? undefined : text(await readInput(externalRoot, 16_384)),
+  };
+}
+
+function spare(context: CommandContext, options: RootOptions): Promise<void> {
+  return withWork(context, async (work) => {
+    const [terms, passphrase] = [await termsOf(work, options), await context.passphrase(work.operator.folder.path)];
+    // Reuse the folder of an earlier attempt, which may have stopped to wait for a signature by an external root key.
+    // Never reuse a folder that has a mesh file.
+    const made =
+      existsSync(join(options.out, "account.json")) && !existsSync(join(options.out, "mesh.json"))
+        ? await openOperatorFolder(options.out, passphrase)
+        : await createOperatorFolder(options.out, passphrase, {
+            rootName: terms.name,
+            rootLifetime: terms.lifetime,
+            externalRoot: terms.external,
+            parameters: await work.operator.parameters(),
+            now: terms.now,
+            cost: keystoreCost(options),
+          });
+    try {
+      await nameSpare(work, made);
+    } finally {
+      await made.close();
+    }
+    const rootFingerprint = fingerprintOf(made.root.certificate);
+    context.print(
+      { folder: made.folder.path, rootFingerprint, account: made.address },
+      [
+        `spare key    SHA-256 ${bytesToHex(rootFingerprint)}; give this value to the validators' operators now`,
+        `folder       ${made.folder.path}; keep it offline, apart from the root key`,
+        `account      ${made.address}; fund it only if the founder's folder is lost`,
+      ].join("\n"),
+    );
+  });
+}
+
+async function newKey(work: RootWork, options: RootOptions): Promise<Uint8Array> {
+  const { folder, sealer, custody } = work.operator;
+  const terms = await termsOf(work, options);
+  const [token, place] = [tokenKeyLocation(options, terms.keyLabel), custodyLocations(options).root];
+  return addLaterRoot(folder.path, (empty) => {
+    if (place && custody) return createRootInCustody(empty, { custody, place }, terms);
+    if (terms.external !== undefined) return adoptRoot(empty, terms.external);
+    if (token !== undefined) return createRootInToken(empty, token, terms.name, terms.now, terms.lifetime);
+    return createRoot(empty, sealer, terms.name, terms.now, terms.lifetime);
+  });
+}
+
+async function spareKey(context: CommandContext, work: RootWork, path: string): Promise<Uint8Array> {
+  if (resolve(path) === resolve(work.operator.folder.path)) return importSpare(work, work.operator);
+  const opened = await openOperatorFolder(path, await context.passphrase(work.operator.folder.path));
+  return importSpare(work, opened).finally(() => opened.close());
+}
+
+const EARLIER_AGENTS = [
+  "Agents before 0.4.0 know only the first root key. Update them first unless you accept these limits:",
+  "  A later re-key ends their TLS under the Ed25519 issuer, and a later recovery cuts them off.",
+  "  Their P-256 certificates end within 90 days with --stolen, or unless the first key is a sealed file in this folder.",
+];
+
+function replace(context: CommandContext, options: RootOptions): Promise<void> {
+  const overlap = options.stolen === true ? 0 : parseDuration(options.overlap, "--overlap");
+  return withWork(context, async (work) => {
+    if (options.statement !== undefined) return submit(context, work, options.statement, options.yes === true);
+    const certificate = await (options.spare === undefined
+      ? newKey(work, options)
+      : spareKey(context, work, options.spare));
+    const { proposal, names } = await proposeReplacement(work, certificate, options.spare !== undefined, overlap);
+    const notes = [
+      `The new key will certify: ${names.join(", ")}.`,
+      ...EARLIER_AGENTS,
+      `Back up ${work.operator.folder.path} before you submit this.`,
+    ];
+    if (options.spare === undefined && work.operator.root.keptIn === "elsewhere") {
+      notes.push(
+        "The old key is not in this folder, and has to sign. If it is lost, propose its spare key with --spare.",
+      );
+    }
+    await propose(context, ROOT_REPLACEMENT, proposal, notes, options.out);
+  });
+}
+
+async function submit(context: CommandContext, work: RootWork, path: string, isAgreed: boolean): Promise<void> {
+  const { operator, ledger } = work;
+  const proposal = ROOT_REPLACEMENT.parse(text(await readInput(path, 65_536)));
+  const confirm = (): Promise<void> =>
+    confirmPermanent(isAgreed, async () => [ROOT_REPLACEMENT.proposed(proposal).description, ...EARLIER_AGENTS]);
+  const result = await replaceRoot(work, proposal, confirm);
+  if ("waitsUntil" in result) return report(context, ledger, "next         run this command again after that time");
+  await awaitValidators(context, ledger);
+  await signDocumentsAgain({ ...operator, root: result.root }, ledger, now);
+  await report(
+    context,
+    ledger,
+    filesLine(context),
+    `next         earlier spare keys are void: ${context.next("mesh root spare --out FOLDER")}`,
+  );
+}

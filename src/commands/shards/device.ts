@@ -1,0 +1,77 @@
+/** `device` commands for the key that is rebuilt from shards. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+import type { Command } from "commander";
+
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
+import { writeOutput } from "../../base/runtime/output.js";
+import { encodeOneTimeSignature, messageDigest } from "../../shards/keys/one-time-keys.js";
+import { when } from "../../base/statements/time.js";
+import { shellWord } from "../../base/statements/shell.js";
+import { type CommandContext, action } from "../../terminal/command.js";
+import type { DeviceShards } from "../../device/shards/shards.js";
+import { readPieces } from "./read-pieces.js";
+
+/** Opens the device for a command and closes it afterwards. */
+export type WithShards<Shards = DeviceShards> = (
+  context: CommandContext,
+  work: (shards: Shards, signal: AbortSignal) => Promise<void>,
+) => Promise<void>;
+
+interface UseOptions {
+  readonly offline?: boolean;
+}
+
+export function offlineOption(command: Command): Command {
+  return command.option("--offline", "use only the stored map and shards, without a connection");
+}
+
+/** Adds the commands to the group `device`. */
+export function registerShardCommands(group: Command, withShards: WithShards): void {
+  offlineOption(
+    group
+      .command("reconstruct")
+      .description("fetch and store this device's shards, and check that its key can be rebuilt"),
+  ).action(
+    action<UseOptions>((context, { offline = false }) =>
+      withShards(context, async (shards, signal) => {
+        const { terms, entry } = await shards.withSeed((_, rebuilt) => rebuilt, { offline, signal });
+        const { version, validUntil, threshold, shards: count } = terms;
+        const root = bytesToHex(entry.oneTime.root);
+        context.print(
+          { version, validUntil: when(validUntil), threshold, shards: count, oneTimeKeys: entry.oneTime.count, root },
+          [
+            `rebuilt      from ${threshold} of ${count} shards of version ${version}, then erased`,
+            `valid until  ${when(validUntil)}`,
+            `one-time     ${entry.oneTime.count} keys under ${root}`,
+          ].join("\n"),
+        );
+      }),
+    ),
+  );
+
+  offlineOption(
+    group
+      .command("sign")
+      .description("sign a file of any size with the next one-time key")
+      .argument("<file>", "file to sign")
+      .requiredOption("--out <file>", "file for the signature"),
+  ).action(
+    action<UseOptions & { out: string }>((context, { out, offline = false }, file = "") =>
+      withShards(context, async (shards, signal) => {
+        const digest = await messageDigest(readPieces(file));
+        const { signature, root } = await shards.signOnce(digest, { offline, signal });
+        await writeOutput(out, encodeOneTimeSignature(signature), PUBLIC_FILE);
+        const { index, count } = signature;
+        const name = bytesToHex(root);
+        const verify = `swarmkeep shards verify ${shellWord(file)} --signature ${shellWord(out)}`;
+        context.print(
+          { index, count, root, file: out },
+          [
+            `signed with key ${index} of ${count}: ${verify} --mesh mesh.json`,
+            `without the mesh, and so without a check of the signer: ${verify} --one-time-root ${name}`,
+          ].join("\n"),
+        );
+      }),
+    ),
+  );
+}

@@ -1,0 +1,482 @@
+/**
+ * `swarmkeep shards ...`: generates devices' keys and distributes them in shards; verifies one-time signatures of
+ * devices.
+ */
+import type { Command } from "commander";
+
+import { fromHex0x } from "../../base/encoding/hex.js";
+import { decodeHolders } from "../../shards/core/shard-map.js";
+import { blockTime, withSender, withLedger } from "../../committee/client/ledger.js";
+import { type Run } from "../../shards/client/registrar/shard-folder.js";
+import { checkHolders, replaceHolders } from "../../shards/client/registrar/shard-keeping.js";
+import { type VersionInForce, versionInForce } from "../../shards/client/registrar/shard-recovery.js";
+import { FIRST_SETTINGS, type SettingsChanges, nextSettings } from "../../shards/client/registrar/shard-settings.js";
+import { createMaster, createTokenMaster, openMaster } from "../../shards/client/registrar/shard-master.js";
+import { noVersion } from "../../shards/client/registrar/shard-retention.js";
+import { type Generator, countOf, generateShards } from "../../shards/client/registrar/shard-runs.js";
+import {
+  type GeneratorTurn,
+  type ShardEvent,
+  generatorTurns,
+  keepShards,
+} from "../../shards/client/registrar/shard-service.js";
+import {
+  invalidateShards,
+  limitAfter,
+  offerHolder,
+  shortenShards,
+  withdrawHolder,
+} from "../../shards/client/registrar/map-changes.js";
+import { during } from "../../base/runtime/activity.js";
+import { systemClock } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { readPin } from "../../base/runtime/passphrase.js";
+import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../shards/keys/retention.js";
+import { SCHEME } from "../../shards/keys/splitting.js";
+import { when } from "../../base/statements/time.js";
+import { parseCount, parseDuration, checkedScope } from "../../base/runtime/option-values.js";
+import { parseRetention, warnOfEnding } from "./retention.js";
+import { type CommandContext, action, asSwarmkeepError, parseHex, renderError } from "../../terminal/command.js";
+import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../shared/daily-fees.js";
+import { type TokenOptions, choose, parseKeyType, tokenKeyLocation, withTokenOptions } from "../shared/options.js";
+import { withRegistrar, withSharedRegistrar } from "../shared/sessions.js";
+import { YES } from "../shared/terminal.js";
+import { type DeliveryOptions, devicePassphraseOption, passphrasesOf, printKeyEvent } from "../fleet/channel-keys.js";
+import { keepKeys } from "../../fleet/channel-keys/service.js";
+import { DEVICE, confirmDevices, namedDevice } from "../fleet/named-devices.js";
+import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
+import { registerVerify } from "./verify.js";
+
+interface SettingsOptions {
+  readonly fleet: string;
+  readonly scheme?: string;
+  readonly shards?: string;
+  readonly threshold?: string;
+  readonly replicas?: string;
+  readonly oneTimeKeys?: string;
+  readonly oneTimeType?: string;
+  readonly lifetime?: string;
+  readonly grace?: string;
+  readonly retain?: string;
+}
+
+export function registerGeneratorCommands(group: Command): void {
+  withTokenOptions(
+    group.command("init").description("create the master secret from which devices' keys are derived"),
+    "it contains the registrar's account",
+  ).action(action(init));
+  settingsOptions(
+    group
+      .command("generate")
+      .description("create the next version of a fleet's shards; repeat the command to continue after an interruption"),
+  ).action(action(generate));
+  settingsOptions(
+    group
+      .command("run")
+      .description(
+        "rotate a fleet's shards on schedule, monitor their holders, and deliver its channel keys, until stopped",
+      ),
+  )
+    .option("--interval <time>", "interval between checks", "30s")
+    .addOption(dailyFeesOption())
+    .addOption(devicePassphraseOption())
+    .action(action(serve));
+  group
+    .command("check")
+    .description(
+      "check that the holders of a fleet's newest version still have its shards; exits with 4 if one fails and is not replaced",
+    )
+    .requiredOption("--fleet <number>", "number of the fleet")
+    .option("--replace", "replace holders that fail, with copies of their shards from the others")
+    .action(action(check));
+  group
+    .command("invalidate")
+    .description("end a version of a fleet's shards immediately and permanently")
+    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--version <number>", "version of the shards")
+    .action(action(invalidate));
+  group
+    .command("shorten")
+    .description("shorten the validity of a version of a fleet's shards")
+    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--version <number>", "version of the shards")
+    .requiredOption("--lifetime <time>", "remaining validity from now on, such as 15m")
+    .option("--grace <time>", "grace period after that; by default none")
+    .action(action(shorten));
+  group
+    .command("limit")
+    .description("exclude a device, or a fleet's devices in a scope, from the current versions")
+    .option("--fleet <number>", "number of the fleet, with --scope")
+    .option("--scope <scope>", "scope of the devices to exclude")
+    .option("--device <device>", `device to exclude: ${DEVICE}`)
+    .option("--yes", YES)
+    .option("--in <time>", "delay before the exclusion applies", "1s")
+    .action(action(limit));
+  group
+    .command("offer")
+    .description("register a gateway-class device as a holder for its fleet")
+    .requiredOption("--device <device>", `the gateway: ${DEVICE}`)
+    .requiredOption("--pin <hex>", "pin of its TLS key, as printed by `holder init`")
+    .requiredOption("--endpoint <host:port>", "public address of the holder")
+    .action(action(offer));
+  group
+    .command("withdraw")
+    .description("remove a gateway-class device as a holder for its fleet")
+    .requiredOption("--device <device>", `the gateway: ${DEVICE}`)
+    .action(action(withdraw));
+  registerVerify(group);
+}
+
+/**
+ * Adds the options for a new version. They have no defaults, because an omitted option keeps the current version's
+ * value.
+ */
+function settingsOptions(command: Command): Command {
+  const kept = (first: string | number): string => `by default as in the version in force, at first ${first}`;
+  return command
+    .requiredOption("--fleet <number>", "number of the fleet")
+    .option(
+      "--scheme <name>",
+      `shamir: a threshold of shards rebuilds a key; segments: all shards are needed; ${kept("shamir")}`,
+    )
+    .option("--shards <number>", `number of shards for each key; ${kept(FIRST_SETTINGS.shards)}`)
+    .option("--threshold <number>", `shards that rebuild a key; ${kept(FIRST_SETTINGS.threshold)}, for segments all`)
+    .option("--replicas <number>", `number of holders for each shard; ${kept(FIRST_SETTINGS.replicas)}`)
+    .option("--one-time-keys <number>", `one-time keys for each device; ${kept(FIRST_SETTINGS.oneTimeKeys)}`)
+    .option("--one-time-type <type>", `type of the one-time keys: ed25519 or p256; ${kept("ed25519")}`)
+    .option("--lifetime <time>", `validity of the version; ${kept("24h")}`)
+    .option("--grace <time>", `grace period in which devices may still use the version; ${kept("1h")}`)
+    .option("--retain <time>", `time after the version's end for which its sealed data opens, or 0; ${kept("90d")}`);
+}
+
+function changesOf(options: SettingsOptions): SettingsChanges {
+  const { scheme, shards, threshold, replicas, oneTimeKeys, oneTimeType, lifetime, grace, retain } = options;
+  return {
+    fleetId: parseCount(options.fleet, "--fleet"),
+    ...(scheme !== undefined && { scheme: choose(SCHEME, scheme, "--scheme") }),
+    ...(shards !== undefined && { shards: parseCount(shards, "--shards", 32) }),
+    ...(threshold !== undefined && { threshold: parseCount(threshold, "--threshold", 32) }),
+    ...(replicas !== undefined && { replicas: parseCount(replicas, "--replicas", 16) }),
+    ...(oneTimeKeys !== undefined && { oneTimeKeys: parseCount(oneTimeKeys, "--one-time-keys", 16_384) }),
+    ...(oneTimeType !== undefined && { oneTimeType: parseKeyType(oneTimeType, "--one-time-type") }),
+    ...(lifetime !== undefined && { validSeconds: parseDuration(lifetime, "--lifetime") }),
+    ...(grace !== undefined && { graceSeconds: parseDuration(grace, "--grace") }),
+    ...(retain !== undefined && { retainSeconds: parseRetention(retain) }),
+  };
+}
+
+/**
+ * Opens the registrar's folder and master secret, and gives `work` a function that runs steps under the fleet's lock.
+ */
+async function withTurns(
+  context: CommandContext,
+  fleetId: number,
+  work: (turn: GeneratorTurn, registrar: RegistrarFolder) => Promise<void>,
+  limits?: { readonly dailyFees: bigint | undefined },
+): Promise<void> {
+  await withSharedRegistrar(context, async (registrar) => {
+    const source = await openMaster(registrar);
+    try {
+      await work(
+        (step, signal) =>
+          during(`shards of fleet ${fleetId}`, (report) => {
+            const onProgress: Generator["onProgress"] = (done, total, what) =>
+              report(`${what}, ${done.toLocaleString("en-US")} of ${total.toLocaleString("en-US")}`, done / total);
+            return generatorTurns(registrar, source, fleetId, onProgress, limits)(step, signal);
+          }),
+        registrar,
+      );
+    } finally {
+      await source.close();
+    }
+  });
+}
+
+function withGenerator(
+  context: CommandContext,
+  fleetId: number,
+  work: (generator: Generator) => Promise<void>,
+): Promise<void> {
+  return withTurns(context, fleetId, (turn) => turn(work));
+}
+
+async function init(context: CommandContext, options: TokenOptions): Promise<void> {
+  // Validate the token options before opening the folder, so that mistakes are reported immediately.
+  tokenKeyLocation(options, "");
+  await withRegistrar(context, async (registrar) => {
+    const folder = registrar.folder.file("shards");
+    const next = "devices get their shard root from `swarmkeep fleet provision`, or with their first shards";
+    const place = tokenKeyLocation(options, `swarmkeep shards ${registrar.address}`);
+    if (place === undefined) {
+      await createMaster(registrar);
+      return context.print({ folder }, `the master was created: ${next}`);
+    }
+    const isNew = await createTokenMaster(registrar, place, await readPin());
+    const what = isNew ? "the master was created in" : "an existing master is used from";
+    context.print({ folder, ...place, isNew }, `${what} the token ${place.token} as ${place.key}: ${next}`);
+  });
+}
+
+function describeRun(run: Run): { readonly fields: Record<string, number | string>; readonly text: string } {
+  const {
+    fleetId,
+    version,
+    threshold,
+    shards,
+    replicas,
+    validFrom,
+    validSeconds,
+    retainSeconds = DEFAULT_RETAIN_SECONDS,
+  } = run;
+  const holders = decodeHolders(fromHex0x(run.holders)).length;
+  const until = when(validFrom + validSeconds);
+  const retained =
+    retainSeconds === 0
+      ? "the next version"
+      : when(retainedUntil(validFrom + validSeconds + run.graceSeconds, retainSeconds));
+  return {
+    fields: {
+      fleetId,
+      version,
+      devices: countOf(run),
+      threshold,
+      shards,
+      replicas,
+      holders,
+      validUntil: until,
+      retainSeconds,
+    },
+    text: [
+      `version      ${version} of fleet ${fleetId}: ${countOf(run)} devices`,
+      `shards       ${threshold} of ${shards} rebuild a key, ${replicas} copies of each with ${holders} holders`,
+      `valid until  ${until}`,
+      `sealed data  opens until ${retained}`,
+    ].join("\n"),
+  };
+}
+
+async function generate(context: CommandContext, options: SettingsOptions): Promise<void> {
+  const changes = changesOf(options);
+  await withGenerator(context, changes.fleetId, async (generator) => {
+    const inForce = await versionInForce(generator, changes.fleetId);
+    if (inForce !== undefined && inForce.run === undefined)
+      process.stderr.write(`warning: ${describeUnknown(inForce)}\n`);
+    const order = nextSettings(inForce?.order, changes);
+    const { fields, text } = describeRun(
+      await generateShards(generator, order, (ending) => warnOfEnding(context, ending)),
+    );
+    context.print(fields, text);
+  });
+}
+
+async function serve(
+  context: CommandContext,
+  options: SettingsOptions & DailyFeesOptions & DeliveryOptions & { readonly interval: string },
+): Promise<void> {
+  const changes = changesOf(options);
+  const intervalSeconds = parseDuration(options.interval, "--interval");
+  const controller = new AbortController();
+  const stop = (): void => controller.abort();
+  process.once("SIGINT", stop).once("SIGTERM", stop);
+  try {
+    const { fleetId } = changes;
+    const keep = async (turn: GeneratorTurn, registrar: RegistrarFolder): Promise<void> => {
+      const passphrases = await passphrasesOf(context, registrar, options);
+      context.print(
+        { event: "started", fleetId, intervalSeconds },
+        `started      checks the shards of fleet ${fleetId} and their holders every ${intervalSeconds} s, and reports changes; Ctrl-C stops it`,
+      );
+      const loops = [
+        keepShards(
+          { turn, changes, clock: systemClock, intervalSeconds, onEvent: (event) => tell(context, event) },
+          controller.signal,
+        ),
+        keepKeys(
+          registrar,
+          { fleetId, passphrases, onEvent: (event) => printKeyEvent(context, event) },
+          controller.signal,
+        ),
+      ];
+      // If either loop fails, stop the other and wait for it before the folder is closed.
+      await Promise.allSettled(loops.map((loop) => loop.finally(stop)));
+      await Promise.all(loops);
+    };
+    await withTurns(context, fleetId, keep, { dailyFees: dailyFeesOf(options) });
+  } finally {
+    process.off("SIGINT", stop).off("SIGTERM", stop);
+  }
+}
+
+function tell(context: CommandContext, event: ShardEvent): void {
+  switch (event.event) {
+    case "rotated": {
+      const { fields, text } = describeRun(event.run);
+      return context.print({ event: event.event, ...fields }, text);
+    }
+    case "version-recovered": {
+      const { fields, text } = describeRun(event.run);
+      const note =
+        "recovered    the ledger has a version that this folder lacked; its entries were read from the holders";
+      return context.print({ event: event.event, ...fields }, `${note}\n${text}`);
+    }
+    case "version-unknown": {
+      const { version, order } = event.inForce;
+      return context.print(
+        { event: event.event, fleetId: order.fleetId, version },
+        `unknown      ${describeUnknown(event.inForce)}`,
+      );
+    }
+    case "retention-ending":
+      return warnOfEnding(context, event.ending);
+    case "holder-failed":
+      return context.print(
+        { event: event.event, holder: event.holder.endpoint, problem: event.problem },
+        `failed       ${event.holder.endpoint}: ${event.problem}`,
+      );
+    case "holders-replaced": {
+      const endpoints = event.holders.map(({ endpoint }) => endpoint);
+      return context.print({ event: event.event, holders: endpoints }, `holders      ${endpoints.join(", ")}`);
+    }
+    case "failed":
+      process.stderr.write(renderError(asSwarmkeepError(event.error), context.globals.json === true));
+  }
+}
+
+function describeUnknown({ version, order }: VersionInForce): string {
+  const days = (order.retainSeconds ?? DEFAULT_RETAIN_SECONDS) / 86_400;
+  const keys = `the next one gets ${order.oneTimeKeys} one-time keys and ${Number(days.toFixed(2))} days of retention unless --one-time-keys and --retain are given`;
+  return `neither this folder nor the holders have all entries of version ${version}, so its holders cannot be checked; ${keys}`;
+}
+
+async function check(
+  context: CommandContext,
+  options: { readonly fleet: string; readonly replace?: boolean },
+): Promise<void> {
+  const fleetId = parseCount(options.fleet, "--fleet");
+  await withGenerator(context, fleetId, async (generator) => {
+    const run = (await versionInForce(generator, fleetId))?.run;
+    if (run === undefined) throw noVersion(fleetId);
+    const checks = await checkHolders(generator, run);
+    const failed = checks.filter(({ isGood }) => !isGood).map(({ holder }) => holder);
+    const replaced = options.replace === true && failed.length > 0;
+    if (replaced) await replaceHolders(generator, run, failed);
+    const rows = checks.map(({ holder, isGood, shards, bytes, problem }) => ({
+      holder: holder.endpoint,
+      isGood,
+      shards,
+      bytes,
+      problem,
+    }));
+    const lines = rows.map(({ holder, isGood, shards, bytes, problem }) =>
+      isGood ? `good         ${holder}: ${shards} shards, ${bytes} bytes` : `failed       ${holder}: ${problem}`,
+    );
+    lines.unshift(`version      ${run.version} of fleet ${fleetId}`);
+    if (replaced) lines.push(`replaced     ${failed.length}: copies of their shards are with other holders`);
+    context.print({ fleetId, version: run.version, holders: rows, replaced }, lines.join("\n"));
+    if (failed.length === 0 || replaced) return;
+    throw new SwarmkeepError(`${failed.length} of ${checks.length} holders of fleet ${fleetId} failed the check`, {
+      kind: "refused",
+      code: "holders-failed",
+      advice: "Start the holders that are down, or run the command again with --replace.",
+      details: { holders: failed.map(({ endpoint }) => endpoint) },
+    });
+  });
+}
+
+interface VersionOptions {
+  readonly fleet: string;
+  readonly version: string;
+}
+
+function nameOf({ fleet, version }: VersionOptions) {
+  return { fleetId: parseCount(fleet, "--fleet"), subject: 0, version: parseCount(version, "--version", 0xffff_ffff) };
+}
+
+async function invalidate(context: CommandContext, options: VersionOptions): Promise<void> {
+  const name = nameOf(options);
+  await withRegistrarOnLedger(context, async (on) => {
+    await invalidateShards(on, name);
+    context.print({ ...name, invalidated: true }, `version ${name.version} of fleet ${name.fleetId} is invalidated`);
+  });
+}
+
+async function shorten(
+  context: CommandContext,
+  options: VersionOptions & { readonly lifetime: string; readonly grace?: string },
+): Promise<void> {
+  const name = nameOf(options);
+  const seconds = parseDuration(options.lifetime, "--lifetime");
+  const grace = options.grace === undefined ? 0 : parseDuration(options.grace, "--grace");
+  await withRegistrarOnLedger(context, async (on) => {
+    const until = (await blockTime(on.ledger.endpoint)) + seconds;
+    await shortenShards(on, name, until, grace);
+    context.print(
+      { ...name, validUntil: when(until), graceSeconds: grace },
+      `version ${name.version} of fleet ${name.fleetId} ends at ${when(until)}`,
+    );
+  });
+}
+
+interface LimitOptions {
+  readonly fleet?: string;
+  readonly scope?: string;
+  readonly device?: string;
+  readonly yes?: boolean;
+  readonly in: string;
+}
+
+async function limit(context: CommandContext, { fleet, scope, device, yes, in: later }: LimitOptions): Promise<void> {
+  const seconds = parseDuration(later, "--in");
+  if ((device === undefined) === (scope === undefined || fleet === undefined)) {
+    throw new SwarmkeepError("either --device or --fleet and --scope are required", {
+      kind: "usage",
+      code: "option-conflict",
+      advice: "Give one device, or a fleet and the scope of its devices.",
+    });
+  }
+  await withRegistrarOnLedger(context, async (on, registrar) => {
+    const named = device === undefined ? undefined : await namedDevice(context, registrar, device);
+    if (named !== undefined) await confirmDevices(context, "exclude from the current shards", [named], yes === true);
+    const target =
+      named === undefined
+        ? { fleetId: parseCount(fleet as string, "--fleet"), scope: checkedScope(scope as string) }
+        : { device: named.index };
+    const until = await limitAfter(on, target, seconds);
+    const who = named === undefined ? `devices in ${scope}` : `device ${named.index}`;
+    context.print(
+      { fleet, scope, device: named && String(named.index), until: when(until) },
+      `${who} cannot fetch these shards after ${when(until)}`,
+    );
+  });
+}
+
+async function offer(
+  context: CommandContext,
+  { device, pin, endpoint }: { readonly device: string; readonly pin: string; readonly endpoint: string },
+): Promise<void> {
+  const tlsPin = parseHex(pin, "--pin", 32);
+  await withRegistrarOnLedger(context, async (on, registrar) => {
+    const { index } = await namedDevice(context, registrar, device);
+    await offerHolder(on, index, tlsPin, endpoint);
+    context.print({ device: index, endpoint }, `device ${index} will keep shards of later versions at ${endpoint}`);
+  });
+}
+
+async function withdraw(context: CommandContext, { device }: { readonly device: string }): Promise<void> {
+  await withRegistrarOnLedger(context, async (on, registrar) => {
+    const { index } = await namedDevice(context, registrar, device);
+    await withdrawHolder(on, index);
+    context.print({ device: index, withdrawn: true }, `device ${index} will keep no shards of later versions`);
+  });
+}
+
+async function withRegistrarOnLedger(
+  context: CommandContext,
+  work: (on: Pick<Generator, "ledger" | "sender">, registrar: RegistrarFolder) => Promise<void>,
+): Promise<void> {
+  await withSharedRegistrar(context, (registrar) =>
+    withLedger(registrar.mesh, (ledger) =>
+      withSender(ledger.endpoint, registrar, (sender) => work({ ledger, sender }, registrar)),
+    ),
+  );
+}

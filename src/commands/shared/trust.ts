@@ -1,0 +1,177 @@
+/** Loads the trust bundle of a command, verified under a pinned root: from a file, a device's folder or a validator. */
+import { basename, dirname, join } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { readHex } from "../../base/encoding/hex.js";
+import { parseEndpoint } from "../../base/net/endpoint.js";
+import { type ClientRequest, createClient } from "../../base/net/client.js";
+import { type MeshTrust, verifyBundle } from "../../ca/core/bundle.js";
+import type { HeadMemory } from "../../ca/core/head-memory.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { openHeadMemory } from "../../device/revocation/head-file.js";
+import { loadChecks } from "../../device/open.js";
+import type { Provisioning } from "../../ca/client/provisioning/provisioning.js";
+import { readDeviceFiles } from "../../device/store.js";
+import type { SigningChecks } from "../../device/mesh/swarm-signing.js";
+import { MAXIMUM_MESSAGE_LENGTH } from "../../ca/core/signed-message.js";
+import { WHOLE_BUNDLE } from "../../ca/core/paths.js";
+import { makeFolder } from "../../base/runtime/atomic-file.js";
+import { hasDataFolder } from "../../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { decodeText } from "../../base/statements/text.js";
+import { type CommandContext, parseHex, readInput } from "../../terminal/command.js";
+import { keepGeneration } from "./generation-file.js";
+import { keepRootMark, rootsIn } from "../../ca/client/roots/root-mark-file.js";
+import { expectReached, markOf } from "../../ca/core/roots/root-history.js";
+import { expectLaterRoot } from "../../ca/client/bundle-rules.js";
+
+export interface TrustOptions {
+  readonly bundle?: string;
+  readonly root?: string;
+  readonly validator?: readonly string[];
+  readonly memory?: string;
+}
+
+export interface CommandTrust {
+  readonly trust: MeshTrust;
+  readonly checks: SigningChecks;
+  readonly memory: HeadMemory;
+  /** Index of the device whose folder is used, if any. */
+  readonly index: number | undefined;
+  /** Validators to ask: those of the options, or else the committee. */
+  readonly endpoints: readonly string[];
+  /** Ends the requests for a proof. */
+  readonly signal?: AbortSignal;
+}
+
+/** Size limit of public answers from validators. */
+const MAXIMUM_BYTES = 100_000;
+
+/** Size limit of a file with a signed message: two digits for each byte, and room for line breaks. */
+export const MAXIMUM_MESSAGE_FILE = 3 * MAXIMUM_MESSAGE_LENGTH;
+
+export const nowSeconds = (): number => Math.floor(Date.now() / 1000);
+
+/**
+ * @throws SwarmkeepError `root-missing`, `no-bundle`; Refusal, also for a bundle that ends at an older generation than
+ * one seen before
+ */
+export async function commandTrust(context: CommandContext, options: TrustOptions): Promise<CommandTrust> {
+  const checks = await loadChecks();
+  const folder = context.dataFolder("device");
+  const device = (await hasDataFolder(folder)) ? await readDeviceFiles(folder) : undefined;
+  const pinned = options.root === undefined ? device?.provisioning.rootFingerprint : parseFingerprint(options.root);
+  if (pinned === undefined) {
+    throw new SwarmkeepError("no trusted root was given", {
+      kind: "usage",
+      code: "root-missing",
+      advice:
+        "Give the SHA-256 fingerprint of the mesh's root certificate with --root, or a device's folder with --data.",
+    });
+  }
+  const encoded = await bundleFrom(options, device?.bundle);
+  const meshId = options.root === undefined ? device?.provisioning.meshId : undefined;
+  const trust = verifyBundle(
+    encoded,
+    { rootFingerprint: pinned, now: nowSeconds(), ...(meshId !== undefined && { meshId }) },
+    checks,
+  );
+  const provisioned = options.root === undefined ? device?.provisioning : undefined;
+  if (provisioned !== undefined) expectProvisioned(trust, provisioned);
+  const memory = options.memory ?? (await defaultMemory(context, trust));
+  expectLaterRoot(trust, provisioned?.laterRoot);
+  if (provisioned && device?.bundle) expectReached(rootsIn(encoded), markOf({ certificates: rootsIn(device.bundle) }));
+  await keepRootMark(join(dirname(memory), `root-${basename(memory)}`), encoded);
+  await keepGeneration(join(dirname(memory), `generation-${basename(memory)}`), trust.generation);
+  const listed = trust.committee?.members.map(({ endpoint }) => endpoint).filter((endpoint) => endpoint !== "") ?? [];
+  return {
+    trust,
+    checks,
+    memory: await openHeadMemory(memory),
+    index: device?.provisioning.index,
+    endpoints: options.validator ?? listed,
+  };
+}
+
+/** @throws Refusal `wrong-mesh` */
+function expectProvisioned({ chainId, anchor }: MeshTrust, provisioning: Provisioning): void {
+  if (chainId === provisioning.chainId && equalBytes(anchor, provisioning.anchor)) return;
+  throw new Refusal(
+    "wrong-mesh",
+    "the bundle belongs to another chain or contract than the device's provisioning file",
+  );
+}
+
+async function bundleFrom({ bundle, validator }: TrustOptions, stored: Uint8Array | undefined): Promise<Uint8Array> {
+  if (bundle !== undefined) return readObject(bundle);
+  if (stored !== undefined) return stored;
+  if (validator !== undefined) return fetchFromAny(validator, WHOLE_BUNDLE, (body) => body);
+  throw new SwarmkeepError("no trust bundle is available", {
+    kind: "usage",
+    code: "no-bundle",
+    advice: "Give one with --bundle <file>, or the address of a validator with --validator <host:port>.",
+  });
+}
+
+/**
+ * Returns the default file in which a verifier remembers the newest head. It is in a data folder, not a temporary one,
+ * so that an older head is still refused after a reboot.
+ */
+async function defaultMemory(context: CommandContext, { meshId }: MeshTrust): Promise<string> {
+  const folder = context.dataFolder("verifier");
+  await makeFolder(folder);
+  return join(folder, `heads-${bytesToHex(meshId.subarray(0, 8))}.json`);
+}
+
+/** Parses `ab:cd:...`, as openssl prints it, or plain digits. */
+function parseFingerprint(text: string): Uint8Array {
+  return parseHex(text.replaceAll(":", ""), "--root", 32);
+}
+
+/** Reads a signed object from a file or the standard input, as bytes or hexadecimal digits. */
+export async function readObject(path: string, maximumBytes = MAXIMUM_BYTES): Promise<Uint8Array> {
+  const content = await readInput(path, maximumBytes);
+  return readHex(decodeText(content).replace(/\s+/g, "")) ?? content;
+}
+
+/**
+ * Returns the first answer that `read` accepts. The sender does not matter, since the objects are verified.
+ * @throws the last problem if no endpoint gives a valid answer
+ */
+export async function fetchFromAny<T>(
+  endpoints: readonly string[],
+  path: string,
+  read: (body: Uint8Array) => T,
+  maximumAnswerBytes = MAXIMUM_BYTES,
+  signal?: AbortSignal,
+): Promise<T> {
+  let problem: unknown = new SwarmkeepError("no validator's address is known", {
+    kind: "usage",
+    code: "no-validator",
+    advice: "Give one with --validator <host:port>.",
+  });
+  for (const endpoint of endpoints) {
+    const isPatient = endpoint === endpoints.at(-1);
+    try {
+      return read(await fetchFrom(endpoint, { path, maximumAnswerBytes, isPatient, ...(signal && { signal }) }));
+    } catch (error) {
+      problem = error;
+    }
+  }
+  throw problem;
+}
+
+/** Returns the unverified answer of one server. @throws as `Client.request` */
+export async function fetchFrom(
+  endpoint: string,
+  { isDirect = false, ...request }: Omit<ClientRequest, "method"> & { readonly isDirect?: boolean },
+): Promise<Uint8Array> {
+  const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "unverified" }, isDirect });
+  try {
+    return (await client.request({ method: "GET", maximumAnswerBytes: MAXIMUM_BYTES, ...request })).body;
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,49 @@
+/**
+ * Applies the context (a named set of folders and files) that `--context` or the environment selects. Flags override
+ * it.
+ */
+import type { Command } from "commander";
+
+import type { GlobalOptions } from "../terminal/command.js";
+import { type ChosenContext, OWN_MESH, chosen, findContext, readContext } from "../terminal/contexts.js";
+
+/** Command groups that ignore contexts, and must work even if SWARMKEEP_CONTEXT names a deleted context. */
+const WITHOUT = ["start", "context", "completion", "man"];
+/** Options that a command takes in place of `--mesh`. */
+const INSTEAD_OF_MESH = ["anchor", "file", "oneTimeRoot"];
+
+/**
+ * Returns the context of `--context`, else that of SWARMKEEP_CONTEXT. The latter does not apply to a command that is given
+ * its folder: it would combine that folder with the passphrase and the mesh of another one.
+ * @throws SwarmkeepError `no-context`, `bad-context-name`, `context-damaged`
+ */
+export async function chosenContext(
+  { context, data }: GlobalOptions,
+  read: typeof findContext = readContext,
+): Promise<ChosenContext | undefined> {
+  const hasFolder = (data ?? process.env["SWARMKEEP_DATA"]) !== undefined;
+  const name = context ?? (hasFolder ? undefined : process.env["SWARMKEEP_CONTEXT"] || undefined);
+  const named = name === undefined ? undefined : await read(name);
+  return named && chosen(named);
+}
+
+/** Gives the chosen context to the commands of `group`, before their options are parsed. */
+export async function useContext(program: Command, group: Command): Promise<void> {
+  if (WITHOUT.includes(group.name()) || program.args.some((word) => word === "--help" || word === "-h")) return;
+  const globals = program.opts<GlobalOptions>();
+  // `up` creates its context if it is missing, and reuses an existing context only if `up` created it.
+  const isUp = group.name() === "up";
+  const named = await chosenContext(globals, isUp ? findContext : readContext);
+  if (named === undefined || (isUp && named.folders?.[OWN_MESH] === undefined)) return;
+  program.setOptionValue("named", named);
+  if (named.mesh !== undefined) offerMesh(group, named.mesh);
+}
+
+function offerMesh(command: Command, mesh: string): void {
+  for (const inner of command.commands) offerMesh(inner, mesh);
+  if (!command.options.some(({ long }) => long === "--mesh")) return;
+  command.setOptionValueWithSource("mesh", mesh, "default").hook("preAction", () => {
+    const isReplaced = INSTEAD_OF_MESH.some((name) => typeof command.getOptionValue(name) === "string");
+    if (isReplaced && command.getOptionValueSource("mesh") === "default") command.setOptionValue("mesh", undefined);
+  });
+}

@@ -1,0 +1,106 @@
+/**
+ * `validator approve`: the validator's operator approves one exact statement, on this machine
+ * (docs/protocol/certificates.md, section 8).
+ */
+import { join } from "node:path";
+
+import type { Command } from "commander";
+
+import { PROPOSAL_KINDS, kindOf } from "../../operator/proposals/kinds.js";
+import type { ProposalDomain } from "../../operator/proposals/proposal-fields.js";
+import { type AnyProposalKind, proposedDigest } from "../../operator/proposals/proposal-kind.js";
+import { toHex0x } from "../../base/encoding/hex.js";
+import { makeFolder } from "../../base/runtime/atomic-file.js";
+import { hasDataFolder } from "../../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { readMeshFile } from "../../base/runtime/mesh-file.js";
+import { approvalName } from "../../committee/core/open-transfer.js";
+import { approve, isApproved } from "../../committee/node/signing/approvals.js";
+import { action, readInput } from "../../terminal/command.js";
+import { text } from "../shared/sessions.js";
+
+const COMMANDS = PROPOSAL_KINDS.map(({ command }) => command.name).join(" | ");
+
+interface ApproveOptions {
+  readonly statement: string;
+  readonly mesh?: string;
+  readonly yes?: boolean;
+}
+
+export function registerApprove(group: Command): void {
+  group
+    .command("approve")
+    .description("approve a statement, so that this validator signs it on request; without --yes only show it")
+    .requiredOption("--statement <file>", `the proposal, as written by one of: swarmkeep mesh ${COMMANDS}`)
+    .option(
+      "--mesh <file>",
+      "mesh.json, to check that the ledger would accept it, and show whom it concerns; required for a move",
+    )
+    .option("--yes", "approve the statement")
+    .action(
+      action<ApproveOptions>(async (context, options) => {
+        const statement = text(await readInput(options.statement, 65_536));
+        const kind = kindOf(statement);
+        const proposal = kind.parse(statement);
+        const proposed = kind.proposed(proposal);
+        const path = context.dataFolder("validator");
+        if (!(await hasDataFolder(path))) {
+          throw new SwarmkeepError(`there is no validator in ${path}`, {
+            kind: "usage",
+            code: "no-validator",
+            advice: "Run `swarmkeep validator init` first, or give its folder with --data.",
+            details: { path },
+          });
+        }
+        const changes = await changesBy(kind, proposal, options);
+        const digest = proposedDigest(proposed);
+        const folder = await approvalsFolder(path);
+        let approved = true;
+        for (const request of [proposed.request, ...proposed.further]) {
+          const name = approvalName(request, proposedDigest(proposed, request), proposed.recipient);
+          if (options.yes === true) await approve(folder, name, request);
+          approved &&= await isApproved(folder, name);
+        }
+        const verdict = approved ? "Approved." : "Not approved yet: run the command again with --yes to approve.";
+        context.print({ digest, approved }, [proposed.description, ...changes, verdict].join("\n"));
+      }),
+    );
+}
+
+/**
+ * Returns lines that describe what a proposal would change, according to the ledger.
+ * @throws SwarmkeepError `option-missing`, `wrong-mesh`
+ */
+async function changesBy(
+  kind: AnyProposalKind,
+  proposal: ProposalDomain,
+  options: ApproveOptions,
+): Promise<readonly string[]> {
+  if (options.mesh === undefined) {
+    if (!kind.needsLedger(proposal)) return [];
+    if (options.yes !== true) return ["This proposal was not checked against the ledger: add --mesh."];
+    throw new SwarmkeepError("this proposal has to be checked on the ledger before it is approved", {
+      kind: "usage",
+      code: "option-missing",
+      advice: "Add --mesh with the mesh file that this validator runs with.",
+    });
+  }
+  const mesh = await readMeshFile(options.mesh);
+  if (proposal.meshId.toLowerCase() === toHex0x(mesh.meshId) && proposal.chainId === mesh.chainId)
+    return kind.changes(proposal, mesh);
+  throw new SwarmkeepError(
+    `the proposal is for mesh ${proposal.meshId} on chain ${proposal.chainId}, not for that of ${options.mesh}`,
+    {
+      kind: "usage",
+      code: "wrong-mesh",
+      advice: "Give the mesh file that this validator runs with, and a proposal for that mesh.",
+    },
+  );
+}
+
+/** Does not need the folder's lock, which a running validator holds: approvals are separate files. */
+async function approvalsFolder(path: string): Promise<string> {
+  const folder = join(path, "approvals");
+  await makeFolder(folder);
+  return folder;
+}

@@ -1,0 +1,59 @@
+/** Detects a chain that has stopped, long before the validator has to stop signing because of it. */
+import type { TimedBlock } from "../../../base/ledger/ticks.js";
+
+const MISSED_BLOCKS = 6;
+const LEAST_SECONDS = 20;
+/** Block time that is assumed until it has been measured: that of the slowest supported chain. */
+const ASSUMED_SECONDS = 12;
+const SAMPLES = 9;
+
+export class HaltCheck {
+  readonly #elapsed: () => number;
+  #final: TimedBlock | undefined;
+  /** Recent block times in seconds. */
+  #samples: number[] = [];
+  #newestTime = 0;
+  #grewAt: number;
+
+  /** @param elapsed returns monotonic milliseconds */
+  constructor(elapsed: () => number) {
+    this.#elapsed = elapsed;
+    this.#grewAt = elapsed();
+  }
+
+  /** Seconds since a new block was last seen, final or not. */
+  get quietSeconds(): number {
+    return (this.#elapsed() - this.#grewAt) / 1_000;
+  }
+
+  /** Whether it is time to read the newest block. */
+  get isQuiet(): boolean {
+    return this.quietSeconds >= this.#limit / 4;
+  }
+
+  get isHalted(): boolean {
+    return this.quietSeconds > this.#limit;
+  }
+
+  get #limit(): number {
+    const usual = this.#samples.toSorted((a, b) => a - b)[this.#samples.length >> 1] ?? ASSUMED_SECONDS;
+    return Math.max(LEAST_SECONDS, MISSED_BLOCKS * usual);
+  }
+
+  noteFinal(block: TimedBlock): void {
+    const before = this.#final;
+    this.#final = block;
+    if (before === undefined || block.number <= before.number) return;
+    const sample = (block.timestamp - before.timestamp) / (block.number - before.number);
+    this.#samples = [...this.#samples, sample].slice(-SAMPLES);
+    [this.#grewAt, this.#newestTime] = [this.#elapsed(), 0];
+  }
+
+  /**
+   * Records the newest block's time. Final blocks alone are not enough: some chains finalise only every few minutes.
+   */
+  noteNewest(time: number): void {
+    if (this.#newestTime > 0 && time > this.#newestTime) this.#grewAt = this.#elapsed();
+    this.#newestTime = Math.max(this.#newestTime, time);
+  }
+}

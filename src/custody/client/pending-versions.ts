@@ -1,0 +1,98 @@
+/**
+ * Completes a key version that custodians have agreed on: they store it, the client lists it on the ledger, and they
+ * then erase the older shares. A repair is a resharing in which custodians replace a failed peer with one on standby.
+ */
+import { storeKey } from "../core/ceremony.js";
+import { hasCustomerNonce, positionOf, supersedes } from "../core/plan.js";
+import type { CompleteRecord } from "../core/succession.js";
+import { type Access, versionsAt } from "./catching-up.js";
+import type { EarlierVersions } from "./directory-client.js";
+import { custodiansToNotify } from "./following.js";
+import type { StoredKey } from "./key-folder.js";
+import { storeLabel } from "./restoring/labels.js";
+import { forgetAttempt } from "./recovery-files.js";
+
+/**
+ * Runs a key's outstanding steps, including those of an interrupted command. The next call retries the erasure at
+ * custodians that were unreachable.
+ * @throws SwarmkeepError from `storeKey`, in which case the previous version remains usable
+ */
+export async function completePending(access: Access, name: string): Promise<StoredKey> {
+  const { folder, custodians, directory } = access;
+  let stored = await withoutSuperseded(access, name);
+  if (stored.pending !== undefined) {
+    const { record } = stored.pending;
+    const receipts = stored.pending.receipts ?? (await storeKey(stored.pending, custodians.coordination(record.plan)));
+    if (directory !== undefined) {
+      await folder.write(name, { ...stored, pending: { ...stored.pending, receipts } });
+      await list(access, { record, receipts }, { previous: stored.record });
+    }
+    const previous = directory === undefined || stored.record === undefined ? {} : { previous: stored.record };
+    stored = {
+      record,
+      pending: undefined,
+      unfinished: { receipts, custodians: custodiansToNotify(record, stored.record), ...previous },
+    };
+    await folder.write(name, stored);
+    await forgetAttempt(folder, name, record);
+    // Ignore failures: `learnKeys` uploads missing labels later.
+    await Promise.allSettled(record.plan.custodians.map((target) => storeLabel(access, target, name, record)));
+  }
+  const { record, unfinished } = stored;
+  if (record === undefined || unfinished === undefined) return stored;
+  const { receipts, steps = [] } = unfinished;
+  if (directory !== undefined) {
+    // List the version again if necessary, since a chain reorganisation may have restored the previous entry.
+    const isOwn = record.plan.previous === null || hasCustomerNonce(record.plan);
+    const isListed =
+      (isOwn || (await directory.reader.accepts(record))) && (await list(access, { record, receipts }, unfinished));
+    // Sending the receipts makes custodians erase the shares of other versions. Do not send them for a repair that is
+    // not listed: the ledger may list a competing repair, whose shares would be lost. The customer's own version is
+    // safe, since it supersedes all competitors.
+    if (!isListed && !isOwn) {
+      stored = { ...stored, unfinished: undefined };
+      await folder.write(name, stored);
+      return stored;
+    }
+    if (isListed && !(await directory.isFinal(record))) {
+      // A new key has no older shares to erase, so send its receipts before its ledger entry is final. They activate
+      // automatic repair.
+      const early = record.plan.previous === null && record.plan.mandate !== undefined ? unfinished.custodians : [];
+      await Promise.allSettled(early.map((target) => custodians.finish(target, record, receipts)));
+      return stored;
+    }
+  }
+  const told = await Promise.allSettled(
+    unfinished.custodians.map(async (target) => {
+      // A removed custodian may need the intermediate versions first. Ignore its errors for versions that it already
+      // has.
+      const needed = positionOf(record.plan, target.pin) === undefined ? steps : [];
+      for (const step of needed) await custodians.finish(target, step.record, step.receipts).catch(() => undefined);
+      await custodians.finish(target, record, receipts);
+    }),
+  );
+  const missing = unfinished.custodians.filter((_, i) => told[i]?.status === "rejected");
+  const settled = { ...stored, unfinished: missing.length === 0 ? undefined : { receipts, custodians: missing } };
+  if (missing.length < unfinished.custodians.length) await folder.write(name, settled);
+  return settled;
+}
+
+/**
+ * Reads a key, and drops its pending version if custodians superseded and erased it while it was waiting to be listed.
+ */
+async function withoutSuperseded({ folder, custodians }: Access, name: string): Promise<StoredKey> {
+  const stored = await folder.read(name);
+  const { record, pending } = stored;
+  if (record === undefined || pending?.receipts === undefined) return stored;
+  const next = await custodians.successor(record);
+  if (next === undefined || !supersedes(next.record.plan, pending.record.plan)) return stored;
+  const remaining = { ...stored, pending: undefined };
+  await folder.write(name, remaining);
+  return remaining;
+}
+
+/** Tries to list a record on the ledger, and returns whether it is listed afterwards. */
+async function list(access: Access, complete: CompleteRecord, earlier: EarlierVersions): Promise<boolean> {
+  const after = (version: number): Promise<CompleteRecord[]> => versionsAt(access, complete.record, version);
+  return (await access.directory?.list(complete, { ...earlier, after })) ?? false;
+}

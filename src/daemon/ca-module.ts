@@ -1,0 +1,158 @@
+/** The CA in a validator: certificates through the agent's protocol, EST and ACME, and revocations. */
+import { FROST_KIND } from "../committee/core/member-messages.js";
+import { type PostEvery, postingOn } from "../committee/client/running-costs.js";
+import { firstKeptPeriod } from "../ca/core/issuance-rules.js";
+import { AcmeService } from "../acme/node/service.js";
+import { AcmeRecords } from "../acme/node/records/index.js";
+import type { AcmeSettings } from "../acme/node/settings.js";
+import { expectSubscriber } from "../acme/node/subscriber.js";
+import type { Inheritance } from "../ca/node/issuing/inheritance.js";
+import {
+  type DaemonHost,
+  type InOfficeParts,
+  type ValidatorModule,
+  registeredPeers,
+} from "../committee/node/published.js";
+import { EstService } from "../est/node/service.js";
+import { FleetIssuers } from "../ca/node/issuer/fleet-issuers.js";
+import { RevokedStore } from "../ca/node/revocation/revoked-store.js";
+import { RECORD_PATHS } from "../ca/node/replication/carrying.js";
+import type { Replication } from "../ca/node/replication/replication.js";
+import { pskRoutes } from "../ca/node/issuing/psk-routes.js";
+import { recordRoute } from "../ca/node/record/routes.js";
+import type { Stores } from "../ca/node/stores.js";
+import { deviceRoutes, agentIssuing } from "../ca/node/device-routes.js";
+import { type MemberCertificates, memberTopic } from "../ca/node/issuing/member-certificates.js";
+import { type CaTerm, caTerm } from "../ca/node/term.js";
+import type { IssuingHost } from "../ca/node/issuing/issuing.js";
+import { estRegistrarRoutes } from "../est/node/registrar-routes.js";
+import { acmeMemberRoutes } from "../acme/node/member-routes.js";
+import { acmeRevocationJudge } from "../acme/node/server-revocation.js";
+import { renewalTopic } from "../ca/node/issuing/renewing.js";
+import type { FileRoute } from "../base/net/plain-server.js";
+import { plainBundleRoute, revocationRoutes } from "../ca/node/public-routes.js";
+
+export interface CaParts {
+  readonly stores: Stores;
+  readonly settings: AcmeSettings & { readonly postEvery?: PostEvery };
+  /** This validator's own certificate, which the module renews. */
+  readonly own: MemberCertificates;
+  readonly inheritance: Inheritance;
+  readonly replication: Replication;
+  /** Aborted when the validator stops. */
+  readonly signal: AbortSignal;
+}
+
+export interface CaModule extends ValidatorModule, Pick<CaTerm, "takeSignature"> {
+  readonly est: EstService;
+  readonly acme: AcmeService;
+  readonly fleetIssuers: FleetIssuers;
+  /** Routes of the plain port. */
+  readonly files: readonly FileRoute[];
+}
+
+export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaParts): Promise<CaModule> {
+  const { folder, identity, projection, clock, witnessed, atEnd } = host;
+  const { meshId, rootCertificate } = host.mesh;
+  const { context, signingStatus, issuing, sender, channel, bls, nowSeconds, term } = member;
+  const { stores, settings, own, inheritance, replication, signal } = parts;
+  const { issued, files, roots } = stores;
+  const office = (): InOfficeParts => term().expectOffice();
+  const est = await EstService.open({ ...issuing, witnessed, folder, files, rootCertificate, roots, office });
+  atEnd(() => est.close());
+  const records = await AcmeRecords.open({
+    ...issuing,
+    folder: await folder.folder("acme"),
+    witnessed,
+    account: member.account,
+    connect: (accounts, seat) => registeredPeers(projection, accounts, seat, channel),
+    signatures: issuing.checks.device,
+    clock,
+    log: host.log,
+  });
+  atEnd(() => records.close());
+  const revoked = await RevokedStore.open({
+    path: folder.file(RECORD_PATHS.revokedCertificates),
+    externalAad: context.separators.anchor,
+    keys: () => signingStatus.committee,
+    signatures: issuing.checks.device,
+    hasSeat: () => signingStatus.signer !== undefined,
+  });
+  const signerOf = (account: Uint8Array) => expectSubscriber(account, records.checks);
+  const revoking = {
+    revoked,
+    judgeAcmeRevocation: acmeRevocationJudge(signerOf, issuing.checks.device),
+    context,
+    signingStatus,
+    checks: issuing.checks,
+    bls,
+    sender,
+    submitted: new Map(),
+    nowSeconds,
+  };
+  const acme = new AcmeService({ ...issuing, records, revoking, roots, channel, settings, office, clock });
+  atEnd(() => acme.close());
+  const fleetIssuers = await FleetIssuers.open({
+    path: folder.file(RECORD_PATHS.fleetIssuers),
+    separator: context.separators.fleets,
+    projection,
+    nowSeconds,
+  });
+  replication.add(revoked.store, fleetIssuers.store, roots.store);
+  const signed = member.metrics.gauge(
+    "swarmkeep_certificates_signed_count",
+    "Certificates this validator helped to sign",
+  );
+  const forDevices = { ...stores, revoking, naming: est.naming, firstBootCodes: est.firstBoot, fleetIssuers, identity };
+  const topics = {
+    [FROST_KIND.member]: memberTopic({ signingStatus, meshId, issued, inheritance, nowSeconds }),
+    [FROST_KIND.renewal]: renewalTopic(agentIssuing(member, forDevices)),
+    [FROST_KIND.est]: est.topic,
+    [FROST_KIND.acme]: acme.proofs.topic,
+    [FROST_KIND.revocation]: acme.revocationTopic,
+  };
+  const inTerm = caTerm(host, member, {
+    stores,
+    inheritance,
+    revoked,
+    replication,
+    topics,
+    postEvery: postingOn(host.mesh.chainId, settings.postEvery ?? 1),
+  });
+  return {
+    est,
+    acme,
+    fleetIssuers,
+    files: [...revocationRoutes(stores), plainBundleRoute(issuing, stores)],
+    takeSignature: inTerm.takeSignature,
+    termHooks: {
+      ...inTerm.hooks,
+      async prepare(takeover) {
+        await inTerm.hooks.prepare?.(takeover);
+        await records.begin(takeover);
+      },
+    },
+    routes: [
+      ...deviceRoutes(member, forDevices),
+      ...estRegistrarRoutes(est, member.limited),
+      ...acmeMemberRoutes(acme),
+      ...inTerm.routes,
+      ...pskRoutes({ ...issuing, psk: stores.psk, account: member.account, limited: member.limited }),
+      recordRoute({ ...issuing, inheritance, account: member.account, separator: context.separators.fleets }),
+      ...records.routes,
+      ...fleetIssuers.routes(member.limited),
+    ],
+    async onFinalised(finalised) {
+      await inTerm.advance(finalised);
+      own.advance(term().speaking?.signing, signal);
+      const periodSeconds = Number(projection.genesis?.parameters.certificatePeriodSeconds ?? Infinity);
+      await issued.forgetBefore(firstKeptPeriod(finalised.timestamp, periodSeconds));
+      signed.set(issued.count);
+      if (periodSeconds === Infinity) return;
+      const time = witnessed(Math.min(finalised.timestamp, nowSeconds()));
+      issued.tidy(time, { meshId, periodSeconds }).catch((error: unknown) => {
+        if (!signal.aborted) host.log.warn({ error }, "old records of certificates were not deleted");
+      });
+    },
+  };
+}

@@ -1,0 +1,106 @@
+/**
+ * Obtains an attestation record: collects evidence bound to a nonce and sends it to the members for appraisal. The
+ * device appraises the evidence itself first, since it must know the exact record that the members sign.
+ */
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { recordPayload } from "../../attestation/evidence/appraisal.js";
+import { decodePolicy, policyDigest } from "../../attestation/evidence/policy.js";
+import type { ActivationTrust } from "../../attestation/evidence/tpm/activation.js";
+import { verdictInWords } from "../../attestation/evidence/words.js";
+import {
+  ATTESTATION_REASON,
+  type AttestationRecord,
+  attestationToSign,
+  decodeAttestationPayload,
+  encodeAttestationRecord,
+} from "../../ca/core/attestation-record.js";
+import {
+  type Enrolling,
+  attestationNonce,
+  encodeAttestationRequest,
+  signAttestationClaim,
+} from "../../attestation/core/attestation-request.js";
+import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import type { SignedDrlHead } from "../../ca/core/drl.js";
+import { isSameKey } from "../../base/encoding/same-key.js";
+import { ATTESTATION_PATH } from "../../attestation/core/paths.js";
+import { coseStatementDigest } from "../../committee/core/evidence.js";
+import { refused } from "../../base/statements/errors.js";
+import type { DeviceIdentity } from "../../ca/client/provisioning/identity.js";
+import type { IssuanceContext } from "../certificates/issuance.js";
+import { askInRounds } from "../mesh/rounds.js";
+import { signByBls } from "../mesh/swarm-signing.js";
+import type { EvidenceSource } from "../../attestation/client/evidence-source.js";
+
+export interface AttestationOptions {
+  readonly source: EvidenceSource;
+  /** Encoded appraisal policy. */
+  readonly policy: Uint8Array;
+  /** Returns the newest revocation head, verified. */
+  readonly head: () => Promise<SignedDrlHead>;
+  /** The certified key, or before the first certificate the manifest key. */
+  readonly signer: DeviceIdentity;
+  /** The certificate, or the place in the manifest. */
+  readonly identity: Uint8Array | Enrolling;
+  /** The key that the record is about. */
+  readonly key: DeviceKey;
+  readonly attempts: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface ObtainedRecord extends AttestationRecord {
+  readonly encoded: Uint8Array;
+}
+
+/** Returns the data needed to verify the committee's TPM activation statements. */
+export function activationTrust({ mesh, checks }: Pick<IssuanceContext, "mesh" | "checks">): ActivationTrust {
+  const { externalAad, generation, keys } = mesh.trust;
+  return { externalAad, generation, groupKey: keys.bls, bls: checks.bls };
+}
+
+/**
+ * Submits the machine's evidence to the committee and returns the signed attestation record.
+ * @throws SwarmkeepError of kind `refused` with the validators' reason, or `too-few-validators`; EvidenceError or Refusal if the
+ * evidence is not genuine; errors of the source; the signal's reason
+ */
+export async function obtainRecord(context: IssuanceContext, options: AttestationOptions): Promise<ObtainedRecord> {
+  const { store, mesh, checks } = context;
+  const { source, policy, signer, identity, key, attempts, signal } = options;
+  const { index } = store.provisioning;
+  const policyHash = policyDigest(policy);
+  return askInRounds(context, { attempts, signal }, async () => {
+    // Fetch the head in every round: it may have expired, or the group keys may have changed.
+    const head = await options.head();
+    const { externalAad } = mesh.trust;
+    const nonce = attestationNonce(head, { index, key, policyHash }, externalAad);
+    const { kind, evidence } = await source(nonce, signal, decodePolicy(policy));
+    const payload = recordPayload({ index, key, kind, evidence, policy, head, trust: activationTrust(context) });
+    const hashes = { policyHash, evidenceHash: sha256(evidence), recordHash: sha256(payload) };
+    const other = isSameKey(key, signer.key) ? undefined : key;
+    const body = async (channelBinding: Uint8Array): Promise<Uint8Array> => {
+      const fields = { head, kind, ...hashes, channelBinding, identity, key: other };
+      const claim = await signAttestationClaim(fields, signer, externalAad);
+      return encodeAttestationRequest({ claim, policy, evidence });
+    };
+    const message = attestationToSign(externalAad, payload);
+    const signed = { message, digest: coseStatementDigest(message) };
+    const signature = await signByBls(mesh, ATTESTATION_PATH.verdict, { signed, body, signal }, checks);
+    return { ...decodeAttestationPayload(payload), encoded: encodeAttestationRecord(payload, signature) };
+  });
+}
+
+/**
+ * Checks that the machine has passed its attestation.
+ * @throws SwarmkeepError `not-attested` for a record with a negative verdict
+ */
+export function expectSatisfied(record: AttestationRecord): void {
+  if (record.reason === ATTESTATION_REASON.accepted) return;
+  const { index, reason, detail } = record;
+  throw refused(
+    "not-attested",
+    `device ${index} does not satisfy the policy: ${verdictInWords(record)}`,
+    "Restore the approved software, or ask the registrar to approve the new one: `swarmkeep attest policy diff` shows all differences.",
+    { index, reason, detail },
+  );
+}

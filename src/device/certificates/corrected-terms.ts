@@ -1,0 +1,92 @@
+/**
+ * Adjusts a request's common name and lifetime when members reject them (docs/protocol/certificates.md, sections 6.4
+ * and 8.1). The agent first requests its last common name and its usual lifetime. A rejection states the acceptable
+ * values and consumes no serial.
+ */
+import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { type Clock, seconds } from "../../base/runtime/clock.js";
+import { retry } from "../../base/runtime/retry.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { decodeCertificate } from "../../ca/core/certificate.js";
+import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
+import type { DeviceStore } from "../store.js";
+import { derOfPem } from "./x509-files.js";
+
+/** Maximum number of corrections applied to one request. */
+const CORRECTIONS = 6;
+/**
+ * This file remembers that members have shortened the lifetime. It contains the originally wanted lifetime, then those
+ * of the stored and of the requested certificate, in seconds.
+ */
+const SHORTENED_FILE = "shortened.txt";
+
+async function lastCommonName(store: DeviceStore): Promise<string | undefined> {
+  try {
+    const file = await store.pemFile("certificate");
+    const encoded = file && derOfPem(file);
+    return encoded && decodeDeviceCertificate(encoded).commonName;
+  } catch (error) {
+    // The new certificate replaces a damaged file.
+    if (error instanceof SwarmkeepError) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Returns the lifetime to request. A renewal normally repeats the current certificate's lifetime; if members shortened
+ * that lifetime, the originally requested value is returned instead.
+ */
+async function wantedLifetime({ folder }: DeviceStore, asked: number): Promise<number> {
+  const text = new TextDecoder().decode(await readIfPresent(folder.file(SHORTENED_FILE)));
+  const [wanted = 0, ...shortened] = text.split(" ").map(Number);
+  return shortened.includes(asked) && wanted > asked ? wanted : asked;
+}
+
+interface Terms {
+  readonly commonName: string | undefined;
+  readonly lifetimeSeconds: number;
+}
+
+/** Obtains a certificate on the terms that members accept. @param obtain throws only refusals on which f + 1 members agree */
+export async function obtainOnCorrectedTerms(
+  { store, clock }: { readonly store: DeviceStore; readonly clock: Clock },
+  { lifetimeSeconds: asked, current }: { readonly lifetimeSeconds: number; readonly current?: Uint8Array | undefined },
+  obtain: (terms: Terms) => Promise<Uint8Array>,
+): Promise<Uint8Array> {
+  const wanted = await wantedLifetime(store, asked);
+  let commonName = await lastCommonName(store);
+  const longest = { byGrant: Infinity, byQuota: Infinity };
+
+  async function attempt(): Promise<Uint8Array> {
+    const lifetimeSeconds = Math.min(wanted, longest.byGrant, longest.byQuota);
+    if (lifetimeSeconds < wanted) {
+      await writeAtomically(store.folder.file(SHORTENED_FILE), `${wanted} ${asked} ${lifetimeSeconds}\n`);
+    }
+    return obtain({ commonName, lifetimeSeconds });
+  }
+
+  /**
+   * Applies the correction that a refusal names.
+   * @returns whether the refusal has led to other terms
+   */
+  function follow({ code, details }: SwarmkeepError): boolean {
+    const { commonName: chosen, grantEnds, shorterLifetime } = details;
+    if (code === "common-name-differs") {
+      commonName = typeof chosen === "string" ? chosen : undefined;
+      // Leave a margin, so that a retry with a later start time still ends before the name's grant does.
+      longest.byGrant = Number(grantEnds ?? Infinity) - seconds(clock) - 2 * CLOCK_SKEW_SECONDS;
+      return true;
+    }
+    if (code !== "quota-exceeded" || typeof shorterLifetime !== "number") return false;
+    // Interrupted requests can use up the quota of a long period, which lasts for weeks. Fall back to a shorter
+    // lifetime, which has its own quota, unless the current certificate would outlast it.
+    longest.byQuota = shorterLifetime;
+    return current === undefined || decodeCertificate(current).expires < seconds(clock) + shorterLifetime;
+  }
+
+  return retry(attempt, {
+    attempts: 1 + CORRECTIONS,
+    delayAfter: (error) => (error instanceof SwarmkeepError && follow(error) ? 0 : undefined),
+  });
+}

@@ -1,0 +1,147 @@
+/** A device's issuer chain (docs/protocol/issuer.md, section 27.4): the newest that verifies under its pinned root. */
+import { Refusal } from "../../base/encoding/refusal.js";
+import { timeSince } from "../mesh/mesh-clock.js";
+import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { seconds } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { GatherError } from "../../committee/core/gather.js";
+import {
+  CHAIN_PATH,
+  type IssuerChain,
+  MAXIMUM_CHAIN_LENGTH,
+  underRootInForce,
+  usableIssuers,
+} from "../../ca/core/issuer/chain.js";
+import type { IssuanceContext } from "./issuance.js";
+import { tooFewAnswers } from "../mesh/refusals.js";
+import { damagedFile } from "../store.js";
+import { type DocumentKind, chainKind, chainTrustOf, orderOf } from "../../ca/core/issuer/document-kinds.js";
+import { rootsIn } from "../../ca/client/roots/root-mark-file.js";
+import { nativeSha256 } from "../../base/runtime/sha256.js";
+import { SINCE, contentTag } from "../../ca/core/x509/list-changes.js";
+import { askMembers } from "../mesh/public-data.js";
+
+export interface ChainAsking {
+  readonly signal: AbortSignal | undefined;
+  readonly onWarning: (warning: SwarmkeepError) => void;
+}
+
+/** How long the issuer chain is cached, in seconds. */
+const FRESH_SECONDS = { direct: 20, withMirrors: 900 } as const;
+/** Error codes from a member that has no issuer chain, or that runs a version without the P-256 issuer. */
+const NO_CHAIN: ReadonlySet<string> = new Set(["no-root-document", "not-found"]);
+
+export class DeviceChain {
+  readonly #context: IssuanceContext;
+  #chain: IssuerChain | undefined;
+  #askedAt = -Infinity;
+  /** The root history's sequence number when members were last asked. */
+  #askedUnder: number | undefined;
+
+  constructor(context: IssuanceContext) {
+    this.#context = context;
+  }
+
+  /**
+   * Returns the newest chain of f + 1 members, so that dishonest ones cannot hide the revocation of an issuer; or the
+   * stored one, if it is newer or they do not answer.
+   * @param isUrgent whether to ask even if members were asked recently
+   * @throws SwarmkeepError `no-p256-issuer`, `too-few-validators`, `device-folder-damaged`
+   */
+  async newest({ signal, onWarning }: ChainAsking, isUrgent = false): Promise<IssuerChain> {
+    const { store, mesh, clock } = this.#context;
+    const now = seconds(clock);
+    const freshSeconds = FRESH_SECONDS[mesh.sources.mirrors?.length ? "withMirrors" : "direct"];
+    const isFresh = this.#askedUnder === mesh.trust.roots?.sequence && Math.abs(now - this.#askedAt) < freshSeconds;
+    if (this.#chain !== undefined && !isUrgent && isFresh) return this.#chain;
+    const path = store.folder.file("issuer-chain.cbor");
+    const stored = (this.#chain ??= await storedChain(path, (await this.#kind()).verify));
+    let newest = stored;
+    const ask = async (): Promise<GatherError<unknown> | undefined> => {
+      const kind = await this.#kind();
+      // The stored chain of a replaced root key serves during the overlap, until the new key has signed one.
+      if (newest && kind.isReplaced(newest) && timeSince(mesh.trust, clock) >= (mesh.trust.roots?.overlapUntil ?? 0))
+        newest = undefined;
+      return this.#ask(signal, (body) => {
+        const chain = kind.verify(body);
+        if (kind.isReplaced(chain)) throw new Refusal("root-old", "the issuer chain is signed by a replaced root key");
+        if (newest === undefined || orderOf(kind, chain) > orderOf(kind, newest)) newest = chain;
+      });
+    };
+    let failure = await ask();
+    const sequence = mesh.trust.roots?.sequence;
+    await mesh.followRoots(signal);
+    if (mesh.trust.roots?.sequence !== sequence) failure = await ask();
+    // The device may know only members that are gone, or only the group keys of an earlier generation.
+    const isOutdated =
+      failure !== undefined || usableIssuers(newest as IssuerChain, mesh.trust.generation, now).length === 0;
+    if (isOutdated && (await mesh.refresh([], signal))) failure = await ask();
+    if (newest === undefined) throw noChain(failure as GatherError<unknown>);
+    if (newest !== stored) await writeAtomically(path, newest.encoded);
+    if (failure !== undefined) onWarning(tooFewAnswers(failure));
+    [this.#chain, this.#askedAt, this.#askedUnder] = [newest, now, mesh.trust.roots?.sequence];
+    return newest;
+  }
+
+  async #kind(): Promise<DocumentKind<IssuerChain>> {
+    const { store, mesh, checks } = this.#context;
+    // The stored bundle's roots can be trusted: they were verified against the pinned root before the bundle was
+    // stored.
+    return chainKind(chainTrustOf(mesh.trust.meshId, rootsIn((await store.bundle()) as Uint8Array)), checks.device);
+  }
+
+  /** Returns the stored chain, if there is one. Makes no request. */
+  async stored(): Promise<IssuerChain | undefined> {
+    const { store, mesh, clock } = this.#context;
+    const kind = await this.#kind();
+    const chain = await storedChain(store.folder.file("issuer-chain.cbor"), kind.verify);
+    const isOver = timeSince(mesh.trust, clock) >= (mesh.trust.roots?.overlapUntil ?? 0);
+    return chain && kind.isReplaced(chain) && isOver ? undefined : chain;
+  }
+
+  /**
+   * Requests the issuer chain from f + 1 members.
+   * @returns the error if fewer than f + 1 members gave a chain that `take` accepts
+   */
+  async #ask(
+    signal: AbortSignal | undefined,
+    take: (body: Uint8Array) => void,
+  ): Promise<GatherError<unknown> | undefined> {
+    const { mesh } = this.#context;
+    const known = this.#chain?.encoded;
+    const path = underRootInForce(CHAIN_PATH.chain) + (known ? `&${SINCE}=${contentTag(known, nativeSha256)}` : "");
+    const read = (body: Uint8Array): void => take(known && body.length === 0 ? known : body);
+    try {
+      const fetching = { maximumAnswerBytes: MAXIMUM_CHAIN_LENGTH, spare: 0 };
+      await askMembers(mesh, mesh.quorum.f + 1, async (get) => read(await get(path)), fetching, signal);
+      return undefined;
+    } catch (error) {
+      if (error instanceof GatherError) return error;
+      throw error;
+    }
+  }
+}
+
+async function storedChain(
+  path: string,
+  verify: (encoded: Uint8Array) => IssuerChain,
+): Promise<IssuerChain | undefined> {
+  const stored = await readIfPresent(path, MAXIMUM_CHAIN_LENGTH);
+  try {
+    return stored && verify(stored);
+  } catch (error) {
+    // Report the damaged file instead of replacing it: its sequence number protects against rollback.
+    throw error instanceof Refusal ? damagedFile(path, error) : error;
+  }
+}
+
+function noChain(failure: GatherError<unknown>): SwarmkeepError {
+  const isAbsent = failure.failures.some(({ error }) => error instanceof SwarmkeepError && NO_CHAIN.has(error.code));
+  if (!isAbsent) return tooFewAnswers(failure);
+  return new SwarmkeepError("the validators of this mesh have no P-256 issuer", {
+    kind: "refused",
+    code: "no-p256-issuer",
+    advice: "Ask the founder to add it (docs/issuer.md), or use the issuer ed25519.",
+    cause: failure,
+  });
+}

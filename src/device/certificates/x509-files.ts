@@ -1,0 +1,199 @@
+/** Stores a device's X.509 certificate and the certificates above it, in PEM, for TLS software. */
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
+import { decodeBundle } from "../../ca/core/bundle.js";
+import { readRequestedNames } from "../../ca/core/x509/csr-names.js";
+import { parsePem, pem } from "../../base/encoding/pem.js";
+import { decodeCertificateRequest } from "../../ca/core/x509/pkcs10.js";
+import { verifyAuthority } from "../../ca/core/x509/x509-authority.js";
+import { decodeDeviceCertificate, splitNames } from "../../ca/core/x509/x509-leaf.js";
+import { deviceNames, meshLabel } from "../../base/encoding/x509/x509-names.js";
+import type { DeviceSignatures } from "../../base/encoding/signatures.js";
+import { CA_PATH } from "../../ca/core/paths.js";
+import { GatherError } from "../../committee/core/gather.js";
+import { REFUSED, certifiedNames } from "../../ca/core/names/host-names.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { decodeText } from "../../base/statements/text.js";
+import type { ClientCredentials } from "../../base/net/client.js";
+import { type Clock, seconds } from "../../base/runtime/clock.js";
+import type { DeviceKeystore } from "../../ca/client/provisioning/keystore.js";
+import type { Mesh } from "../mesh/mesh.js";
+import type { DeviceStore } from "../store.js";
+import { expectDeviceKey } from "../../base/encoding/certified-key.js";
+import { crossFor, decodeRootHistory } from "../../ca/core/roots/root-history.js";
+import { keepRoots } from "../root-file.js";
+
+/** The DER of the first certificate in a PEM text; undefined if there is none. */
+export function derOfPem(content: Uint8Array): Uint8Array | undefined {
+  try {
+    return parsePem(decodeText(content)).find(({ label }) => label === "CERTIFICATE")?.der;
+  } catch (error) {
+    // A damaged file is replaced like a missing one.
+    if (error instanceof SwarmkeepError) return undefined;
+    throw error;
+  }
+}
+
+const chainWrites = new WeakMap<DeviceStore, WorkQueue>();
+
+/** Orders the writes of a chain, so that a change of the root cannot undo a concurrent renewal. */
+function inTurn<T>(store: DeviceStore, write: () => Promise<T>): Promise<T> {
+  const queue = chainWrites.get(store) ?? new WorkQueue();
+  chainWrites.set(store, queue);
+  return queue.run(write);
+}
+
+/** Stores a certificate with its chain, or removes earlier files. */
+export function keepX509(store: DeviceStore, certificate: Uint8Array | undefined): Promise<void> {
+  return inTurn(store, () => writeX509(store, certificate));
+}
+
+/**
+ * Puts the stored certificate under the root of the stored bundle. A chain to the previous root stays during the overlap.
+ * @returns false if the root has never changed, or if only a renewal helps, as after new group keys
+ */
+export function keepChain(store: DeviceStore, now: number): Promise<boolean> {
+  return inTurn(store, async () => {
+    const [bundle, stored] = [await store.bundle(), await store.pemFile("chain")];
+    if (bundle === undefined || stored === undefined) return false;
+    const { root, rootHistory, crossCertificates } = decodeBundle(bundle);
+    const [leaf, known] = parsePem(decodeText(stored)).map(({ der }) => der);
+    if (rootHistory === undefined || leaf === undefined || known === undefined) return false;
+    await keepRoots(store, bundle, now);
+    const [history, newest] = [decodeRootHistory(rootHistory, root), crossCertificates.at(-1) as Uint8Array];
+    const [before, after] = [decodeX509Certificate(known, "chain"), decodeX509Certificate(newest, "crossCertificate")];
+    if (!equalBytes(before.key.bytes, after.key.bytes)) return false;
+    const stays = now < history.overlapUntil && history.formerCross !== null && equalBytes(known, history.formerCross);
+    const cross = stays ? known : crossFor(leaf, newest, history);
+    if (!equalBytes(cross, known))
+      await store.savePemFile("chain", pem("CERTIFICATE", leaf) + pem("CERTIFICATE", cross));
+    return true;
+  });
+}
+
+async function writeX509(store: DeviceStore, certificate: Uint8Array | undefined): Promise<void> {
+  const bundle = await store.bundle();
+  if (certificate === undefined || bundle === undefined) {
+    await store.savePemFile("certificate", undefined);
+    await store.savePemFile("chain", undefined);
+    return;
+  }
+  const { root, rootHistory, crossCertificates } = decodeBundle(bundle);
+  const own = pem("CERTIFICATE", certificate);
+  const history = rootHistory && decodeRootHistory(rootHistory, root);
+  const cross = crossFor(certificate, crossCertificates.at(-1) as Uint8Array, history);
+  await keepRoots(store, bundle, decodeDeviceCertificate(certificate).notBefore);
+  await store.savePemFile("chain", own + pem("CERTIFICATE", cross));
+  await store.savePemFile("certificate", own);
+}
+
+/**
+ * Fetches the mesh's own certificate if the stored one does not match the newest cross-certificate. Members may not
+ * have it yet: TLS software can then trust the root, and the next renewal tries again.
+ */
+export async function keepAuthority(
+  store: DeviceStore,
+  mesh: Mesh,
+  signatures: DeviceSignatures,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const bundle = await store.bundle();
+  if (bundle === undefined) return;
+  const crossCertificate = decodeBundle(bundle).crossCertificates.at(-1) as Uint8Array;
+  const stored = await store.pemFile("ca");
+  const known = stored === undefined ? undefined : derOfPem(stored);
+  if (known !== undefined && isGood(() => verifyAuthority(known, crossCertificate, signatures))) return;
+  try {
+    const read = (body: Uint8Array): Uint8Array => {
+      verifyAuthority(body, crossCertificate, signatures);
+      return body;
+    };
+    const introduced = mesh.introducedAuthorities.find((body) => isGood(() => read(body)));
+    const authority = introduced ?? (await mesh.fetch(CA_PATH.authority, read, signal));
+    await store.savePemFile("ca", pem("CERTIFICATE", authority));
+  } catch (error) {
+    if (!(error instanceof GatherError)) throw error;
+  }
+}
+
+/** Additional names of the stored X.509 certificate, as far as `scope` allows them. */
+export async function storedNames(store: DeviceStore, scope: string): Promise<string[]> {
+  const stored = await store.pemFile("certificate");
+  const encoded = stored === undefined ? undefined : derOfPem(stored);
+  if (encoded === undefined) return [];
+  try {
+    const { names, index, authority } = decodeDeviceCertificate(encoded);
+    return names.slice(2).filter((name) => isGood(() => deviceNames(authority.label, index, scope, [name])));
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return [];
+    throw error;
+  }
+}
+
+/**
+ * Returns the additional names in a CSR. Names outside the meshes' own domain are left for the members to validate.
+ * @throws Refusal `malformed`, `name-not-allowed`
+ */
+export function namesIn(
+  csr: Uint8Array,
+  { meshId, index, scope }: { readonly meshId: Uint8Array; readonly index: number; readonly scope: string },
+): readonly string[] {
+  const device = { label: meshLabel(meshId), index, scope, names: [] };
+  const asked = readRequestedNames(decodeCertificateRequest(csr));
+  const { requested, ownNames } = splitNames(asked.dns);
+  return [...certifiedNames({ ...asked, dns: requested }, device, () => REFUSED), ...ownNames];
+}
+
+/**
+ * The device stops presenting a certificate this many seconds before expiry, since a validator's clock may be ahead.
+ */
+const SHOWN_UNTIL_SECONDS = 60;
+
+/**
+ * Returns the device's credentials for TLS: its certificate, while it is valid and its key is available. Returns the
+ * same object for the same certificate.
+ */
+export function deviceCredentials(
+  store: DeviceStore,
+  keystore: DeviceKeystore,
+  clock: Clock,
+): () => Promise<ClientCredentials | undefined> {
+  let last: { readonly pem: string; readonly shown: Promise<Shown | undefined> } | undefined;
+  return async () => {
+    const stored = await store.pemFile("certificate");
+    if (stored === undefined) return undefined;
+    const text = Buffer.from(stored).toString("latin1");
+    if (last?.pem !== text) last = { pem: text, shown: shownBy(keystore, derOfPem(stored)) };
+    const shown = await last.shown;
+    return shown !== undefined && seconds(clock) < shown.until ? shown.credentials : undefined;
+  };
+}
+
+interface Shown {
+  readonly credentials: ClientCredentials;
+  readonly until: number;
+}
+
+/** Undefined if the file or the key is invalid: the device can work without them. */
+async function shownBy(keystore: DeviceKeystore, certificate: Uint8Array | undefined): Promise<Shown | undefined> {
+  if (certificate === undefined || keystore.privateKey === undefined) return undefined;
+  try {
+    const { key, expires } = decodeDeviceCertificate(certificate);
+    const credentials = { key: await keystore.privateKey(expectDeviceKey(key)), chain: [certificate] };
+    return { credentials, until: expires - SHOWN_UNTIL_SECONDS };
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return undefined;
+    throw error;
+  }
+}
+
+function isGood(check: () => unknown): boolean {
+  try {
+    check();
+    return true;
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,221 @@
+/**
+ * The agent's clock: that of the machine, corrected by a quorum of members if it is wrong (docs/protocol/agent.md).
+ * The correction is not stored, since the machine's clock may differ again at the next start.
+ */
+import { randomBytes } from "@noble/hashes/utils.js";
+
+import { encodeCbor } from "../../base/encoding/cbor.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import type { SignatureChecks } from "../../base/encoding/signatures.js";
+import { type Clock, seconds } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { retry } from "../../base/runtime/retry.js";
+import { WorkQueue } from "../../base/runtime/work-queue.js";
+import { quorumOf } from "../../base/statements/quorum.js";
+import { when } from "../../base/statements/time.js";
+import { GatherError, gather } from "../../committee/core/gather.js";
+import type { MeshTrust } from "../../ca/core/bundle.js";
+import type { CommitteeMember } from "../../ca/core/committee-list.js";
+import { CA_PATH } from "../../ca/core/paths.js";
+import { TIME_NONCE_LENGTH, decodeSignedTime, timeToSign } from "../../ca/core/signed-time.js";
+import { isCrowded } from "./refusals.js";
+import type { Transport } from "./transport.js";
+import type { ClientAnswer } from "../../base/net/client.js";
+
+const MILLISECONDS = {
+  /** Maximum round trip time. The resulting error is at most half of it, too little to change a correct clock. */
+  roundTrip: 30_000,
+  tolerated: 20_000,
+  /** Minimum interval between time requests to the same committee. */
+  rest: 30_000,
+  patience: 1_500,
+  /** Minimum wait after members have rate-limited this address. */
+  crowded: 10_000,
+} as const;
+/** Enough for 10,000 devices that start together behind one address. */
+const CROWDED_ATTEMPTS = 20;
+
+const OF_TIME: ReadonlySet<string> = new Set(["not-yet-valid", "expired", "head-stale", "head-future", "clock-skew"]);
+
+/** Returns whether a wrong clock would explain an error. */
+export function isAboutTime(error: unknown): boolean {
+  if (error instanceof GatherError) return error.failures.some((failure) => isAboutTime(failure.error));
+  return error instanceof SwarmkeepError && OF_TIME.has(error.code);
+}
+
+/**
+ * Returns the current time in seconds, but no earlier than the committee list's issue time. Otherwise a device that
+ * boots offline with its clock at 1970 would think that a replaced root's overlap still lasts.
+ */
+export function timeSince({ committee }: MeshTrust, clock: Clock): number {
+  return Math.max(seconds(clock), committee?.issued ?? 0);
+}
+
+export interface MeshClockOptions {
+  readonly machine: Clock;
+  readonly transport: Transport;
+  readonly checks: Pick<SignatureChecks, "bls">;
+  /** Returns numbers in [0, 1), to spread devices over members. By default they are asked in the order of their seats. */
+  readonly random?: () => number;
+  readonly onAnswer?: (seat: number, answer: ClientAnswer) => void;
+  readonly onWarning?: ((warning: SwarmkeepError) => void) | undefined;
+  /** A monotonic clock, in milliseconds. */
+  readonly steady?: () => number;
+}
+
+export class MeshClock implements Clock {
+  readonly #options: MeshClockOptions;
+  readonly #steady: () => number;
+  readonly #asking = new WorkQueue();
+  readonly #closing = new AbortController();
+  #offset = 0;
+  /** The system clock minus the monotonic clock, at the last reading. */
+  #lead: number;
+  #last: { readonly committee: string; readonly at: number; readonly isAnswered: boolean } | undefined;
+  #corrections = 0;
+
+  constructor(options: MeshClockOptions) {
+    this.#options = options;
+    this.#steady = options.steady ?? (() => performance.now());
+    this.#lead = options.machine.now() - this.#steady();
+  }
+
+  now(): number {
+    const machine = this.#options.machine.now();
+    const jump = machine - this.#steady() - this.#lead;
+    this.#lead += jump;
+    if (Math.abs(jump) > MILLISECONDS.tolerated) {
+      this.#last = undefined;
+      // A jump close to the offset means that the system clock was fixed. Other jumps may come from a suspend, during
+      // which the monotonic clock stops.
+      if (Math.abs(jump - this.#offset) <= MILLISECONDS.tolerated + Math.abs(this.#offset) / 100) this.#offset = 0;
+    }
+    return machine + this.#offset;
+  }
+
+  sleep(milliseconds: number, signal?: AbortSignal): Promise<void> {
+    return this.#options.machine.sleep(milliseconds, signal);
+  }
+
+  /** Repeats work once if it fails, and the clock was corrected meanwhile. */
+  async repeating<T>(work: () => Promise<T>): Promise<T> {
+    const before = this.#corrections;
+    try {
+      return await work();
+    } catch (error) {
+      if (this.#corrections === before) throw error;
+      return work();
+    }
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  /**
+   * Asks the committee of a verified bundle, and returns whether a quorum has answered.
+   * @param isNeeded whether to wait for members that have too many requests. A routine check must not delay a renewal
+   * @throws the signal's reason
+   */
+  check(trust: MeshTrust, signal?: AbortSignal, isNeeded = false): Promise<boolean> {
+    const stop = AbortSignal.any([this.#closing.signal, ...(signal ? [signal] : [])]);
+    return retry(() => this.#check(trust, stop), {
+      attempts: isNeeded ? CROWDED_ATTEMPTS : 1,
+      signal: stop,
+      clock: this,
+      delayAfter: (error) => (error instanceof GatherError ? MILLISECONDS.crowded * (1 + Math.random()) : undefined),
+    }).catch((error: unknown) => {
+      if (error instanceof GatherError) return false;
+      throw error;
+    });
+  }
+
+  /**
+   * Makes one attempt to correct the clock, unless this committee was asked recently.
+   * @throws GatherError if members have too many requests
+   */
+  #check(trust: MeshTrust, signal: AbortSignal): Promise<boolean> {
+    return this.#asking.run(async () => {
+      const committee = `${trust.generation}/${trust.committee?.tick}`;
+      // Reading the clock detects a jump, which invalidates the cached answer.
+      this.now();
+      const last = this.#last;
+      if (last?.committee === committee && this.#steady() < last.at + MILLISECONDS.rest) return last.isAnswered;
+      const time = await this.#timeOfQuorum(trust, signal);
+      if (time !== undefined) this.#correct(time);
+      this.#last = { committee, at: this.#steady(), isAnswered: time !== undefined };
+      return time !== undefined;
+    });
+  }
+
+  #correct(time: number): void {
+    const own = this.now();
+    if (Math.abs(time - own) <= MILLISECONDS.tolerated) return;
+    const machine = own - this.#offset;
+    this.#offset = Math.abs(time - machine) <= MILLISECONDS.tolerated ? 0 : Math.round(time - machine);
+    this.#corrections++;
+    if (this.#offset === 0) return;
+    const details = { machine: Math.floor(machine / 1000), validators: Math.floor(time / 1000) };
+    this.#options.onWarning?.(
+      new SwarmkeepError(
+        `this machine's clock shows ${when(details.machine)}, so the agent uses the validators' time, ${when(details.validators)}`,
+        {
+          kind: "environment",
+          code: "device-clock-wrong",
+          advice: "Set the machine's clock: other programs verify certificates by it.",
+          details,
+        },
+      ),
+    );
+  }
+
+  /** Returns the median of t answers. Since t exceeds 2f, it lies between the times of two honest members. */
+  async #timeOfQuorum(trust: MeshTrust, signal: AbortSignal | undefined): Promise<number | undefined> {
+    const members = trust.committee?.members;
+    if (members === undefined) return undefined;
+    const drawn = members.map((member) => ({ member, place: this.#options.random?.() ?? 0 }));
+    const shuffled = drawn.sort((a, b) => a.place - b.place).map(({ member }) => member);
+    try {
+      const { parts } = await gather({
+        members: shuffled.filter(({ endpoint }) => endpoint !== ""),
+        needed: quorumOf(members.length).t,
+        spare: 0,
+        ask: (member, stop) => this.#leadOf(member, trust, stop),
+        patienceMilliseconds: MILLISECONDS.patience,
+        ...(signal && { signal }),
+      });
+      const leads = parts.map(({ part }) => part).sort((a, b) => a - b);
+      return this.#steady() + (leads[leads.length >> 1] as number);
+    } catch (error) {
+      if (error instanceof GatherError && !isCrowded(error)) return undefined;
+      throw error;
+    }
+  }
+
+  /** Returns a member's time minus the local monotonic time. */
+  async #leadOf(member: CommitteeMember, { externalAad }: MeshTrust, signal: AbortSignal): Promise<number> {
+    const { transport, checks } = this.#options;
+    // Authenticate the member by its pinned key, because a certificate cannot be validated before the time is known.
+    const client = transport(member.endpoint, { kind: "pin", pin: member.tlsPin });
+    const nonce = randomBytes(TIME_NONCE_LENGTH);
+    let sent: number | undefined;
+    // The client calls this after the handshake, which therefore does not count as delay.
+    const body = async (): Promise<Uint8Array> => {
+      sent ??= this.#steady();
+      return encodeCbor(nonce);
+    };
+    const answer = await client
+      .request({ method: "POST", path: CA_PATH.time, body, signal })
+      .finally(() => client.close());
+    const received = this.#steady();
+    const { time, signature } = decodeSignedTime(answer.body);
+    if (sent === undefined || received - sent > MILLISECONDS.roundTrip) {
+      throw new Refusal("message-stale", `the time of seat ${member.seat} arrived too late`);
+    }
+    if (!checks.bls.verify(member.blsKey, timeToSign(externalAad, nonce, time), signature)) {
+      throw new Refusal("bad-signature", `the time of seat ${member.seat} is not signed for this nonce`);
+    }
+    this.#options.onAnswer?.(member.seat, answer);
+    return 1000 * time + 500 - (sent + received) / 2;
+  }
+}

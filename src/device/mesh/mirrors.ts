@@ -1,0 +1,79 @@
+/** HTTP caches in front of validators (docs/traffic.md). A device verifies everything that they send. */
+import type { ClientAnswer } from "../../base/net/client.js";
+import { httpRequest } from "../../base/net/http-request.js";
+import { outgoingAgent } from "../../base/net/outgoing-agent.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { FetchLimits } from "../nearby/nearby.js";
+import type { Question } from "./transport.js";
+
+export class Mirror {
+  readonly #url: URL;
+  readonly #connections: ReturnType<typeof outgoingAgent>;
+  readonly #onWarning: ((warning: SwarmkeepError) => void) | undefined;
+  #isFailing = false;
+
+  /**
+   * Validates the mirror's URL.
+   * @throws SwarmkeepError `bad-mirror`
+   */
+  constructor(address: string, onWarning?: (warning: SwarmkeepError) => void) {
+    if (!/^https?:\/\/[^?#@]+$/i.test(address) || !URL.canParse(address)) {
+      const shown = address.replace(/[^/]*@/, "***@").slice(0, 100);
+      throw new SwarmkeepError(`${JSON.stringify(shown)} is not a valid address of a mirror`, {
+        kind: "usage",
+        code: "bad-mirror",
+        advice: "Give an HTTP or HTTPS address without a password or a query, such as http://mirror.example.com.",
+      });
+    }
+    this.#url = new URL(address);
+    this.#connections = outgoingAgent(this.#url.protocol, { keepAlive: true });
+    this.#onWarning = onWarning;
+  }
+
+  /**
+   * Sends a query to the mirror. Of consecutive failures, only the first causes a warning.
+   * @throws SwarmkeepError `mirror-failed`; the signal's reason
+   */
+  async ask<T>(
+    question: Question<T>,
+    { maximumAnswerBytes = 100_000, timeoutMilliseconds = 10_000 }: FetchLimits,
+    signal: AbortSignal | undefined,
+    onAnswer?: (answer: Pick<ClientAnswer, "headers">) => void,
+  ): Promise<T> {
+    const get = async (path: string): Promise<Uint8Array> => {
+      const answer = await httpRequest(this.#url.href.replace(/\/$/, "") + path, {
+        agent: this.#connections,
+        maximumBytes: maximumAnswerBytes,
+        milliseconds: timeoutMilliseconds,
+        readsBody: (status) => status === 200,
+        signal,
+      });
+      if (answer.status !== 200) throw new Error(`the status of ${path} is ${answer.status}`);
+      onAnswer?.(answer);
+      return new Uint8Array(answer.body);
+    };
+    try {
+      const result = await question(get);
+      this.#isFailing = false;
+      return result;
+    } catch (cause) {
+      signal?.throwIfAborted();
+      const error = new SwarmkeepError(
+        `the mirror ${this.#url.href} gave no valid answer: ${(cause as Error).message}`,
+        {
+          kind: "network",
+          code: "mirror-failed",
+          advice: "Check that the mirror reaches current validators. Until it does, the agent asks them directly.",
+          cause,
+        },
+      );
+      if (!this.#isFailing) this.#onWarning?.(error);
+      this.#isFailing = true;
+      throw error;
+    }
+  }
+
+  close(): void {
+    this.#connections.destroy();
+  }
+}

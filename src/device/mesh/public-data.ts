@@ -1,0 +1,105 @@
+/** Fetches data that a device verifies itself, and can therefore take from members, mirrors or neighbours. */
+import { RemoteError } from "../../base/net/error-body.js";
+import { CA_PATH } from "../../ca/core/paths.js";
+import { GatherError, type Gathered } from "../../committee/core/gather.js";
+import { type FetchLimits, orFromNearby } from "../nearby/nearby.js";
+import type { ClientAnswer, ClientRequest } from "../../base/net/client.js";
+import type { CommitteeMember } from "../../ca/core/committee-list.js";
+import type { MeshOptions } from "./mesh-options.js";
+import type { Question } from "./transport.js";
+
+/** The part of `Mesh` that this file uses. */
+interface Servers {
+  readonly sources: Pick<MeshOptions, "nearby" | "mirrors">;
+  ask<Part>(
+    needed: number,
+    ask: (member: CommitteeMember, signal: AbortSignal) => Promise<Part>,
+    options: { signal: AbortSignal | undefined; gathering?: { spare: number } },
+  ): Promise<Gathered<CommitteeMember, Part>>;
+  request(member: CommitteeMember, request: ClientRequest): Promise<ClientAnswer>;
+  refresh(endpoints: readonly string[], signal?: AbortSignal): Promise<boolean>;
+}
+
+export interface Fetching extends FetchLimits {
+  /** The number of members that are asked in addition. Cancelling such a request closes its connection. */
+  readonly spare?: number | undefined;
+}
+
+/** Returns the first of `needed` valid answers. @throws GatherError, or the signal's reason */
+export async function askMembers<T>(
+  mesh: Servers,
+  needed: number,
+  question: Question<T>,
+  { spare, ...limits }: Fetching,
+  signal: AbortSignal | undefined,
+): Promise<T> {
+  const { parts } = await mesh.ask(
+    needed,
+    (member, stop) =>
+      question(async (path) => (await mesh.request(member, { method: "GET", path, signal: stop, ...limits })).body),
+    { signal, ...(spare !== undefined && { gathering: { spare } }) },
+  );
+  return (parts[0] as { part: T }).part;
+}
+
+/**
+ * Returns the first valid answer of any member. If no member has one, members of a newer list are asked: a device that
+ * was offline for many epochs may only know members that are gone, or whose certificate or keys are outdated. Members
+ * that sent a Retry-After are asked once more after that time.
+ * @throws GatherError, or the signal's reason
+ */
+export async function fromMembers<T>(
+  mesh: Servers,
+  question: Question<T>,
+  fetching: Fetching,
+  signal: AbortSignal | undefined,
+): Promise<T> {
+  try {
+    return await askMembers(mesh, 1, question, fetching, signal);
+  } catch (error) {
+    if (!(error instanceof GatherError)) throw error;
+    const isNewer = await mesh.refresh([], signal);
+    if (!isNewer && !error.failures.some((failure) => isPutOff(failure.error))) throw error;
+    return askMembers(mesh, 1, question, fetching, signal);
+  }
+}
+
+function isPutOff(error: unknown): boolean {
+  return error instanceof RemoteError && error.retryAfter !== undefined;
+}
+
+/** Asks one mirror after the other, and returns the first result that is not undefined. */
+export async function fromMirrors<T>(
+  mesh: Servers,
+  question: Question<T | undefined>,
+  signal: AbortSignal | undefined,
+): Promise<T | undefined> {
+  for (const mirror of mesh.sources.mirrors ?? []) {
+    const result = await mirror.ask(question, {}, signal).catch(() => void signal?.throwIfAborted());
+    if (result !== undefined) return result;
+  }
+  return undefined;
+}
+
+const MIRRORED: ReadonlySet<string> = new Set([CA_PATH.drlHead, CA_PATH.authority]);
+
+/** Asks members, servers nearby if members fail or are slow, and mirrors last. @throws as `fromMembers` */
+export async function fetchPublic<T>(
+  mesh: Servers,
+  path: string,
+  read: (body: Uint8Array) => T,
+  fetching: Fetching,
+  signal: AbortSignal | undefined,
+): Promise<T> {
+  const { nearby } = mesh.sources;
+  const question: Question<T> = async (get) => read(await get(path));
+  const members = (stop?: AbortSignal): Promise<T> => fromMembers(mesh, question, fetching, stop);
+  try {
+    return await (nearby ? orFromNearby(members, nearby, { path, read, limits: fetching }, signal) : members(signal));
+  } catch (error) {
+    const isMirrored = error instanceof GatherError && MIRRORED.has(path);
+    const mirrored = isMirrored ? await fromMirrors(mesh, question, signal) : undefined;
+    if (mirrored === undefined) throw error;
+    return mirrored;
+  }
+}

@@ -1,0 +1,100 @@
+/** Verifies the public data about revocations that a device fetches, from whichever source. */
+import {
+  type SignedDrlHead,
+  checkNotRevoked,
+  decodeDrlProof,
+  decodeSignedDrlHead,
+  verifyDrlHead,
+} from "../../ca/core/drl.js";
+import type { HeadMemory } from "../../ca/core/head-memory.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
+import { MAXIMUM_CRL_LENGTH, verifyCrl } from "../../ca/core/x509/x509-crl.js";
+import { CA_PATH } from "../../ca/core/paths.js";
+import { seconds } from "../../base/runtime/clock.js";
+import type { HighMark } from "../../base/runtime/high-mark.js";
+import { COSE_ALG, type GroupAlgorithm } from "../../base/statements/cose.js";
+import { when } from "../../base/statements/time.js";
+import type { IssuanceContext } from "../certificates/issuance.js";
+import { checkedGrace } from "../../ca/core/grace.js";
+
+/** The list of a large mesh has several megabytes. */
+export const CRL_LIMITS = { maximumAnswerBytes: MAXIMUM_CRL_LENGTH, timeoutMilliseconds: 60_000 } as const;
+
+export function proofPath(index: number, algorithm: GroupAlgorithm): string {
+  return `${CA_PATH.drlProof}/${index}?alg=${algorithm === COSE_ALG.bls ? "bls" : "ed25519"}`;
+}
+
+/** Each function throws a Refusal for data that is invalid, expired, or older than what the device has seen. */
+export interface RevocationReaders {
+  head(body: Uint8Array): SignedDrlHead;
+  /** Returns the proof, also one that shows a revocation. */
+  proof(body: Uint8Array, index: number, algorithm: GroupAlgorithm, graceSeconds?: number): Uint8Array;
+  crl(body: Uint8Array): void;
+}
+
+export function revocationReaders(
+  { mesh, clock, checks }: Pick<IssuanceContext, "mesh" | "clock" | "checks">,
+  memory: HeadMemory,
+  newestCrl: HighMark,
+): RevocationReaders {
+  return {
+    head(body) {
+      const signed = decodeSignedDrlHead(body);
+      const bls = { head: signed.head, algorithm: COSE_ALG.bls, signature: signed.bls };
+      verifyDrlHead(bls, mesh.trust, seconds(clock), memory, checks);
+      return signed;
+    },
+
+    proof(body, index, algorithm, graceSeconds) {
+      const proof = decodeDrlProof(body);
+      if (proof.algorithm !== algorithm) {
+        const message = `the revocation proof uses algorithm ${proof.algorithm} instead of ${algorithm}`;
+        throw new Refusal("wrong-kind", message);
+      }
+      try {
+        checkNotRevoked(proof, index);
+      } catch (error) {
+        if (!(error instanceof Refusal) || error.code !== "revoked") throw error;
+      }
+      verifyDrlHead(proof, mesh.trust, seconds(clock), memory, checks, graceSeconds);
+      return body;
+    },
+
+    crl(body) {
+      const { meshId, keys } = mesh.trust;
+      const group = { authority: meshAuthority({ meshId, keys, crlUrl: undefined }), groupKey: keys.ed25519 };
+      const { thisUpdate: time, base } = verifyCrl(body, group, seconds(clock), checks.device);
+      if (base !== undefined) throw new Refusal("wrong-kind", `the list contains only the changes since list ${base}`);
+      // Compared by time: an attacker with replaced keys could have signed a list with an arbitrarily high number.
+      if (time < newestCrl.value) {
+        throw new Refusal(
+          "head-rollback",
+          `the revocation list of ${when(time)} is older than that of ${when(newestCrl.value)}, which was seen before`,
+        );
+      }
+    },
+  };
+}
+
+/**
+ * Returns a valid proof. Only if there is none, and a grace is given, it returns one that has expired: a validator's,
+ * else the stored one. A proof that shows a revocation is never replaced by an older one.
+ */
+export async function proofWithin(
+  graceSeconds: number | undefined,
+  fetch: (graceSeconds: number) => Promise<Uint8Array>,
+  stored: (graceSeconds: number) => Promise<Uint8Array | undefined>,
+  signal: AbortSignal | undefined,
+): Promise<Uint8Array> {
+  const grace = checkedGrace(graceSeconds);
+  const unlessFinal = (error: unknown): void => {
+    if (grace === 0 || signal?.aborted === true || (error instanceof Refusal && error.code === "revoked")) throw error;
+  };
+  return fetch(0).catch(async (error: unknown) => {
+    unlessFinal(error);
+    const proof = (await fetch(grace).catch(unlessFinal)) ?? (await stored(grace));
+    if (proof === undefined) throw error;
+    return proof;
+  });
+}

@@ -1,0 +1,70 @@
+/** One pass of `swarmkeep device run`, for a timer or a boot script, which learns the result from the exit code. */
+import { X509Certificate } from "node:crypto";
+
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { when } from "../base/statements/time.js";
+import type { Certificate } from "../ca/core/certificate.js";
+import { isHandover } from "../committee/core/succession.js";
+import {
+  type TlsFolderOptions,
+  listedWarning,
+  newestMaterial,
+  restoreTlsFolder,
+  runHook,
+  warnOfUnkeptCrl,
+  writeMaterial,
+} from "./tls/tls-folder.js";
+import type { PartialTlsMaterial } from "./tls/tls-material.js";
+
+export interface OnceOptions extends TlsFolderOptions {
+  readonly onCertified?: (certificate: Certificate) => void;
+}
+
+/**
+ * Renews if that is due, writes the files, and runs the hook. A failed renewal is only a warning while the files are valid.
+ * @throws SwarmkeepError `tls-files-invalid`, `revoked`, and those of an enrolment, `writeTlsFolder` and `runHook`
+ */
+export async function runOnce(options: OnceOptions, signal: AbortSignal): Promise<void> {
+  const { agent, folder, hook, onWarning = () => undefined } = options;
+  warnOfUnkeptCrl(options);
+  const restored = await restoreTlsFolder(options);
+  try {
+    const certificate = await agent.renewIfDue(signal);
+    if (certificate !== undefined) options.onCertified?.(certificate);
+  } catch (error) {
+    if (signal.aborted || !(error instanceof SwarmkeepError) || (await agent.certificate()) === undefined) throw error;
+    onWarning(error);
+  }
+  const material = await newestMaterial(options, signal, onWarning);
+  const files = [...new Set([...restored, ...(await writeMaterial(options, material))])];
+  options.onEvent?.({ event: "written", files });
+  if (hook !== undefined) await runHook(hook, folder, files, signal);
+  if (material.isListed) throw listedWarning(options);
+  const problem = problemOf(material, agent.now(), options.crl !== false) ?? (await problemOfKeys(options));
+  if (problem === undefined) return;
+  throw new SwarmkeepError(`the files in ${folder} are not valid: ${problem}`, {
+    kind: "network",
+    code: "tls-files-invalid",
+    advice: "Correct the problem that the warnings describe, and run the command again.",
+    details: { folder },
+  });
+}
+
+async function problemOfKeys({ agent }: OnceOptions): Promise<string | undefined> {
+  const [{ trust }, current] = [agent, await agent.certificate()];
+  if (trust === undefined || current === undefined || current.generation >= trust.generation) return undefined;
+  const isAccepted = trust.former?.generation === current.generation && isHandover(trust.former, agent.now());
+  return isAccepted ? undefined : "the mesh has replaced the keys that signed tls.crt";
+}
+
+function problemOf({ chain, crlEnds }: PartialTlsMaterial, now: number, needsCrl: boolean): string | undefined {
+  const { validFrom, validTo } = new X509Certificate(chain);
+  const [start, end] = [Date.parse(validFrom) / 1000, Date.parse(validTo) / 1000];
+  if (now > end) return `tls.crt expired at ${when(end)}`;
+  if (now < start) return `tls.crt begins at ${when(start)}, but the clock shows ${when(now)}`;
+  if (!needsCrl) return undefined;
+  if (crlEnds.length === 0) return "this device has stored no revocation list yet";
+  // Use the latest expiry, since crl.pem may also contain the expired CRL of a retired issuer.
+  const listEnd = Math.max(...crlEnds);
+  return now < listEnd ? undefined : `crl.pem expired at ${when(listEnd)}`;
+}

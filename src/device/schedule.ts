@@ -1,0 +1,103 @@
+/** Decides when a device renews, enrols again, and compares its clock with the validators'. */
+import { type Clock, seconds } from "../base/runtime/clock.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { CLOCK_SKEW_SECONDS, HANDOVER_SECONDS } from "../base/statements/cose.js";
+import { renewalTime } from "./mesh/backoff.js";
+import type { MeshTrust } from "../ca/core/bundle.js";
+import type { Certificate } from "../ca/core/certificate.js";
+import type { Agent, CertificateOptions } from "./agent-interface.js";
+
+/** Seconds between attempts of a long-running agent after an error. */
+const RETRY_SECONDS = 60;
+/** Revoked devices keep running, and cannot tell a revocation from a hold. Their attempts therefore become rare. */
+const REVOKED_RETRY = { stepSeconds: 10, longestSeconds: 1_800 } as const;
+/**
+ * Seconds between comparisons of the clock. A clock that is behind causes no error: it only delays the renewal. A
+ * comparison also reveals new group keys, which the device has to notice while the old keys are still accepted.
+ */
+export const CLOCK_SECONDS = { answered: HANDOVER_SECONDS / 4, unanswered: 600 } as const;
+/**
+ * Default seconds between the checks of `device run`. It checks for a newer CRL (`list`) or, if it keeps none, whether
+ * the device itself is revoked or held (`standing`).
+ */
+export const CHECK_SECONDS = { list: 30, standing: 14_400 } as const;
+/** Errors of a renewal after which the device enrols again. */
+const ENROL_AGAIN: ReadonlySet<string> = new Set(["grace-over", "generation-old"]);
+
+/**
+ * Returns when to renew, in seconds since 1970. A certificate under replaced group keys is renewed early, since those
+ * keys are accepted only for `HANDOVER_SECONDS` after a re-key.
+ */
+export function dueTime(current: Certificate, trust: MeshTrust | undefined, jitter: number): number {
+  const usual = renewalTime(current, jitter);
+  if (trust === undefined || current.generation >= trust.generation) return usual;
+  if (trust.former?.generation !== current.generation) return current.notBefore;
+  const { since } = trust.former;
+  return Math.min(usual, renewalTime({ notBefore: since, expires: since + HANDOVER_SECONDS }, jitter));
+}
+
+/**
+ * Creates the agent's functions for scheduled renewal.
+ * @param checkClock corrects `clock`, and returns whether a quorum has answered
+ */
+export function renewalSchedule(
+  agent: () => Agent,
+  clock: Clock,
+  checkClock: (signal?: AbortSignal) => Promise<boolean>,
+  usesX509: () => Promise<boolean>,
+): Pick<Agent, "renewIfDue" | "keepCertified"> {
+  let unchecked = { from: 0, until: 0 };
+
+  async function renewIfDue(signal?: AbortSignal): Promise<Certificate | undefined> {
+    const current = await agent().certificate();
+    if (current === undefined) return agent().enrol(signal && { signal });
+    const isEarly = (): boolean => seconds(clock) < current.notBefore - CLOCK_SKEW_SECONDS;
+    let isAnswered = false;
+    if (isEarly() || seconds(clock) < unchecked.from || seconds(clock) >= unchecked.until) {
+      isAnswered = await checkClock(signal);
+      const from = seconds(clock);
+      unchecked = { from, until: from + CLOCK_SECONDS[isAnswered ? "answered" : "unanswered"] };
+    }
+    // Also renew a certificate that is not yet valid by the validators' time. It was issued while their clocks were
+    // ahead.
+    const isDue = (isAnswered && isEarly()) || seconds(clock) >= (await agent().renewalTime());
+    if (!isDue) return undefined;
+    return renewOrEnrol(agent(), current, { ...(signal && { signal }), ...(!(await usesX509()) && { x509: false }) });
+  }
+
+  return {
+    renewIfDue,
+    async keepCertified(signal, onEvent = () => undefined) {
+      let refusals = 0;
+      while (!signal.aborted) {
+        let retry: number | undefined;
+        try {
+          const certificate = await renewIfDue(signal);
+          refusals = 0;
+          if (certificate !== undefined) onEvent({ event: "certified", certificate });
+          if (signal.aborted) return;
+        } catch (error) {
+          signal.throwIfAborted();
+          const isRevoked = error instanceof SwarmkeepError && error.code === "revoked";
+          const added = isRevoked ? REVOKED_RETRY.stepSeconds * refusals++ : 0;
+          retry = Math.min(RETRY_SECONDS + added, REVOKED_RETRY.longestSeconds);
+          onEvent({ event: "failed", error, nextTry: seconds(clock) + retry });
+        }
+        const due = (await agent().renewalTime()) - seconds(clock);
+        // In short steps, since a device's clock may be set, or stop while it sleeps.
+        const pause = retry ?? Math.min(due, RETRY_SECONDS);
+        if (pause > 0) await clock.sleep(1000 * pause, signal);
+      }
+    },
+  };
+}
+
+async function renewOrEnrol(agent: Agent, current: Certificate, options: CertificateOptions): Promise<Certificate> {
+  try {
+    return await agent.renew(options);
+  } catch (error) {
+    if (!(error instanceof SwarmkeepError) || !ENROL_AGAIN.has(error.code)) throw error;
+    const { algorithm, scope, notBefore, expires } = current;
+    return agent.enrol({ algorithm, scope, lifetimeSeconds: expires - notBefore, ...options });
+  }
+}

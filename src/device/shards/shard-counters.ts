@@ -1,0 +1,68 @@
+/**
+ * Persistent counters of used one-time keys and sealed messages, for each shard version. A counter is written before
+ * its numbers are used. An unreadable file is an error, because restarting at zero could reuse a key.
+ */
+import * as v from "../../base/encoding/schema.js";
+import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { KeyedQueues } from "../../base/runtime/work-queue.js";
+import { MAXIMUM_MESSAGES, type MessageBudget, budgetSpent } from "../../shards/keys/deterministic-aead.js";
+
+/** Number of messages reserved at once; at most this many are skipped when a process exits. */
+const RESERVED_MESSAGES = 1_024;
+/** Number of versions whose counters are kept. Older versions have expired and never become valid again. */
+const KEPT_VERSIONS = 64;
+
+const files = new KeyedQueues();
+
+/**
+ * Reserves `count` numbers of a version in the file at `path`, which no other process writes. Returns the first.
+ * @throws SwarmkeepError `device-folder-damaged`
+ */
+export function takeNumbers(path: string, version: number, count: number): Promise<number> {
+  return files.run(path, () => takeNow(path, version, count));
+}
+
+async function takeNow(path: string, version: number, count: number): Promise<number> {
+  const content = await readIfPresent(path, 65_536);
+  const taken = content === undefined ? new Map<number, number>() : parseCounts(path, content);
+  const first = taken.get(version) ?? 0;
+  taken.set(version, first + count);
+  const kept = [...taken].sort(([a], [b]) => a - b).slice(-KEPT_VERSIONS);
+  await writeAtomically(path, `${JSON.stringify(Object.fromEntries(kept))}\n`);
+  return first;
+}
+
+const COUNTS = v.pipe(
+  v.record(v.count),
+  v.check((counts) => Object.keys(counts).every((version) => /^\d{1,15}$/.test(version)), "counts by version"),
+);
+
+function parseCounts(path: string, content: Uint8Array): Map<number, number> {
+  const damaged: v.Refuse = (problem) =>
+    new SwarmkeepError(`${path} has invalid content: ${problem}`, {
+      kind: "environment",
+      code: "device-folder-damaged",
+      advice: "Ask the registrar for the next version of the shards, and remove the file when that is available.",
+      details: { path },
+    });
+  const counts = v.readJson(COUNTS, content, damaged);
+  return new Map(Object.entries(counts).map(([version, count]) => [Number(version), count]));
+}
+
+/** Returns a limit on sealed messages that is persisted at `path`. Its `epoch` is the shard map's version. */
+export function durableBudget(path: string): MessageBudget {
+  const left = new Map<number, number>();
+  return {
+    async take(epoch) {
+      const spare = left.get(epoch) ?? 0;
+      if (spare > 0) {
+        left.set(epoch, spare - 1);
+        return;
+      }
+      const first = await takeNumbers(path, epoch, RESERVED_MESSAGES);
+      if (first + RESERVED_MESSAGES > MAXIMUM_MESSAGES) throw budgetSpent(epoch, MAXIMUM_MESSAGES);
+      left.set(epoch, RESERVED_MESSAGES - 1);
+    },
+  };
+}

@@ -1,0 +1,46 @@
+/** The waits between two checks of a TLS folder. */
+import type { Clock } from "../../base/runtime/clock.js";
+import type { Agent } from "../agent-interface.js";
+import { CHECK_SECONDS } from "../schedule.js";
+
+/** Minimum pause, which limits polling as a CRL nears its expiry without being replaced. */
+const SHORTEST_PAUSE_SECONDS = 2;
+const LONGEST_RETRY_SECONDS = 900;
+
+/**
+ * Returns the interval or, if that is shorter, half the time until a CRL expires: TLS software refuses all peers after
+ * that. CRLs that have already expired are ignored, so that a fleet does not flood validators during an outage.
+ */
+export function pauseSeconds(intervalSeconds: number, crlEnds: readonly number[], now: number): number {
+  const halves = crlEnds.filter((end) => end > now).map((end) => Math.max((end - now) / 2, SHORTEST_PAUSE_SECONDS));
+  return Math.min(intervalSeconds, ...halves);
+}
+
+/** Returns the pause of a device that fetches no CRL, after a number of consecutive checks that have failed. */
+export function quietSeconds(intervalSeconds: number, failures: number): number {
+  if (failures === 0) return intervalSeconds;
+  return Math.min(intervalSeconds, LONGEST_RETRY_SECONDS, CHECK_SECONDS.list * failures);
+}
+
+/** Returns a text that changes with each renewal or new root, and at the end of an overlap of roots. Makes no request. */
+export async function storedState(agent: Agent): Promise<string> {
+  const roots = agent.trust?.roots;
+  const files = await agent.tlsFiles().catch(() => undefined);
+  return [files?.certificate, files?.ca, roots?.sequence, agent.now() < (roots?.overlapUntil ?? 0)].join();
+}
+
+/** Sleeps for `seconds`, but only while `storedState` returns `state`. @throws the signal's reason */
+export async function sleepWhileUnchanged(
+  { agent, clock }: { readonly agent: Agent; readonly clock: Clock },
+  state: string,
+  seconds: number,
+  signal: AbortSignal,
+): Promise<void> {
+  // Watch both the time slept and the wall clock, and stop when either says that the wait is over. Timers stop while a
+  // machine is suspended, and the clock can be set back.
+  const end = agent.now() + seconds;
+  for (let left = seconds; left > 0 && agent.now() < end; left -= CHECK_SECONDS.list) {
+    await clock.sleep(1000 * Math.min(left, CHECK_SECONDS.list), signal);
+    if ((await storedState(agent)) !== state) return;
+  }
+}

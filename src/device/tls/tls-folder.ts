@@ -1,0 +1,437 @@
+/**
+ * Keeps a folder with TLS files for other programs up to date (`swarmkeep device run`). Files are replaced atomically, and a hook runs at
+ * the start and after each change, for example to reload a server.
+ *
+ * ```
+ * tls.key      private key of the certificate, PKCS#8 PEM, readable by the owner only; none for a key in a TPM or a token
+ * tls.crt      the device's certificate with its chain
+ * ca.crt       trust anchors: the mesh's own certificate, and both roots during an overlap; with p256 its issuers and their root
+ * crl.pem      the newest revocation list; with p256 that of each issuer, and the root's
+ * root.pem     with p256: the root alone; removed at a return to ed25519
+ * tls.pem      on request: tls.crt and tls.key in one file
+ * tls.p12      on request: PKCS#12 (tls-pkcs12.ts)
+ * ```
+ */
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { existsSync, renameSync, rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join, resolve } from "node:path";
+
+import {
+  type FileAccess,
+  PRIVATE_FILE,
+  PUBLIC_FILE,
+  PUBLIC_FOLDER,
+  makeFolder,
+  readIfPresent,
+  syncFolder,
+  writeAtomically,
+} from "../../base/runtime/atomic-file.js";
+import { accessOf, isKept } from "../../base/runtime/file-access.js";
+import { type Clock, systemClock } from "../../base/runtime/clock.js";
+import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
+import type { Agent } from "../agent.js";
+import type { SealedKeystore } from "../../ca/client/provisioning/keystore.js";
+import { failureOf, runShell } from "../../base/runtime/programs.js";
+import {
+  type IssuerOptions,
+  type PartialTlsMaterial,
+  type TlsMaterial,
+  chosenIssuer,
+  completeTlsMaterial,
+  materialWithoutCrl,
+  partialTlsMaterial,
+  storedTlsMaterial,
+} from "./tls-material.js";
+import { whileInUse } from "../../base/runtime/windows-files.js";
+import { setAside } from "../../base/runtime/data-folder.js";
+import { hasDeviceExtension } from "../../ca/core/x509/x509-leaf.js";
+import { pauseSeconds, quietSeconds, sleepWhileUnchanged, storedState } from "./check-pauses.js";
+
+export const MODES = {
+  "tls.key": PRIVATE_FILE,
+  "ca.crt": PUBLIC_FILE,
+  "tls.crt": PUBLIC_FILE,
+  "crl.pem": PUBLIC_FILE,
+  "root.pem": PUBLIC_FILE,
+  "tls.pem": PRIVATE_FILE,
+  "tls.p12": PRIVATE_FILE,
+} as const;
+export type TlsFileName = keyof typeof MODES;
+
+const HOOK_MILLISECONDS = 60_000;
+const MAXIMUM_FILE_LENGTH = 1 << 27;
+
+/** A further file with the key and its certificate. */
+export interface TlsForm {
+  readonly name: "tls.pem" | "tls.p12";
+  /** @param known the file's present content, which stays if it is returned */
+  content(material: TlsMaterial, known: Uint8Array | undefined): Promise<Uint8Array>;
+}
+
+/** `tls.pem`: the chain and the key, as HAProxy reads them. */
+export const COMBINED_PEM: TlsForm = {
+  name: "tls.pem",
+  content: async (material) => Buffer.from(material.chain + keyPem(material)),
+};
+
+export interface TlsFolderOptions extends IssuerOptions {
+  readonly agent: Agent;
+  readonly keystore: Pick<SealedKeystore, "privateKey">;
+  readonly folder: string;
+  /**
+   * `false` is for a device that verifies no peers: it fetches no revocation list, and checks only whether it is itself
+   * revoked or held.
+   */
+  readonly crl?: boolean | undefined;
+  readonly forms?: readonly TlsForm[];
+  /** Shell command; SWARMKEEP_FOLDER has the folder, and SWARMKEEP_CHANGED the names of new files, if any. */
+  readonly hook?: string | undefined;
+  /** Seconds between checks for a newer list (fewer before it expires), or of the device's standing if `crl` is false. */
+  readonly intervalSeconds: number;
+  readonly clock?: Clock;
+  readonly random?: () => number;
+  readonly onEvent?: (event: TlsFolderEvent) => void;
+}
+
+export type TlsFolderEvent =
+  | { readonly event: "written"; readonly files: readonly TlsFileName[] }
+  | { readonly event: "failed"; readonly error: unknown };
+
+/**
+ * Writes changed files; from stored data and with a warning if no validator answers.
+ * @returns their names. @throws as `tlsMaterial`, and those of files
+ * @example
+ * ```ts
+ * await writeTlsFolder({ agent, keystore, folder, intervalSeconds: 60 }); // => ["tls.key", "ca.crt", "tls.crt", "crl.pem"]
+ * ```
+ */
+export async function writeTlsFolder(options: TlsFolderOptions, signal?: AbortSignal): Promise<TlsFileName[]> {
+  const material = await newestMaterial(options, signal, (error) => options.onWarning?.(error));
+  if (material.isListed) options.onWarning?.(listedWarning(options));
+  return writeMaterial(options, material);
+}
+
+/** Fetches the TLS material from the validators, and falls back to the stored material if they do not respond. */
+export async function newestMaterial(
+  options: TlsFolderOptions,
+  signal: AbortSignal | undefined,
+  onOffline: (error: SwarmkeepError) => void,
+): Promise<PartialTlsMaterial> {
+  try {
+    return await (options.crl === false ? materialWithoutCrl : partialTlsMaterial)(options, signal);
+  } catch (error) {
+    if (!(error instanceof SwarmkeepError) || error.kind !== "network") throw error;
+    const stored = await storedTlsMaterial(options).catch(() => Promise.reject(error));
+    onOffline(error);
+    return stored;
+  }
+}
+
+/**
+ * Fills an empty folder from the device's stored data before validators are asked, since that request can take minutes
+ * to fail. Errors are ignored here; the next write reports them.
+ */
+export async function restoreTlsFolder(options: TlsFolderOptions): Promise<TlsFileName[]> {
+  if (existsSync(join(options.folder, "tls.crt"))) return [];
+  try {
+    const material = await storedTlsMaterial(options);
+    // A program may start as soon as tls.crt exists. It then expects a usable certificate, and crl.pem beside it.
+    const isExpired = Date.parse(new X509Certificate(material.chain).validTo) < 1000 * options.agent.now();
+    const lacksCrl = material.crl === "" && options.crl !== false;
+    return isExpired || lacksCrl ? [] : await writeMaterial(options, material);
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return [];
+    throw error;
+  }
+}
+
+/**
+ * Warns that an existing crl.pem is no longer updated. It is not deleted, since a server may then accept revoked peers.
+ */
+export function warnOfUnkeptCrl({ crl, folder, onWarning }: TlsFolderOptions): void {
+  const path = join(folder, "crl.pem");
+  if (crl !== false || !existsSync(path)) return;
+  onWarning?.(
+    new SwarmkeepError(`${path} is no longer updated, and will expire`, {
+      kind: "usage",
+      code: "crl-not-kept",
+      advice: "If a program reads this file, run the agent without --no-crl. Otherwise delete the file.",
+      details: { path },
+    }),
+  );
+}
+
+export function listedWarning({ agent }: TlsFolderOptions): SwarmkeepError {
+  const { index } = agent.provisioning;
+  return new SwarmkeepError(`the revocation list names this device, ${index}, so peers refuse its certificate`, {
+    kind: "refused",
+    code: "revoked",
+    advice: "Ask the fleet's registrar: a hold can be released, a revocation is permanent.",
+    details: { index },
+  });
+}
+
+export async function writeMaterial(options: TlsFolderOptions, partial: PartialTlsMaterial): Promise<TlsFileName[]> {
+  const { folder, forms = [] } = options;
+  // Software that uses the TPM itself needs only the certificates.
+  const material =
+    partial.inTpm !== undefined && forms.length === 0
+      ? undefined
+      : completeTlsMaterial(partial, partial.key === undefined ? await storedPair(folder, partial.chain) : undefined);
+  const { chain, ca, crl, root } = material ?? partial;
+  const key = material && keyPem(material);
+  const texts = { "tls.key": key, "ca.crt": ca, "tls.crt": chain, "crl.pem": crl || undefined, "root.pem": root };
+  await makeFolder(folder, PUBLIC_FOLDER);
+  const changes = new Map<TlsFileName, Uint8Array>();
+  const wanted: Wanted[] = [
+    ...(Object.entries(texts) as [TlsFileName, string | undefined][]).flatMap(([name, text]) =>
+      text === undefined ? [] : [{ name, content: async () => Buffer.from(text) }],
+    ),
+    ...(material === undefined
+      ? []
+      : forms.map((form): Wanted => ({ name: form.name, content: (known) => form.content(material, known) }))),
+  ];
+  for (const file of wanted) {
+    const known = await readIfPresent(join(folder, file.name), MAXIMUM_FILE_LENGTH);
+    const content = await file.content(known);
+    if (known === undefined || Buffer.compare(known, content) !== 0) changes.set(file.name, content);
+  }
+  const isReturning = root === undefined && changes.has("ca.crt") && (await hasP256Root(folder));
+  const obsolete: TlsFileName[] = isReturning ? ["root.pem"] : [];
+  // Remove the key file from before the device used its TPM. A tls.key that does not match belongs to the user.
+  const previous = material === undefined && changes.has("tls.crt") && (await readIfPresent(join(folder, "tls.crt")));
+  if (previous && (await storedPair(folder, Buffer.from(previous).toString()))) obsolete.push("tls.key");
+  const access = new Map<TlsFileName, FileAccess | undefined>();
+  for (const name of changes.keys()) {
+    const path = join(folder, name);
+    const onUnsafe = MODES[name] === PRIVATE_FILE ? () => options.onWarning?.(accessNotKept(path)) : undefined;
+    access.set(name, await accessOf(path, onUnsafe));
+  }
+  await keepForeignKeys(options, [...changes.keys(), ...obsolete]);
+  await replaceFiles(folder, changes, obsolete, access);
+  for (const [name, before] of access) {
+    const path = join(folder, name);
+    if (before !== undefined && !(await isKept(path, before))) options.onWarning?.(ownerNotKept(path, before));
+  }
+  return [...changes.keys()];
+}
+
+function accessNotKept(path: string): SwarmkeepError {
+  return new SwarmkeepError(
+    `only this account can read the new ${path}: the previous file was empty, or others could have put it there`,
+    {
+      kind: "environment",
+      code: "access-not-kept",
+      advice: "Let only its owner write to the folder; then set the file's owner and mode again.",
+      details: { path },
+    },
+  );
+}
+
+function ownerNotKept(path: string, { uid, gid }: FileAccess): SwarmkeepError {
+  return new SwarmkeepError(`${path} was replaced, but this account may not give it to user ${uid} and group ${gid}`, {
+    kind: "environment",
+    code: "owner-not-kept",
+    advice: "Add the agent's account to that group, or run the agent as root; then set owner and mode again.",
+    details: { path, uid, gid },
+  });
+}
+
+/** Backs up keys that are not device keys before they are overwritten, since the folder may contain their only copy. */
+async function keepForeignKeys(
+  { folder, onWarning }: TlsFolderOptions,
+  replaced: readonly TlsFileName[],
+): Promise<void> {
+  const names = replaced.filter((name) => MODES[name] === PRIVATE_FILE && existsSync(join(folder, name)));
+  if (names.length === 0 || (await hasDeviceCertificate(folder))) return;
+  // Keep backups directly in the folder: the service that reads it could replace a subfolder with a symlink.
+  for (const name of names) {
+    const path = await setAside(join(folder, name));
+    onWarning?.(
+      new SwarmkeepError(`${name} was not the key of a device, and was moved to ${path}`, {
+        kind: "environment",
+        code: "tls-key-kept",
+        advice: "Delete that file when no program needs it.",
+        details: { path },
+      }),
+    );
+  }
+}
+
+async function hasDeviceCertificate(folder: string): Promise<boolean> {
+  const chain = await readIfPresent(join(folder, "tls.crt"));
+  try {
+    return hasDeviceExtension(new X509Certificate(chain ?? "").raw);
+  } catch {
+    return false;
+  }
+}
+
+interface Wanted {
+  readonly name: TlsFileName;
+  content(known: Uint8Array | undefined): Promise<Uint8Array>;
+}
+
+function keyPem({ key }: Pick<TlsMaterial, "key">): string {
+  return key.export({ format: "pem", type: "pkcs8" }) as string;
+}
+
+/**
+ * Returns whether this program wrote root.pem for the P-256 issuer. In that case ca.crt begins with a certificate for a
+ * P-256 key, and ends with the content of root.pem. Any other root.pem belongs to the user.
+ */
+async function hasP256Root(folder: string): Promise<boolean> {
+  const read = async (name: TlsFileName): Promise<string> =>
+    Buffer.from((await readIfPresent(join(folder, name))) ?? []).toString();
+  try {
+    const root = await read("root.pem");
+    const { subject, issuer } = new X509Certificate(root);
+    const anchors = await read("ca.crt");
+    return (
+      subject === issuer && anchors.endsWith(root) && new X509Certificate(anchors).publicKey.asymmetricKeyType === "ec"
+    );
+  } catch {
+    return false;
+  }
+}
+
+/** Returns the key in the folder with `chain`, if they match. */
+async function storedPair(folder: string, chain: string): Promise<Pick<TlsMaterial, "key" | "chain"> | undefined> {
+  const stored = await readIfPresent(join(folder, "tls.key"));
+  try {
+    const key = createPrivateKey(Buffer.from(stored ?? []));
+    return new X509Certificate(chain).checkPrivateKey(key) ? { key, chain } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Stages all files before replacing any, so that a full disk cannot leave a mismatched key and certificate. Symlinks
+ * are replaced, not followed: the service that reads the folder could otherwise make root write elsewhere.
+ */
+async function replaceFiles(
+  folder: string,
+  changes: ReadonlyMap<TlsFileName, Uint8Array>,
+  obsolete: readonly TlsFileName[],
+  access: ReadonlyMap<TlsFileName, FileAccess | undefined>,
+): Promise<void> {
+  if (changes.size === 0) return;
+  const staged = (name: TlsFileName): string => join(folder, `.${name}.next`);
+  let path = folder;
+  try {
+    for (const [name, content] of changes)
+      await writeAtomically(staged(name), content, access.get(name) ?? MODES[name]);
+    // Delete obsolete files first: they can be recognised only from the old contents of the files being replaced.
+    for (const name of obsolete) {
+      path = join(folder, name);
+      rmSync(path, { force: true });
+    }
+    const pending = new Set(changes.keys());
+    await whileInUse(async () => {
+      for (const name of pending) {
+        path = join(folder, name);
+        // Synchronous, so that neither a signal nor other work comes between two files.
+        renameSync(staged(name), path);
+        pending.delete(name);
+      }
+    });
+    await syncFolder(folder);
+  } catch (error) {
+    await Promise.allSettled([...changes.keys()].map((name) => rm(staged(name), { force: true })));
+    throw error instanceof SwarmkeepError ? error : fileError(path, error);
+  }
+}
+
+/**
+ * Keeps the folder up to date until `signal` is aborted. The hook runs after each change, and once at the start, since
+ * an earlier process may have been killed between a change and its hook. A failed hook is reported and repeated with
+ * every check until it succeeds. The issuer stays the one of the start, since peers have to change at the same time.
+ * @example
+ * ```ts
+ * const stop = new AbortController();
+ * const events = [];
+ * const onEvent = (event) => stop.abort(events.push(event));
+ * await keepTlsFolder({ agent, keystore, folder, intervalSeconds: 60, onEvent }, stop.signal);
+ * events[0].event; // => "written"
+ * ```
+ */
+export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSignal): Promise<void> {
+  const { agent, hook, folder, intervalSeconds, clock = systemClock, random = Math.random } = options;
+  const { onEvent = () => undefined } = options;
+  let [hasFailed, failures] = [false, 0];
+  const onFailed = (error: unknown): void => {
+    hasFailed = true;
+    onEvent({ event: "failed", error });
+  };
+  const onWarning = (warning: SwarmkeepError): void => {
+    hasFailed ||= warning.kind === "network";
+    options.onWarning?.(warning);
+  };
+  const settled = { ...options, onWarning, issuer: await chosenIssuer(options) };
+  warnOfUnkeptCrl(options);
+  let isTold = false;
+  let wasListed = false;
+  let crlEnds: readonly number[] = [];
+  const untold = new Set<TlsFileName>();
+  const restored = await restoreTlsFolder(settled);
+  while (!signal.aborted) {
+    const state = options.crl === false ? await storedState(agent) : undefined;
+    hasFailed = false;
+    try {
+      const material = await newestMaterial(settled, signal, onFailed);
+      if (material.isListed && !wasListed) options.onWarning?.(listedWarning(options));
+      wasListed = material.isListed;
+      const written = await writeMaterial(settled, material);
+      const files = [...new Set([...restored.splice(0), ...written])];
+      crlEnds = material.crlEnds;
+      if (files.length > 0) onEvent({ event: "written", files });
+      for (const name of files) untold.add(name);
+      if (hook !== undefined && (!isTold || untold.size > 0)) {
+        await runHook(hook, folder, [...untold], signal);
+        isTold = true;
+        untold.clear();
+      }
+    } catch (error) {
+      if (signal.aborted) return;
+      onFailed(error);
+    }
+    failures = hasFailed ? failures + 1 : 0;
+    // The jitter keeps the devices of a fleet from sending their requests at the same time.
+    const jitter = 0.75 + random() / 2;
+    const paused =
+      state === undefined
+        ? clock.sleep(1000 * pauseSeconds(intervalSeconds, crlEnds, agent.now()) * jitter, signal)
+        : sleepWhileUnchanged({ agent, clock }, state, quietSeconds(intervalSeconds, failures) * jitter, signal);
+    await paused.catch(() => undefined);
+  }
+}
+
+/**
+ * Runs the user's hook command, passing the folder and the changed files in environment variables.
+ * @throws SwarmkeepError `hook-failed`
+ * @example
+ * ```ts
+ * await runHook('test "$SWARMKEEP_CHANGED" = tls.crt', folder, ["tls.crt"], signal); // => undefined
+ * await runHook("exit 1", folder, ["tls.crt"], signal); // throws "hook-failed"
+ * ```
+ */
+export async function runHook(
+  hook: string,
+  folder: string,
+  files: readonly TlsFileName[],
+  signal: AbortSignal,
+): Promise<void> {
+  const env = { SWARMKEEP_FOLDER: resolve(folder), SWARMKEEP_CHANGED: files.join(" ") };
+  try {
+    await runShell(hook, { env, signal, timeout: HOOK_MILLISECONDS });
+  } catch (cause) {
+    throw new SwarmkeepError(`the hook exited with ${failureOf(cause).exit}`, {
+      kind: "environment",
+      code: "hook-failed",
+      advice: "Test the command manually. While `device run` is running, it is repeated with each check.",
+      cause,
+    });
+  }
+}

@@ -1,0 +1,35 @@
+/** Adds a check of clients to a TLS server, at the point where Node reports OpenSSL's verdict. */
+import type { Server, TLSSocket } from "node:tls";
+
+import { peerCertificate } from "../../base/net/peer-certificate.js";
+import type { PeerRefusal } from "./tls-list.js";
+
+/**
+ * Node lets every handshake finish, and then destroys the socket of an unverified client instead of emitting
+ * `secureConnection`. This does the same in the same call, before any data is read. It replaces `emit`, since a listener could
+ * be preceded or removed, and cannot keep the socket from the other ones.
+ */
+export function gateClients(server: Server, refusalOf: (certificate: Uint8Array) => PeerRefusal | undefined): void {
+  Object.assign(server, { requestCert: true, rejectUnauthorized: true });
+  const emit = server.emit.bind(server) as (event: string | symbol, ...values: unknown[]) => boolean;
+  server.emit = (event: string | symbol, ...values: unknown[]): boolean => {
+    if (event !== "secureConnection") return emit(event, ...values);
+    const socket = values[0] as TLSSocket;
+    const certificate = socket.authorized ? peerCertificate(socket) : undefined;
+    const refusal = certificate === undefined ? unverified(socket) : refusalOf(certificate);
+    if (refusal === undefined) return emit(event, socket);
+    Object.assign(socket, { authorized: false, authorizationError: refusal.code });
+    // Ignore socket errors: the application never receives this socket, so it cannot handle them.
+    socket.on("error", () => undefined).destroy();
+    emit("tlsClientError", refusal, socket);
+    return false;
+  };
+}
+
+/**
+ * Returns the error for an unverified client, which gets this far only if the application disabled verification again.
+ */
+function unverified({ authorizationError }: TLSSocket): PeerRefusal {
+  const code = String(authorizationError ?? "UNABLE_TO_GET_ISSUER_CERT");
+  return Object.assign(new Error("the client has shown no valid certificate"), { code });
+}

@@ -1,0 +1,100 @@
+/**
+ * A revocation list that is verified and decoded once. OpenSSL hashes all of it again in each handshake, which takes
+ * longer than the handshake itself from some thousand entries on.
+ */
+import { X509Certificate, verify } from "node:crypto";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { BoundedMap } from "../../base/collections/bounded-map.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import { type CrlFrame, decodeCrl, readCrlFrame } from "../../ca/core/x509/x509-crl.js";
+import { surroundings } from "../../ca/core/x509/x509-leaf.js";
+
+/** Codes and messages of OpenSSL for the same refusals, on which programs may rely. */
+const REFUSALS = {
+  CERT_HAS_EXPIRED: "certificate has expired",
+  CERT_REVOKED: "certificate revoked",
+  CRL_HAS_EXPIRED: "CRL has expired",
+  CRL_NOT_YET_VALID: "CRL is not yet valid",
+  CRL_SIGNATURE_FAILURE: "CRL signature failure",
+  UNABLE_TO_GET_CRL: "unable to get certificate CRL",
+} as const;
+
+export interface PeerRefusal extends Error {
+  readonly code: string;
+}
+
+interface Leaf {
+  readonly serial: Uint8Array;
+  readonly notAfter: number;
+  readonly issuerKeyId: Uint8Array;
+}
+
+/** Caches decoded certificates, since devices reconnect to the same peers. */
+const leaves = new BoundedMap<string, Leaf>(256);
+
+function leafOf(certificate: Uint8Array): Leaf {
+  return leaves.remember(Buffer.from(certificate).toString("latin1"), () => {
+    const x509 = decodeX509Certificate(Uint8Array.from(certificate), "peer");
+    return { serial: x509.serial, notAfter: x509.notAfter, issuerKeyId: surroundings(x509, "peer").authority.keyId };
+  });
+}
+
+/** Serials are numbers, which decoders may pad. */
+const nameOf = (serial: Uint8Array): string => bytesToHex(serial).replace(/^0+/, "");
+
+export class TlsList {
+  readonly encoded: Uint8Array;
+  readonly #ca: string;
+  #serials: ReadonlySet<string> | undefined;
+  #verified: { readonly frame: CrlFrame; readonly isSigned: boolean } | undefined;
+
+  /** @param encoded an Ed25519 list that the agent has verified, DER. @param ca trust anchor of handshakes, PEM */
+  constructor(encoded: Uint8Array, ca: string) {
+    this.encoded = encoded;
+    this.#ca = ca;
+  }
+
+  has(serial: Uint8Array): boolean {
+    this.#serials ??= new Set(decodeCrl(this.encoded).entries.map((entry) => nameOf(entry.serial)));
+    return this.#serials.has(nameOf(serial));
+  }
+
+  /**
+   * Makes the checks of RFC 5280, section 6.3.3, in the place of OpenSSL.
+   * @param certificate DER of a leaf whose chain OpenSSL has verified
+   * @param now seconds since 1970
+   */
+  refusalOf(certificate: Uint8Array, now: number): PeerRefusal | undefined {
+    const refusal = (code: keyof typeof REFUSALS, cause?: unknown): PeerRefusal =>
+      Object.assign(new Error(REFUSALS[code], { cause }), { code });
+    try {
+      const code = this.#judge(leafOf(certificate), now);
+      return code === undefined ? undefined : refusal(code);
+    } catch (error) {
+      // The mesh did not issue this certificate, so no CRL covers it.
+      return refusal("UNABLE_TO_GET_CRL", error);
+    }
+  }
+
+  #judge({ serial, notAfter, issuerKeyId }: Leaf, now: number): keyof typeof REFUSALS | undefined {
+    const { frame, isSigned } = (this.#verified ??= this.#verify());
+    // A handshake may have begun under the previous group keys, whose certificates this list omits.
+    if (frame.base !== undefined || !equalBytes(issuerKeyId, frame.authority.keyId)) return "UNABLE_TO_GET_CRL";
+    if (!isSigned) return "CRL_SIGNATURE_FAILURE";
+    if (now < frame.thisUpdate - CLOCK_SKEW_SECONDS) return "CRL_NOT_YET_VALID";
+    if (now >= frame.nextUpdate) return "CRL_HAS_EXPIRED";
+    if (this.has(serial)) return "CERT_REVOKED";
+    // Check the expiry here too. CRLs omit expired certificates, and OpenSSL does not verify the certificate again when
+    // a program resumes a cached session.
+    return now > notAfter ? "CERT_HAS_EXPIRED" : undefined;
+  }
+
+  #verify(): { readonly frame: CrlFrame; readonly isSigned: boolean } {
+    const frame = readCrlFrame(this.encoded);
+    return { frame, isSigned: verify(null, frame.tbs, new X509Certificate(this.#ca).publicKey, frame.signature) };
+  }
+}

@@ -1,0 +1,396 @@
+/**
+ * Mutual TLS for Node programs: secure contexts with the device's certificate and the mesh's revocation list, updated
+ * when either changes. Open connections stay, unless their peer is revoked. Peers are other devices of the mesh, or any
+ * software with certificates of the mesh.
+ */
+import { constants } from "node:crypto";
+import {
+  type ConnectionOptions,
+  type SecureContext,
+  type SecureContextOptions,
+  type Server,
+  TLSSocket,
+  type TlsOptions,
+  connect,
+  createSecureContext,
+} from "node:tls";
+
+import { BoundedMap } from "../../base/collections/bounded-map.js";
+import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import {
+  type DeviceCertificate,
+  decodeDeviceCertificate,
+  decodeMemberCertificate,
+  isMemberCertificate,
+} from "../../ca/core/x509/x509-leaf.js";
+import { parsePem, pem } from "../../base/encoding/pem.js";
+import { peerCertificate, rememberPeer } from "../../base/net/peer-certificate.js";
+import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { scopeContains } from "../../base/statements/scope.js";
+import type { Agent } from "../agent.js";
+import type { SealedKeystore } from "../../ca/client/provisioning/keystore.js";
+import { type DeviceTlsEvent, type PeerLapse, type ShownCertificate, TlsConnections } from "./tls-connections.js";
+import { gateClients } from "./tls-gate.js";
+import { type PeerRefusal, TlsList } from "./tls-list.js";
+import {
+  type IssuerOptions,
+  type TlsMaterial,
+  chosenIssuer,
+  completeTlsMaterial,
+  partialTlsMaterial,
+} from "./tls-material.js";
+import { judgedCertificate } from "../../ca/core/issuer/twin.js";
+
+export type { IssuerName } from "../../ca/core/issuer/issuer-name.js";
+export type { DeviceTlsEvent, IssuerOptions, PeerLapse, TlsMaterial };
+
+/**
+ * Returns the device's certificate and key, and the newest revocation list.
+ * @throws SwarmkeepError `no-x509`, `issuer-unknown`, and those of `Agent.crl`; with `p256` also `no-p256-issuer`,
+ * `no-twin` and `no-crl-twin`
+ * @example
+ * ```ts
+ * const { chain } = await tlsMaterial(agent, keystore);
+ * chain.startsWith("-----BEGIN CERTIFICATE-----"); // => true
+ * ```
+ */
+export async function tlsMaterial(
+  agent: Agent,
+  keystore: Pick<SealedKeystore, "privateKey">,
+  signal?: AbortSignal,
+  options: IssuerOptions = {},
+): Promise<TlsMaterial> {
+  return completeTlsMaterial(await partialTlsMaterial({ ...options, agent, keystore }, signal));
+}
+
+/** Seconds between checks for a newer revocation list and certificate. */
+const REFRESH_SECONDS = 10;
+
+/** The issuer is fixed when `DeviceTls` is opened. Warnings go to `onError` if there is no `onWarning`. */
+export interface DeviceTlsOptions extends IssuerOptions {
+  readonly agent: Agent;
+  readonly keystore: Pick<SealedKeystore, "privateKey">;
+  readonly clock?: Clock;
+  /** `TLSv1.3` if not given. mbed TLS 2 and BearSSL need `TLSv1.2`. */
+  readonly minVersion?: "TLSv1.2" | "TLSv1.3";
+  /** Called with errors of updates; the current data remains in use while it is valid. */
+  readonly onError?: (error: unknown) => void;
+  /**
+   * Reasons for which watched connections are closed; `["revoked"]` if not given. With `expired`, no connection outlasts the
+   * certificate of its handshake, so that good peers have to connect again too.
+   */
+  readonly closeWhen?: readonly PeerLapse[];
+  /** Called when the peer of a watched connection is revoked or its certificate expires, whether or not that closes it. */
+  readonly onEvent?: (event: DeviceTlsEvent) => void;
+}
+
+/**
+ * Provides mutual TLS for Node.js with the device's certificate, and checks peers for revocation.
+ * @example
+ * ```ts
+ * const tls = await DeviceTls.open({ agent, keystore });
+ * tls.serverOptions().requestCert; // => true
+ * ```
+ */
+export class DeviceTls {
+  readonly #options: DeviceTlsOptions;
+  readonly #connections: TlsConnections;
+  #material: TlsMaterial;
+  /** The Ed25519 list, in which peers are looked up. */
+  #list: TlsList;
+  #lookupContext: SecureContext;
+  /** The TLS context. It is created lazily, because OpenSSL parses the whole CRL when creating a context. */
+  #context: SecureContext | undefined;
+  readonly #protected = new Set<Server>();
+  /** Number of contexts so far. */
+  #contexts = 1;
+
+  private constructor(options: DeviceTlsOptions, material: TlsMaterial, list: Uint8Array) {
+    const { agent, clock = systemClock, closeWhen = ["revoked"], onEvent = ignore, onError = ignore } = options;
+    expectLapses(closeWhen);
+    this.#options = options;
+    this.#list = new TlsList(list, material.ca);
+    this.#connections = new TlsConnections({ agent, clock, closeWhen, onEvent, onError }, this.#list);
+    this.#material = material;
+    this.#lookupContext = createSecureContext(lookupOptions(material, options));
+  }
+
+  /**
+   * Obtains the device's TLS material and creates an instance.
+   * @throws as `tlsMaterial`; SwarmkeepError `close-reason-unknown`
+   */
+  static async open(given: DeviceTlsOptions): Promise<DeviceTls> {
+    const options = { ...given, issuer: await chosenIssuer(given), onWarning: given.onWarning ?? given.onError };
+    const material = completeTlsMaterial(await partialTlsMaterial(options));
+    return new DeviceTls(options, material, await listOf(options, material));
+  }
+
+  /** The current context. Connections keep the one with which they were opened. */
+  get context(): SecureContext {
+    return (this.#context ??= createSecureContext(contextOptions(this.#material, this.#options)));
+  }
+
+  /**
+   * Makes a server of `node:tls`, `node:https` or `node:http2` accept only clients with a valid certificate of the mesh that is
+   * not revoked, by the list of the last `refresh`. Replaces its certificate, trust anchors and other options of its secure
+   * context. Refused clients cause `tlsClientError` only. Call it before `listen`.
+   * @returns its argument
+   */
+  protect<T extends Server>(server: T): T {
+    if (this.#protected.has(server)) return server;
+    gateClients(server, this.#refusalOf);
+    server.setSecureContext(lookupOptions(this.#material, this.#options));
+    this.#protected.add(server);
+    return server;
+  }
+
+  /**
+   * Connects like `tls.connect` with `clientOptions`, and watches the connection. A given `checkServerIdentity` is called
+   * after the mesh's checks. For `https.request`, give it as `createConnection`.
+   * @param scope required scope of the server's certificate
+   */
+  connect(options: ConnectionOptions, scope?: string): TLSSocket {
+    const checkServerIdentity: ConnectionOptions["checkServerIdentity"] = (host, shown) => {
+      rememberPeer(socket, shown.raw);
+      return this.#refusalOf(shown.raw) ?? scopeRefusal(shown.raw, scope) ?? options.checkServerIdentity?.(host, shown);
+    };
+    const verified = { secureContext: this.#lookupContext, session: undefined, rejectUnauthorized: true };
+    const socket = connect({ ...options, ...verified, checkServerIdentity });
+    return this.watch(socket);
+  }
+
+  /**
+   * Options for `tls.createServer` and `https.createServer`: TLS 1.3, and only clients with a certificate of the mesh
+   * that is not revoked. Every connection has a complete handshake (see `contextOptions`), in which OpenSSL verifies the
+   * whole list; `protect` is faster.
+   */
+  serverOptions(): TlsOptions {
+    return { ...contextOptions(this.#material, this.#options), requestCert: true, rejectUnauthorized: true };
+  }
+
+  /**
+   * Options for `tls.connect` and `https.request`: shows the device's certificate, and accepts a server of the mesh
+   * that is not revoked. Give the connection to `watch`, so that it ends when the server is revoked. `connect` is faster.
+   * @param scope required scope of the server's certificate. Its host name is not checked, since devices move
+   */
+  clientOptions(scope?: string): ConnectionOptions {
+    return {
+      secureContext: this.context,
+      // `https` agents pool connections and sessions by their options, ignoring the context and the scope. They do
+      // compare `sessionIdContext`, which has no other effect here, so it keeps the pools apart.
+      sessionIdContext: `${this.#contexts} ${scope ?? ""}`,
+      // Keep `https` agents from resuming their cached sessions, since a resumed connection's certificate is not
+      // verified.
+      session: undefined,
+      rejectUnauthorized: true,
+      checkServerIdentity: (_host, { raw }) => scopeRefusal(raw, scope),
+    };
+  }
+
+  /**
+   * Rechecks a connection's peer on every `refresh` after the handshake: see `closeWhen` and `onEvent`. Given a server,
+   * watches all its future connections. `keepFresh` already watches its servers.
+   * @returns its argument
+   */
+  watch<T extends TLSSocket | Server>(watched: T): T {
+    if (!(watched instanceof TLSSocket)) watched.off("secureConnection", this.#add).on("secureConnection", this.#add);
+    else if (watched.authorized) this.#add(watched);
+    else watched.once("secureConnect", () => this.#add(watched));
+    return watched;
+  }
+
+  /** Checks for a newer list and certificate, and checks the peers of watched connections. @returns whether there was one */
+  async refresh(signal?: AbortSignal): Promise<boolean> {
+    const known = this.#material;
+    await this.#refresh(signal, ignore);
+    return this.#material !== known;
+  }
+
+  /** Keeps the contexts of servers and clients up to date, and checks the peers of connections, until `signal` is aborted. */
+  async keepFresh(signal: AbortSignal, ...servers: readonly Server[]): Promise<void> {
+    const { clock = systemClock, onError = ignore } = this.#options;
+    for (const server of servers) this.watch(server);
+    let served = this.#material;
+    const serve = (): void => {
+      if (served === this.#material) return;
+      for (const server of servers.filter((one) => !this.#protected.has(one))) {
+        server.setSecureContext(contextOptions(this.#material, this.#options));
+      }
+      served = this.#material;
+    };
+    while (!signal.aborted) {
+      try {
+        await clock.sleep(1000 * REFRESH_SECONDS, signal);
+        await this.#refresh(signal, serve);
+      } catch (error) {
+        if (!signal.aborted) onError(error);
+      }
+    }
+  }
+
+  /**
+   * Updates the certificate and the CRL, and rechecks the watched connections.
+   * @param onFetched called before connections are closed, so that their peers cannot connect again under the previous
+   *   list
+   */
+  async #refresh(signal: AbortSignal | undefined, onFetched: () => void): Promise<void> {
+    // Certificates also expire while no validator responds.
+    this.#connections.check();
+    const material = completeTlsMaterial(await partialTlsMaterial(this.#options, signal), this.#material);
+    const known = this.#material;
+    if (material.crl !== known.crl || material.chain !== known.chain || material.ca !== known.ca) {
+      const options = lookupOptions(material, this.#options);
+      this.#lookupContext = createSecureContext(options);
+      for (const server of this.#protected) server.setSecureContext(options);
+      this.#context = undefined;
+      this.#material = material;
+      this.#contexts++;
+    }
+    onFetched();
+    const list = await listOf(this.#options, material, signal);
+    if (Buffer.compare(list, this.#list.encoded) !== 0 || material.ca !== known.ca) {
+      this.#list = new TlsList(list, material.ca);
+      this.#connections.setList(this.#list);
+    }
+    this.#connections.check();
+    await this.#connections.checkExpired(signal);
+  }
+
+  /**
+   * Looks up a peer in the CRL. Skipped with `p256`, where OpenSSL has already checked the CRLs (see `lookupOptions`).
+   */
+  readonly #refusalOf = (certificate: Uint8Array): PeerRefusal | undefined => {
+    const { issuer, clock = systemClock } = this.#options;
+    return issuer === "p256" ? undefined : this.#list.refusalOf(certificate, seconds(clock));
+  };
+
+  readonly #add = (socket: TLSSocket): void => {
+    // Track only authorised peers. An application that accepts peers without a valid certificate must check them
+    // itself.
+    const shown = socket.authorized ? peerCertificate(socket) : undefined;
+    if (shown === undefined) return;
+    try {
+      this.#connections.add(socket, fieldsOf(shown));
+    } catch (error) {
+      this.#options.onError?.(error);
+    }
+  };
+}
+
+function ignore(): void {}
+
+/** Refuses a misspelt reason, which would leave connections open without notice. */
+function expectLapses(lapses: readonly string[]): void {
+  const unknown = [...lapses].find((lapse) => lapse !== "revoked" && lapse !== "expired");
+  if (unknown === undefined) return;
+  throw new SwarmkeepError(`${JSON.stringify(unknown)} in closeWhen is not a reason to close a connection`, {
+    kind: "usage",
+    code: "close-reason-unknown",
+    advice: "Give a list with `revoked`, `expired`, both or neither.",
+  });
+}
+
+/**
+ * Returns the Ed25519 CRL, even for P-256: twins share their originals' serials, and this CRL stays current even when
+ * the committee cannot sign twins.
+ */
+async function listOf(
+  { agent, issuer }: DeviceTlsOptions,
+  { crl }: TlsMaterial,
+  signal?: AbortSignal,
+): Promise<Uint8Array> {
+  return issuer === "p256" ? agent.crl(signal) : (parsePem(crl)[0]?.der ?? new Uint8Array());
+}
+
+/**
+ * Decodes a peer's certificate. Only devices' certificates are cached, since validators are rare peers.
+ * @throws Refusal
+ */
+function fieldsOf(certificate: Uint8Array): ShownCertificate {
+  try {
+    return decodedOnce(certificate);
+  } catch (error) {
+    if (!isMemberCertificate(decodeX509Certificate(certificate, "peer"))) throw error;
+    return decodeMemberCertificate(judgedCertificate(certificate));
+  }
+}
+
+/**
+ * Returns the peer of a connection whose certificate was verified by TLS.
+ * @throws SwarmkeepError `no-certificate`, `out-of-scope`; Refusal
+ * @example
+ * ```ts
+ * peerDevice(socket, "geo:u33").index; // => 257
+ * ```
+ */
+export function peerDevice(socket: TLSSocket, scope?: string): DeviceCertificate {
+  const shown = peerCertificate(socket);
+  if (shown === undefined) {
+    throw new SwarmkeepError("the peer presented no certificate", {
+      kind: "refused",
+      code: "no-certificate",
+      advice: "Create the server with the options of `DeviceTls.serverOptions`, which request one.",
+    });
+  }
+  const device = decodedOnce(shown);
+  expectScope(device, scope);
+  return device;
+}
+
+/** Decoding takes longer than the peer's signature in the handshake, and devices connect to the same peers again. */
+const decoded = new BoundedMap<string, DeviceCertificate>(256);
+
+/** Decodes a certificate that TLS has verified in this handshake; of a twin, its original. */
+function decodedOnce(certificate: Uint8Array): DeviceCertificate {
+  const name = Buffer.from(certificate).toString("latin1");
+  return decoded.remember(name, () => decodeDeviceCertificate(judgedCertificate(Uint8Array.from(certificate))));
+}
+
+function scopeRefusal(certificate: Uint8Array, scope: string | undefined): Error | undefined {
+  try {
+    expectScope(decodedOnce(certificate), scope);
+    return undefined;
+  } catch (error) {
+    return error instanceof Error ? error : new Error(String(error));
+  }
+}
+
+function expectScope(device: DeviceCertificate, scope: string | undefined): void {
+  if (scope === undefined || scopeContains(scope, device.scope)) return;
+  throw new SwarmkeepError(`device ${device.index} is certified for ${device.scope}, which is not within ${scope}`, {
+    kind: "refused",
+    code: "out-of-scope",
+    advice: "Connect to a device of this scope.",
+    details: { index: device.index, scope: device.scope },
+  });
+}
+
+/**
+ * Without session tickets: OpenSSL does not verify the certificate of a resumed connection again, and each resumption
+ * extends the session, so that a client could continue after its certificate has expired.
+ */
+function contextOptions(
+  { key, chain, ca, crl, root }: TlsMaterial,
+  { minVersion = "TLSv1.3" }: DeviceTlsOptions,
+): SecureContextOptions {
+  return {
+    minVersion,
+    secureOptions: constants.SSL_OP_NO_TICKET,
+    key: key.export({ format: "pem", type: "pkcs8" }),
+    cert: chain,
+    ca,
+    // Split the CRLs into an array, since Node reads only the first CRL in a PEM string.
+    crl: root === undefined ? crl : parsePem(crl).map(({ label, der }) => pem(label, der)),
+  };
+}
+
+/**
+ * Returns context options for connections whose revocation check is done by `TlsList`. Disables renegotiation (TLS
+ * 1.2), in which a client could present an unchecked certificate. With P-256, OpenSSL still gets the CRLs, because the
+ * root's CRL applies to the issuers in a peer's chain.
+ */
+function lookupOptions(material: TlsMaterial, options: DeviceTlsOptions): SecureContextOptions {
+  const secureOptions = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION;
+  return { ...contextOptions(material, options), secureOptions, ...(options.issuer !== "p256" && { crl: undefined }) };
+}

@@ -1,0 +1,140 @@
+/**
+ * Certificates for EST clients (docs/protocol/est.md, section 14): the validator that a device contacts forwards its
+ * PKCS#10 request to the others, and each of them checks it. Rules here determine every field that the contacted
+ * validator could choose. That validator can therefore refuse a request, but cannot have another key certified. The
+ * exception is a device that presents its certificate in the TLS handshake, and so trusts that validator with its new
+ * key (`handshake-proof.ts`).
+ */
+import { certificateSerial } from "../../ca/core/certificate.js";
+import { readRequestedNames } from "../../ca/core/x509/csr-names.js";
+import { type CertificateRequest, verifyCertificateRequest } from "../../ca/core/x509/pkcs10.js";
+import { requestIdentity } from "../../ca/core/x509/request-identity.js";
+import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
+import { type LeafFields, deviceCertificateToSign, splitNames } from "../../ca/core/x509/x509-leaf.js";
+import { meshLabel } from "../../base/encoding/x509/x509-names.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import type { EnrolmentCode } from "../../ca/core/enrolment-codes.js";
+import { expectSerialNumber, ownNamesOf } from "../../ca/core/names/device-names.js";
+import { readSubjectValues } from "../../ca/core/x509/subject.js";
+import { type HostNames, certifiedNames } from "../../ca/core/names/host-names.js";
+import { type DeviceSerial, checkPolicy } from "../../ca/core/issuance-rules.js";
+import { type EstRules, type Subject, proofsOf, subjectOf } from "./est-proofs.js";
+import type { EstProof, EstRequest } from "./est-request.js";
+import { chosenName } from "../../ca/core/names/common-name.js";
+
+/** A certificate that may be signed. */
+export interface ApprovedEstRequest<Code extends EnrolmentCode> {
+  readonly serial: DeviceSerial;
+  readonly fields: LeafFields;
+  /** TBSCertificate, DER: the bytes to sign. */
+  readonly message: Uint8Array;
+  /** The one-time code that issuing this certificate consumes. */
+  readonly code: Code | undefined;
+  /** Identity of the checked request, 32 bytes (`requestIdentity`). */
+  readonly identity: Uint8Array;
+  /** The TLS handshake that issuing this certificate consumes. */
+  readonly handshake: Subject<Code>["handshake"];
+  /** The checked request. */
+  readonly csr: CertificateRequest;
+}
+
+/**
+ * Returns when a used request may obtain another certificate: after half of the first certificate's lifetime, in
+ * seconds since 1970. Anyone who has seen the request can replay it, but that only certifies the device's own key
+ * again, within its quota.
+ */
+export function repeatableFrom({ notBefore, expires }: Pick<LeafFields, "notBefore" | "expires">): number {
+  return notBefore + Math.floor((expires - notBefore) / 2);
+}
+
+/**
+ * Checks a request with the one proof that is forwarded with it. Every field of the result was built here.
+ * @throws Refusal for invalid bytes, names or signatures; SwarmkeepError `refused` with a code of `judgeIssuance`, or
+ * `no-proof`, `wrong-code` or `wrong-key`
+ */
+export function judgeEst<Code extends EnrolmentCode>(
+  request: EstRequest,
+  rules: EstRules<Code>,
+): ApprovedEstRequest<Code> {
+  const csr = verifyCertificateRequest(request.csr, rules.signatures);
+  return orderFor(csr, subjectOf(request, csr, rules), rules);
+}
+
+function orderFor<Code extends EnrolmentCode>(
+  csr: CertificateRequest,
+  { context, deviceClass, names, code, handshake }: Subject<Code>,
+  { trust, hostNamesOf, namingOf }: EstRules<Code>,
+): ApprovedEstRequest<Code> {
+  checkPolicy(context);
+  const { index, scope, key, period, k, notBefore, expires } = context.request;
+  const { meshId, generation } = trust;
+  const serial = certificateSerial({ meshId, index, period, k });
+  const naming = namingOf?.(index);
+  const { granted, refused } = ownNamesOf(index, naming);
+  const serialNumber = naming?.serialNumber;
+  if (serialNumber !== undefined) expectSerialNumber(readSubjectValues(csr, "serialNumber"), index, serialNumber);
+  const chosen = chosenName(naming, notBefore);
+  const named = {
+    ...(chosen && { commonName: chosen.commonName }),
+    ...(granted.size > 0 && { ownNames: [...granted.keys()] }),
+    ...(serialNumber && { serialNumber }),
+  };
+  const end = Math.min(expires, chosen?.until ?? Infinity, ...granted.values());
+  const fields = { serial, notBefore, expires: end, key, scope, generation, index, deviceClass, ...named };
+
+  const [asked, current] = [readRequestedNames(csr), splitNames(names)];
+  // A renewal request repeats its certificate's names, so tolerate names that the device is no longer entitled to.
+  const dns = asked.dns.filter((name) => !granted.has(name) && !current.ownNames.includes(name));
+  const [refusal] = dns.flatMap((name) => refused.get(name) ?? []);
+  const hostNames = (): HostNames => hostNamesOf(context.device.fleetId);
+  if (refusal !== undefined && !hostNames().dropsOthers) throw refusal;
+  const device = { label: meshLabel(meshId), index, scope, names: current.requested };
+  const wanted = certifiedNames({ ...asked, dns }, device, hostNames);
+  const message = deviceCertificateToSign(fields, wanted, meshAuthority(trust));
+  return { serial: { index, period, k }, fields, message, code, handshake, identity: requestIdentity(csr), csr };
+}
+
+/** Ranks errors by how useful they are to the client. On a tie, the first error is reported. */
+const USE = { rules: 4, code: 3, manifest: 2, certificate: 1, nothing: 0 } as const;
+
+/**
+ * Tries each proof of identity in a request until a proof is valid. A request can carry several: a device may present a
+ * factory or expired certificate in every handshake, and send a one-time code as well.
+ * @param accept refuses a code or request that was already used
+ * @returns the approved request, and the valid proof
+ * @throws the errors of `judgeEst` and `accept`: of several the most useful one
+ */
+export function judgeProofs<Code extends EnrolmentCode>(
+  { certificate, handshake, code, factory, ...request }: EstRequest,
+  rules: EstRules<Code>,
+  accept: (order: ApprovedEstRequest<Code>) => void,
+): { readonly order: ApprovedEstRequest<Code>; readonly proof: EstProof } {
+  const csr = verifyCertificateRequest(request.csr, rules.signatures);
+  let best: { readonly use: number; readonly error: unknown } | undefined;
+  for (const proof of proofsOf({ certificate, handshake, code, factory }, rules.trust.meshId)) {
+    let isProven = false;
+    try {
+      const subject = subjectOf({ ...request, ...proof }, csr, rules);
+      isProven = true;
+      const order = orderFor(csr, subject, rules);
+      accept(order);
+      // Omit an unneeded handshake, since members on older versions reject requests that contain one.
+      const { handshake: _, ...others } = proof;
+      return { order, proof: order.handshake === undefined ? others : proof };
+    } catch (error) {
+      const use = isProven ? USE.rules : useOf(proof, error);
+      if (best === undefined || use > best.use) best = { use, error };
+    }
+  }
+  throw best?.error;
+}
+
+/**
+ * Rates the error of a failed proof. Errors about a code or a manifest proof rank highest, because the client supplied
+ * those for this request, while it may present its certificate in every handshake.
+ */
+function useOf({ certificate, code, factory }: EstProof, error: unknown): number {
+  if (code !== undefined) return USE.code;
+  if (certificate !== undefined || factory !== undefined) return USE.certificate;
+  return error instanceof SwarmkeepError && error.code === "no-proof" ? USE.nothing : USE.manifest;
+}

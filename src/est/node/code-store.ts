@@ -1,0 +1,241 @@
+/**
+ * The one-time codes that registrars have issued (docs/protocol/est.md, section 14.3). `code-uses.ts` has their uses.
+ */
+import { keccak_256 } from "@noble/hashes/sha3.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { malformed } from "../../base/encoding/refusal.js";
+import type { Projection } from "../../base/ledger/projection.js";
+import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-time.js";
+import { statementDigest } from "../../base/statements/eip712.js";
+import { refused } from "../../base/statements/errors.js";
+import { when } from "../../base/statements/time.js";
+import { type MeshContext, type SignerCheck, expectOfRegistrar, signerCheck } from "../../committee/node/published.js";
+import {
+  type EnrolmentCode,
+  type EnrolmentCodes,
+  MAXIMUM_CODES,
+  MAXIMUM_CODE_LIFETIME,
+  decodeEnrolmentCodes,
+  encodeCodeList,
+  hashOfCode,
+} from "../../ca/core/enrolment-codes.js";
+import { firstBootEnd } from "../../ca/core/first-boot.js";
+import { filePerRecord } from "../../ca/node/replication/record-files.js";
+import { type RecordKind, RecordStore } from "../../ca/node/replication/record-store.js";
+
+/** A device has at most this many valid codes: those that expire last. */
+const CODES_PER_DEVICE = 4;
+
+/** A valid code that a client has presented. */
+export interface OpenCode extends EnrolmentCode {
+  readonly characters: string;
+  /** Seconds since 1970. */
+  readonly expiry: number;
+}
+
+/** A signed list of codes, as uploaded by a registrar. */
+interface CodeList extends EnrolmentCodes {
+  readonly key: string;
+  readonly digest: Uint8Array;
+  readonly isOfRegistrar: SignerCheck;
+}
+
+interface ListedCode {
+  readonly code: EnrolmentCode;
+  readonly list: CodeList;
+}
+
+/** Sorts uploads by descending expiry. The digest breaks ties, so that all validators get the same order. */
+const latestFirst = (a: CodeList, b: CodeList): number => b.expiry - a.expiry || Buffer.compare(a.digest, b.digest);
+
+/**
+ * Whether a first-boot code has expired or was cancelled. Anyone who finds such a code can enrol their own key, so a
+ * newer code cancels it. The newer code is recognised by the later expiry of its upload.
+ */
+function isFirstBootOver({ code, list }: ListedCode, ofDevice: readonly ListedCode[], now: number): boolean {
+  const end = firstBootEnd(code);
+  if (end === undefined) return false;
+  return (
+    end <= now || ofDevice.some((other) => other.list.expiry > list.expiry && firstBootEnd(other.code) !== undefined)
+  );
+}
+
+export interface CodeStoreOptions extends ErasingOptions {
+  readonly folder: string;
+  readonly context: MeshContext;
+  readonly projection: Projection;
+  readonly nowSeconds: () => number;
+}
+
+export class CodeStore {
+  readonly store: RecordStore<CodeList>;
+  /**
+   * Codes that Swarmkeep 0.3.0 or earlier stored. They are replicated only once a use is recorded: those versions kept
+   * no proof of a code's use, so a new member would accept a used code again.
+   */
+  readonly #older: RecordStore<CodeList>;
+  readonly #options: CodeStoreOptions;
+  /** Each device's codes, sorted by `latestFirst`. */
+  readonly #byDevice = new Map<number, readonly ListedCode[]>();
+  readonly #countByFleet = new Map<number, number>();
+
+  private constructor(options: CodeStoreOptions) {
+    this.#options = options;
+    const kind: RecordKind<CodeList> = {
+      name: "codes",
+      decode: (encoded) => this.#decode(encoded),
+      keyOf: ({ key }) => key,
+      rankOf: ({ expiry }) => [expiry, 0],
+      check: (list, tolerance) => this.#check(list, tolerance),
+      isInForce: ({ isOfRegistrar }) => isOfRegistrar(options.projection),
+      hasEnded: (list, time) => list.expiry <= time || this.#isDisplaced(list),
+      withRoom: (lists) => lists.filter((list) => !this.#isDisplaced(list) && this.#hasRoom(list)),
+    };
+    this.store = new RecordStore(kind, filePerRecord(options.folder, ".code-list.cbor"));
+    this.#older = new RecordStore(kind, filePerRecord(options.folder, ".codes.cbor"));
+    for (const store of [this.store, this.#older]) {
+      store.onChange((added, removed) => {
+        if (removed !== undefined) this.#remove(removed);
+        if (added !== undefined) this.#add(added);
+      });
+    }
+  }
+
+  /** Loads the one-time codes from disk. @throws SwarmkeepError `record-damaged` */
+  static async open(options: CodeStoreOptions): Promise<CodeStore> {
+    const book = new CodeStore(options);
+    await book.#older.load();
+    await book.#older.sweep(erasureTime(options, options.nowSeconds()));
+    await book.store.load();
+    return book;
+  }
+
+  /**
+   * Stores codes of a fleet that its registrar signed.
+   * @returns their number
+   * @throws Refusal `malformed`; SwarmkeepError `bad-expiry`, `too-many-codes`, and the errors of `expectOfRegistrar`
+   */
+  async take(body: Uint8Array): Promise<number> {
+    const [stored] = await this.store.put([body]);
+    const list = stored ?? this.#decode(body);
+    if (stored !== undefined && !this.#isDisplaced(list)) return list.codes.length;
+    throw refused(
+      "too-many-codes",
+      `device ${list.codes[0]?.index} already has ${CODES_PER_DEVICE} codes that expire at ${when(list.expiry)} or later, or fleet ${list.fleetId} has no room for more`,
+      "Choose a longer --lifetime, or wait until codes have expired: a device keeps those that expire last.",
+    );
+  }
+
+  /** Returns the valid code of a device with these characters, used or not. @param now seconds since 1970 */
+  find(index: number, characters: string, now: number): OpenCode | undefined {
+    const hash = hashOfCode(characters);
+    const valid = this.#validOf(index);
+    const found = valid.find(({ code }) => equalBytes(code.codeHash, hash));
+    if (found === undefined || found.list.expiry <= now || isFirstBootOver(found, valid, now)) return undefined;
+    return { ...found.code, characters, expiry: found.list.expiry };
+  }
+
+  /** Returns the latest expiry that a stored upload gives this code, valid or not; 0 if no upload has it. */
+  expiryOf({ index, characters }: Pick<OpenCode, "index" | "characters">): number {
+    const hash = hashOfCode(characters);
+    return this.#codesOf(index).find(({ code }) => equalBytes(code.codeHash, hash))?.list.expiry ?? 0;
+  }
+
+  /**
+   * Replicates a code of an older version once its use is recorded: other validators accept a use only with its code.
+   */
+  async replicateUsed({ index, codeHash }: EnrolmentCode): Promise<void> {
+    const listed = this.#codesOf(index).find(({ code }) => equalBytes(code.codeHash, codeHash));
+    const older = listed && this.#older.find(listed.list.key);
+    if (older?.record.codes.length === 1) await this.store.merge([older.encoded], this.#options.nowSeconds());
+  }
+
+  #codesOf(index: number): readonly ListedCode[] {
+    return this.#byDevice.get(index) ?? [];
+  }
+
+  /** Returns a device's codes that its current registrar has signed, up to the limit. */
+  #validOf(index: number): ListedCode[] {
+    const valid: ListedCode[] = [];
+    for (const listed of this.#codesOf(index)) {
+      // The same upload can be in both the replicated store and `#older`.
+      if (valid.some(({ list }) => list.key === listed.list.key)) continue;
+      if (listed.list.isOfRegistrar(this.#options.projection) && valid.push(listed) === CODES_PER_DEVICE) break;
+    }
+    return valid;
+  }
+
+  /**
+   * Returns whether an upload is useless, because each of its devices already has `CODES_PER_DEVICE` codes that expire
+   * later.
+   */
+  #isDisplaced(list: CodeList): boolean {
+    return list.codes.every(({ index }) => {
+      const last =
+        this.#codesOf(index).length < CODES_PER_DEVICE ? undefined : this.#validOf(index)[CODES_PER_DEVICE - 1];
+      return last !== undefined && latestFirst(last.list, list) < 0;
+    });
+  }
+
+  /**
+   * Enforces a per-fleet limit. The per-device limit is not enough, since one valid code keeps its whole upload stored.
+   */
+  #hasRoom({ fleetId }: CodeList): boolean {
+    const { projection } = this.#options;
+    const batches = projection.fleets.get(BigInt(fleetId))?.batches ?? [];
+    const room = batches.reduce((sum, { count }) => sum + 2 * CODES_PER_DEVICE * Number(count), MAXIMUM_CODES);
+    if ((this.#countByFleet.get(fleetId) ?? 0) < room) return true;
+    const own = this.store.all().filter(({ record }) => record.fleetId === fleetId && record.isOfRegistrar(projection));
+    return own.reduce((sum, { record }) => sum + record.codes.length, 0) < room;
+  }
+
+  #add(list: CodeList): void {
+    this.#countByFleet.set(list.fleetId, (this.#countByFleet.get(list.fleetId) ?? 0) + list.codes.length);
+    for (const code of list.codes) {
+      const all = [...this.#codesOf(code.index), { code, list }];
+      this.#byDevice.set(
+        code.index,
+        all.sort((a, b) => latestFirst(a.list, b.list)),
+      );
+    }
+  }
+
+  #remove(list: CodeList): void {
+    this.#countByFleet.set(list.fleetId, (this.#countByFleet.get(list.fleetId) ?? 0) - list.codes.length);
+    for (const { index } of list.codes) {
+      const others = this.#codesOf(index).filter((listed) => listed.list !== list);
+      if (others.length === 0) this.#byDevice.delete(index);
+      else this.#byDevice.set(index, others);
+    }
+  }
+
+  #decode(encoded: Uint8Array): CodeList {
+    const message = decodeEnrolmentCodes(encoded);
+    const { fleetId, codes, expiry } = message;
+    const codesHash = keccak_256(encodeCodeList(codes));
+    const { fleets } = this.#options.context.separators;
+    const digest = statementDigest(fleets, "EnrolmentCodes", { fleetId, codesHash, expiry });
+    const key = `${fleetId}-${bytesToHex(codesHash.subarray(0, 16))}`;
+    return { ...message, key, digest, isOfRegistrar: signerCheck({ ...message, digest }) };
+  }
+
+  #check(list: CodeList, tolerance: number): void {
+    const { codes, expiry } = list;
+    // Reject ACME credentials, which are signed in the same format but have a zero key hash. Only a few codes are kept
+    // per device, so a client that uploaded its credentials here could push out the device's real codes.
+    if (codes.some(({ keyHash }) => keyHash.every((byte) => byte === 0))) {
+      throw malformed("codes", "contains the credential of an ACME client, which is not a one-time code");
+    }
+    const now = this.#options.nowSeconds();
+    if (expiry <= now || expiry > now + MAXIMUM_CODE_LIFETIME + tolerance) {
+      throw refused(
+        "bad-expiry",
+        `the codes expire at ${when(expiry)}, but the current time is ${when(now)}`,
+        "Choose an expiry within 30 days.",
+      );
+    }
+    expectOfRegistrar(this.#options.projection, { ...list, devices: codes }, "codes");
+  }
+}

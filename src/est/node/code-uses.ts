@@ -1,0 +1,93 @@
+/**
+ * The uses of one-time codes, which are replicated with the codes (docs/protocol/est.md, section 14.3). Within a term,
+ * each signer's own `UseStore` keeps a code from being used twice, because any two quorums share an honest signer.
+ * These records do the same for later committees, and after a restore or the loss of the database.
+ */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { malformed } from "../../base/encoding/refusal.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import { type CodeUse, decodeCodeUse, encodeCodeUse } from "../core/code-use.js";
+import { MAXIMUM_CODE_LIFETIME, hashOfCode } from "../../ca/core/enrolment-codes.js";
+import type { ApprovedEstRequest } from "../core/est-issuance.js";
+import type { IssuedStore } from "../../ca/node/issuing/issued-store.js";
+import { filePerRecord } from "../../ca/node/replication/record-files.js";
+import { type RecordKind, RecordStore, lowestFirst } from "../../ca/node/replication/record-store.js";
+import type { Replicating } from "../../ca/node/replication/replication.js";
+import type { CodeStore, OpenCode } from "./code-store.js";
+
+/** Seconds for which the next committee accepts the same request, whose signing the handover may have interrupted. */
+export const HANDOVER_RETRY_SECONDS = 60;
+
+export interface CodeUsesOptions {
+  readonly folder: string;
+  readonly codes: Pick<CodeStore, "expiryOf" | "replicateUsed">;
+  readonly replication: Pick<Replicating, "term">;
+  /** When the validator's folder was last restored, in seconds since 1970. Its `UseStore` may lack earlier uses. */
+  readonly restoredAt: number | undefined;
+  /** The database that contains the `UseStore`. If it was lost, earlier uses are forgotten, as after a restore. */
+  readonly issued: Pick<IssuedStore, "state">;
+}
+
+type Using = Pick<ApprovedEstRequest<OpenCode>, "code" | "identity" | "fields">;
+
+const keyOf = ({ index, characters }: CodeUse | OpenCode): string =>
+  `${index}-${bytesToHex(hashOfCode(characters).subarray(0, 16))}`;
+
+export class CodeUses {
+  readonly store: RecordStore<CodeUse>;
+  readonly #options: CodeUsesOptions;
+
+  private constructor(options: CodeUsesOptions) {
+    this.#options = options;
+    const { folder, codes } = options;
+    const kind: RecordKind<CodeUse> = {
+      name: "code-uses",
+      decode: decodeCodeUse,
+      keyOf,
+      // Term and time are not authenticated. The earliest use wins, so a forged record cannot extend a code's validity.
+      rankOf: ({ term, time }) => [lowestFirst(term), lowestFirst(time)],
+      check(use) {
+        if (codes.expiryOf(use) === 0) throw malformed("codeUse", `names no code of device ${use.index}`);
+      },
+      hasEnded: (use, time) => codes.expiryOf(use) <= time,
+    };
+    this.store = new RecordStore(kind, filePerRecord(folder, ".code-use.cbor"));
+  }
+
+  /** Loads the records of used codes from disk. @throws SwarmkeepError `record-damaged` */
+  static async open(options: CodeUsesOptions): Promise<CodeUses> {
+    const uses = new CodeUses(options);
+    await uses.store.load();
+    return uses;
+  }
+
+  /**
+   * Returns whether the code of a request was used in an earlier term, or before this validator was restored or lost
+   * its database.
+   */
+  isSpent({ code, identity, fields }: Using): boolean {
+    const use = code && this.store.find(keyOf(code))?.record;
+    if (code === undefined || use === undefined) return false;
+    const { replication, issued, restoredAt = -Infinity } = this.#options;
+    const intactSince = Math.max(restoredAt, issued.state.lostAt ?? -Infinity);
+    if (use.term >= replication.term && use.time > intactSince + CLOCK_SKEW_SECONDS) return false;
+    // Allow the retry of a use from the previous term only if this member's `UseStore` has been intact for the code's
+    // whole life. A forged record could date a use from this term back to the previous one, and only that store would
+    // reveal it.
+    const earliestTerm = replication.term - Number(code.expiry - MAXIMUM_CODE_LIFETIME > intactSince);
+    const isRecent = use.term >= earliestTerm && fields.notBefore <= use.time + HANDOVER_RETRY_SECONDS;
+    return !(isRecent && equalBytes(use.request, identity));
+  }
+
+  /** Stores the use of a request's code, before this member sends its share. */
+  async record({ code, identity, fields }: Using): Promise<void> {
+    const { codes, replication } = this.#options;
+    if (code === undefined) return;
+    await this.store.put([
+      encodeCodeUse({ ...code, request: identity, term: replication.term, time: fields.notBefore }),
+    ]);
+    await codes.replicateUsed(code);
+  }
+}

@@ -1,0 +1,358 @@
+/**
+ * Certificates for clients of EST (docs/protocol/est.md, section 14.4): checks and signs requests that another member
+ * forwards, and collects a certificate for a client of this validator, whose request passes the same checks.
+ */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { BoundedMap } from "../../base/collections/bounded-map.js";
+import { isForAnyKey } from "../../ca/core/first-boot.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { isDeviceKey } from "../../base/encoding/certified-key.js";
+import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import type { DeviceSignatures } from "../../base/encoding/signatures.js";
+import { HttpError } from "../../base/net/error-body.js";
+import { expectToken } from "../../base/net/server-errors.js";
+import { FROST_KIND } from "../../committee/core/member-messages.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import { MAXIMUM_SERIALS_PER_DEVICE } from "../../base/statements/x509.js";
+import { certificateSerial } from "../../ca/core/certificate.js";
+import { judgedCertificate } from "../../ca/core/issuer/twin.js";
+import { decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
+import type { HostNameRule } from "../../ca/core/names/host-name-rule.js";
+import type { DevicePage } from "../../ca/core/names/device-page.js";
+import { type HostNames, REFUSED } from "../../ca/core/names/host-names.js";
+import { judgeProofs, judgeEst, repeatableFrom } from "../core/est-issuance.js";
+import { type EstRules, presentedCertificate, signedCertificate } from "../core/est-proofs.js";
+import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../core/est-request.js";
+import { type Ability, abilitiesFor, tooFewToSign } from "../../ca/node/issuing/abilities.js";
+import { neededAuthority } from "../../ca/node/issuing/authority.js";
+import { type FrostTopic, type InOfficeParts, committeeTrust } from "../../committee/node/published.js";
+import {
+  collectCertificate,
+  isRefusal,
+  withQuotaRetry,
+  type CollectionRequest,
+} from "../../ca/node/issuing/collecting.js";
+import { type IssuingOptions, issuanceLedger } from "../../ca/node/issuing/issuing.js";
+import { type Judged, judgeAlsoLate } from "../../ca/node/issuing/late-repeats.js";
+import { CURRENT_PERIOD, type IssuanceLedger, currentPeriod } from "../../ca/core/issuance-rules.js";
+import type { CodeStore, OpenCode } from "./code-store.js";
+import type { FactoryKeyStore } from "./factory-key-store.js";
+import type { Naming } from "../../ca/node/names/naming.js";
+import type { RuleStore } from "../../ca/node/names/rule-store.js";
+import type { RecentSlots } from "./recent-slots.js";
+import {
+  type JudgedRequest,
+  type UseRecords,
+  assertOpen,
+  assertUnused,
+  recordDelivery,
+  recordUse,
+} from "./single-use.js";
+import { estRequesterOf } from "./requester.js";
+import type { ForwardedNames } from "../../ca/core/names/device-names.js";
+import { type CertificateToSign, prepareSignature } from "../../ca/node/issuing/pipeline.js";
+
+export interface EnrollingOptions extends IssuingOptions, UseRecords {
+  readonly codes: CodeStore;
+  /**
+   * Verifies signatures and caches successes, because a request is validated on arrival and again when it leaves the
+   * queue.
+   */
+  readonly proofs: DeviceSignatures;
+  readonly recentSlots: RecentSlots;
+  readonly hostNames: RuleStore<HostNameRule>;
+  readonly serials: RuleStore<DevicePage>;
+  readonly naming: Naming;
+  readonly factory: FactoryKeyStore;
+  readonly office: () => InOfficeParts;
+}
+
+/**
+ * Returns the handler with which this member validates and signs an EST request, whichever member the client contacted.
+ */
+export function estTopic(options: EnrollingOptions): FrostTopic {
+  const { replication, recentSlots, naming, nowSeconds } = options;
+  const members = () => options.office().signing;
+  return async ({ request, number: rule, seat, tlsKey }) => {
+    const decoded = decodeEstRequest(request ?? new Uint8Array());
+    await replication.expectReady();
+    const { order, lateness, ledger } = judgeForwarded(options, decoded, tlsKey);
+    const certificate: CertificateToSign = {
+      serial: order.serial,
+      x509: order.message,
+      message: order.message,
+      facts: { ...order.fields, way: "est" },
+      lateRepeat: lateness && { lateness, ledger, members },
+      singleUse: {
+        assertUnused: () => assertUnused(options, order, rule, nowSeconds()),
+        markUsed: () => recordUse(options, order, rule, nowSeconds()).then(() => naming.take(decoded)),
+      },
+    };
+    const prepared = await prepareSignature(options, certificate, seat);
+    recentSlots.remember(order.identity, decoded, nowSeconds());
+    return prepared;
+  };
+}
+
+/**
+ * Validates an EST request that the contacted member has forwarded.
+ * @param serverKey the TLS key of the member that the client has contacted
+ */
+function judgeForwarded(
+  options: EnrollingOptions,
+  request: EstRequest,
+  serverKey: Uint8Array,
+): Judged<JudgedRequest> & { readonly ledger: IssuanceLedger } {
+  const { hostNames, naming } = options;
+  const hostNamesOf = (fleetId: number): HostNames =>
+    request.hostNames === undefined ? REFUSED : hostNames.expectNewest(request.hostNames, fleetId);
+  const namingOf = (index: number) => naming.ofForwarded(index, request);
+  const rules = { ...rulesOf(options, hostNamesOf), namingOf, serverKey };
+  return { ...judgeAlsoLate((ledger) => judgeEst(request, { ...rules, ledger }), rules.ledger), ledger: rules.ledger };
+}
+
+function rulesOf(
+  { context, signingStatus, proofs, nodes, codes, factory, naming, nowSeconds }: EnrollingOptions,
+  hostNamesOf: EstRules<OpenCode>["hostNamesOf"] = () => REFUSED,
+): EstRules<OpenCode> {
+  const { committee, signer, projection, finalised } = signingStatus.inOffice();
+  const now = nowSeconds();
+  return {
+    trust: {
+      ...committeeTrust(context, { committee, projection }, now),
+      crlUrl: neededAuthority(projection, committee.generation).facts.crlUrl,
+      lateRenewalUntil: naming.lateRenewalUntil,
+    },
+    ledger: issuanceLedger(projection, finalised),
+    now,
+    signatures: proofs,
+    findCode: (index, characters) => codes.find(index, characters, now),
+    hostNamesOf,
+    factoryPageOf: (index) => factory.pageWith(index),
+    nodes,
+    serverKey: signer.tlsKey,
+  };
+}
+
+function needsOf({ csr, handshake, code }: JudgedRequest, { certificate, factory }: EstProof): Ability[] {
+  // It is enough to require `factory-keys` or `any-key`: each version that supports one of them also supports
+  // `key-types` and `new-key`.
+  if (factory !== undefined) return ["factory-keys"];
+  if (code !== undefined && isForAnyKey(code)) return ["any-key"];
+  const hasOtherKey = certificate !== undefined && !isDeviceKey(decodeX509Certificate(certificate, "certificate").key);
+  return [...(hasOtherKey ? ["key-types" as const] : abilitiesFor(csr)), ...(handshake ? ["new-key" as const] : [])];
+}
+
+function inProgressError(): HttpError {
+  return new HttpError("a certificate is already being signed for this request", {
+    status: 503,
+    kind: "network",
+    code: "in-progress",
+    advice: "Send it again after the time in Retry-After to get the same certificate.",
+    retryAfter: 2,
+  });
+}
+
+/** Number of certificates that are kept for clients that repeat their request; others are signed again. */
+const RECENT = 1_024;
+/**
+ * When searching for the serial of a renewed certificate, this member assumes that it has missed at most this many
+ * serials.
+ */
+const SERIALS_MISSED = 8;
+/**
+ * Time limit for signing one certificate. Signing continues if the client disconnects, so that its next attempt finds
+ * the certificate.
+ */
+const SIGNING_MILLISECONDS = 60_000;
+
+/**
+ * Returns the cache key of a certificate. It includes the device, because the same key and request can be used for two
+ * devices.
+ */
+function recentName({ identity, fields: { index, generation, scope } }: JudgedRequest): string {
+  return `${bytesToHex(identity)} ${index} ${generation} ${scope}`;
+}
+
+type Accepted = ReturnType<typeof judgeProofs<OpenCode>> & { readonly forwarded: ForwardedNames };
+
+export class EstEnrolment {
+  readonly #options: EnrollingOptions;
+  /** Recently issued certificates, by `recentName`. */
+  readonly #recent = new BoundedMap<string, { readonly certificate: Uint8Array; readonly until: number }>(RECENT);
+  /** The digests of the requests that are queued or being signed. A concurrent duplicate is told to retry. */
+  readonly #working = new Set<string>();
+
+  constructor(options: EnrollingOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Requests the committee's signature for a client, with its first valid proof. A repeated request gets the same
+   * certificate.
+   * @returns the certificate, DER
+   * @throws the errors of `judgeProofs`; SwarmkeepError `code-used`, `request-used`, `too-few-validators`; HttpError
+   *   `quota-exceeded` (429), `overloaded`
+   */
+  async enrol(csr: Uint8Array, proofs: EstProof, signal: AbortSignal): Promise<Uint8Array> {
+    const { nowSeconds, uses, replication } = this.#options;
+    await replication.expectReady();
+    const request = { period: CURRENT_PERIOD, k: 0, notBefore: nowSeconds(), csr, ...proofs };
+    // Checked here first, so that an invalid request takes no place in the queue and costs the other members nothing.
+    const accepted = await this.#judge(request, (one) => assertOpen(this.#options, one, nowSeconds()));
+    const recent = this.#recent.get(recentName(accepted.order));
+    const isKept = recent !== undefined && recent.until > nowSeconds();
+    const certificate = isKept ? recent.certificate : await this.#inTurn(csr, accepted, signal);
+    if (!signal.aborted) await recordDelivery(uses, accepted.order, nowSeconds());
+    return certificate;
+  }
+
+  /**
+   * Adds the outcome of a client's request to the registrar's record: a refusal, or that a gateway has forwarded it.
+   */
+  async recordOutcome(
+    way: "est" | "coap",
+    csr: Uint8Array,
+    proofs: EstProof,
+    work: Promise<Uint8Array>,
+  ): Promise<Uint8Array> {
+    const { issued, nowSeconds } = this.#options;
+    const certificate = await work.catch((error: unknown) => {
+      issued.refusals.note(error, way, nowSeconds(), () => estRequesterOf(csr, proofs, rulesOf(this.#options)));
+      throw error;
+    });
+    if (way === "est") return certificate;
+    const fields = decodeDeviceCertificate(judgedCertificate(certificate));
+    issued.certificates.mark(fields.index, { ...fields, way });
+    return certificate;
+  }
+
+  #period(index: number): ReturnType<typeof currentPeriod> {
+    const { projection, finalised } = this.#options.signingStatus.inOffice();
+    return currentPeriod(issuanceLedger(projection, finalised), index);
+  }
+
+  async #inTurn(csr: Uint8Array, accepted: Accepted, signal: AbortSignal): Promise<Uint8Array> {
+    const { nowSeconds, queue, uses, devices, replication } = this.#options;
+    const { identity, serial } = accepted.order;
+    const { index } = serial;
+    const name = bytesToHex(identity);
+    if (this.#working.has(name)) throw inProgressError();
+    // Keeps one device from filling its fleet's part of the queue.
+    expectToken(devices.take(`queue ${index}`), `for device ${index}`);
+    const { ends } = this.#period(index);
+    this.#working.add(name);
+    try {
+      const isRepeat = uses.find(identity, nowSeconds()) !== undefined;
+      const certificate = await queue.run({ index, isRepeat, signal }, () => this.#collect(csr, accepted));
+      const { notBefore, notAfter } = decodeX509Certificate(certificate, "certificate");
+      const until = repeatableFrom({ notBefore: notBefore + CLOCK_SKEW_SECONDS, expires: notAfter + 1 });
+      this.#recent.set(recentName(accepted.order), { certificate, until });
+      return certificate;
+    } catch (error) {
+      if (isRefusal(error, "host-names-changed")) await replication.refresh();
+      throw withQuotaRetry(error, ends - nowSeconds());
+    } finally {
+      this.#working.delete(name);
+    }
+  }
+
+  /**
+   * Returns the number k for a new certificate, which follows that of the certificate being renewed. This member's own
+   * records may lack that certificate. Relying on them alone would pick its serial again. The signers would refuse that
+   * or, if the start time is the same too, sign the old certificate once more.
+   */
+  #nextSerial(index: number, period: number, { certificate }: EstProof, now: number): number {
+    const { issued, context } = this.#options;
+    const next = issued.nextSerial(index, period);
+    const renewed = certificate && presentedCertificate(certificate);
+    if (renewed === undefined) return next;
+    const end = renewed.notBefore < now ? next + SERIALS_MISSED : MAXIMUM_SERIALS_PER_DEVICE;
+    for (let k = next; k < end; k++) {
+      if (equalBytes(certificateSerial({ meshId: context.meshId, index, period, k }), renewed.serial)) return k + 1;
+    }
+    return next;
+  }
+
+  async #collect(csr: Uint8Array, { order, proof, forwarded }: Accepted): Promise<Uint8Array> {
+    const { nowSeconds, uses, recentSlots, office } = this.#options;
+    const [{ signing }, now, period] = [office(), nowSeconds(), this.#period(order.serial.index).period];
+    const own = uses.find(order.identity, now)?.terms;
+    const recent = own === undefined ? recentSlots.find(order.identity, now) : undefined;
+    const next = { period, k: this.#nextSerial(order.serial.index, period, proof, now), notBefore: now };
+    const isNamed = order.fields.ownNames !== undefined || forwarded.serials !== undefined;
+    const needs = [
+      ...needsOf(order, proof),
+      ...(isNamed ? (["own-names"] as const) : []),
+      ...(forwarded.commonName === undefined ? [] : (["common-names"] as const)),
+    ];
+    const wanted: CollectionRequest = {
+      kind: FROST_KIND.est,
+      slot: recent?.period === period ? recent : next,
+      encode: (slot) => encodeEstRequest({ ...slot, csr, ...proof, ...forwarded }),
+      needs,
+      repeatable: {
+        ownSlot: own,
+        messageIfAbstaining: (request) =>
+          judgeForwarded(this.#options, decodeEstRequest(request), signing.signer.tlsKey).order.message,
+      },
+    };
+    const signal = AbortSignal.timeout(SIGNING_MILLISECONDS);
+    return collectCertificate(signing, wanted, signal).catch((error: unknown) => {
+      throw error === signal.reason ? tooFewToSign(error) : error;
+    });
+  }
+
+  /** Checks a request. If a name is refused, this member looks for a rule that it has missed. */
+  async #judge(request: EstRequest, accept: (order: JudgedRequest) => void): Promise<Accepted> {
+    const { hostNames, naming } = this.#options;
+    /** The device of the last valid proof, and its fleet's rule if the request's names have needed it. */
+    let last: { readonly index: number; rule?: Uint8Array | undefined } | undefined;
+    const rules = rulesOf(this.#options, (fleetId) => {
+      const known = hostNames.find(fleetId);
+      if (last !== undefined) last.rule = known?.encoded;
+      return known?.rule ?? REFUSED;
+    });
+    const namingOf = (index: number) => {
+      last = { index };
+      return naming.of(index);
+    };
+    const judge = () => {
+      const judged = judgeProofs(request, { ...rules, namingOf }, accept);
+      const forwarded = naming.forwarded(judged.order.serial.index);
+      return { ...judged, forwarded: { ...forwarded, hostNames: forwarded.hostNames ?? last?.rule } };
+    };
+    try {
+      return judge();
+    } catch (error) {
+      const index = isRefusal(error, "name-not-allowed") ? last?.index : undefined;
+      if (index === undefined || !(await naming.learn(index))) throw error;
+      return judge();
+    }
+  }
+
+  /** Returns the index of the device whose key has signed a request, also if the device is revoked. */
+  signerOf(csr: Uint8Array, proofs: EstProof): number | undefined {
+    const requester = estRequesterOf(csr, proofs, rulesOf(this.#options));
+    return requester?.isProven === true ? requester.index : undefined;
+  }
+
+  /**
+   * Returns an identifier for a client that has proven its identity with a valid code or a known certificate, so
+   * that others' failures do not block it; undefined for others.
+   */
+  nameOf({ certificate, code, factory }: EstProof): string | undefined {
+    const { trust, now, signatures, findCode } = rulesOf(this.#options);
+    if (code !== undefined && findCode(code.index, code.characters) !== undefined) return `code ${code.index}`;
+    if (factory !== undefined) return `factory ${factory.index}`;
+    if (certificate === undefined) return undefined;
+    try {
+      return `certificate ${signedCertificate(certificate, trust, now, signatures).index}`;
+    } catch (error) {
+      if (error instanceof Refusal) return undefined;
+      throw error;
+    }
+  }
+}

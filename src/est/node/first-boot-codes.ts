@@ -1,0 +1,34 @@
+/** Ensures that a first-boot code certifies only one key. These codes and their uses share the stores of EST codes. */
+import { refused } from "../../base/statements/errors.js";
+import { hashOfKey } from "../../ca/core/enrolment-codes.js";
+import type { CodeStore } from "./code-store.js";
+import type { UseRecords } from "./single-use.js";
+import type { IssueOptions } from "../../ca/node/issuing/agent-requests.js";
+
+export function firstBootCodes({
+  codes,
+  uses,
+  codeUses,
+  replication,
+  nowSeconds,
+}: UseRecords & Pick<IssueOptions, "replication" | "nowSeconds"> & { readonly codes: CodeStore }): NonNullable<
+  IssueOptions["codes"]
+> {
+  return {
+    find: (index, ticket) => codes.find(index, ticket, nowSeconds()),
+    async spend(ticket, fields) {
+      await replication.expectReady();
+      const now = nowSeconds();
+      const [code, identity] = [codes.find(fields.index, ticket, now), hashOfKey(fields.key)];
+      const use = { code, identity, fields };
+      // A member that has already signed for this key signs again, because the device may have lost the response.
+      const isOpen = code !== undefined && (uses.find(code.codeHash, now) !== undefined || !codeUses.isSpent(use));
+      if (isOpen && (await uses.use(code.codeHash, identity, code.expiry, now))) return codeUses.record(use);
+      throw refused(
+        "code-used",
+        `the code for the first boot of device ${fields.index} was used`,
+        "Request a new one from the fleet's registrar, which should revoke the device if a stranger has used the code.",
+      );
+    },
+  };
+}

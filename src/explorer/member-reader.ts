@@ -1,0 +1,37 @@
+/** Asks validators for their state at their registered addresses, as `mesh status` does. */
+import { uplink } from "../base/net/link-speed.js";
+import { askValidators, type Registration } from "../operator/mesh/signing-check.js";
+import type { Database } from "./database.js";
+import type { Report } from "./health-reader.js";
+import { listOf, newest } from "./records.js";
+
+/** Maximum number of validators without a seat that are loaded from the database. */
+const CANDIDATES = 64;
+const SELECT = "SELECT account, endpoint, tlsPin FROM validators WHERE until IS NULL";
+
+/**
+ * Asks the committee's members and some other validators for their state, and returns a report for each.
+ * @param now seconds since 1970
+ */
+export async function askMembers(database: Database, now: number): Promise<Report[]> {
+  const committee = listOf(newest(database, "OfficeTaken")?.args ?? {}, "committee").map((one) => one.toLowerCase());
+  const members = committee.flatMap((account) => database.all<Registration>(`${SELECT} AND account = ?`, account));
+  const others = database
+    .all<Registration>(`${SELECT} AND state = 'active' ORDER BY position LIMIT ?`, CANDIDATES)
+    .filter(({ account }) => !committee.includes(account));
+  const validators = [...members, ...others];
+  const replies = await uplink.promptly(() => askValidators(validators, committee));
+  return validators.flatMap(({ account, endpoint: address }): Report | [] => {
+    const reply = replies.get(account);
+    if (reply === undefined) return [];
+    if ("failure" in reply) return { address, account, awaySince: now, isRegistered: true };
+    const { condition, seat, generation, epoch } = reply;
+    return {
+      address,
+      account,
+      isRegistered: true,
+      condition,
+      withoutShare: seat === 0 ? { generation, epoch } : undefined,
+    };
+  });
+}

@@ -1,0 +1,60 @@
+/** Computes when the root certificate and the grants expire. */
+import * as v from "../../../base/encoding/schema.js";
+import { DEADLINES, type Deadline, deadlineOf, remedyOf, stateOf } from "../../../base/statements/deadlines.js";
+import {
+  type EndingGrant,
+  type GrantedFleet,
+  grantDeadlines,
+  mostUrgent,
+  REPORTED_SECONDS,
+} from "../../../ca/core/ledger-deadlines.js";
+import { storedJson } from "../../stored-json.js";
+import type { ViewContext } from "../../view.js";
+import { capital, span } from "../../wording.js";
+import type { Finding } from "./view.js";
+
+/**
+ * Returns the deadlines of the root certificate and of grants that are near their expiry.
+ * @param rootEnds the root certificate's expiry, in seconds since 1970
+ */
+export function endingsOf(
+  { database, views }: Pick<ViewContext, "database" | "views">,
+  rootEnds: number | undefined,
+  now: number,
+): Deadline[] {
+  const root = rootEnds === undefined ? [] : [deadlineOf("root", rootEnds)];
+  if (!views.has("fleets")) return root;
+  // Only registrars with a grant near its end are read, since a mesh may have very many.
+  const concerned =
+    "registrar IN (SELECT registrar FROM grants WHERE expiry BETWEEN ? AND ? ORDER BY expiry DESC LIMIT 64)";
+  const period = [now - REPORTED_SECONDS, now + DEADLINES.grant.warningSeconds];
+  const grants = database
+    .all<Omit<EndingGrant, "scopes"> & { scopes: string }>(
+      `SELECT * FROM grants WHERE cancelledIn IS NULL AND ${concerned}`,
+      ...period,
+    )
+    .map((row) => ({ ...row, scopes: storedJson(v.strings, row.scopes) }));
+  const fleets = database.all<GrantedFleet>(
+    `SELECT fleetId, grantId, registrar FROM fleets WHERE ${concerned}`,
+    ...period,
+  );
+  return mostUrgent([...root, ...grantDeadlines(grants, fleets)], now);
+}
+
+const pathOfEnding = ({ id }: Deadline): string => (id === undefined ? "/certificates" : `/grants/${id}`);
+
+export function endingFindings(endings: readonly Deadline[], now: number): Finding[] {
+  return endings.flatMap((one): Finding | [] => {
+    const { subject, id, name, ends } = one;
+    const state = stateOf(one, now);
+    if (state === "valid") return [];
+    const time = state === "due" ? `expires in ${span(ends - now)}; then` : `expired ${span(now - ends)} ago:`;
+    return {
+      level: state === "ended" && id === undefined ? "bad" : "warning",
+      title: id === undefined ? "Root CA" : `Grant ${id}`,
+      detail: `${capital(name)} ${time} ${DEADLINES[subject].stops}.`,
+      path: pathOfEnding(one),
+      remedy: remedyOf(one),
+    };
+  });
+}

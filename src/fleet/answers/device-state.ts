@@ -1,0 +1,80 @@
+/** The rules by which a device's state follows from the ledger and the validators' record of certificates. */
+import type { CertificateEntry, DeviceFilter, DeviceState, DeviceStatus, RefusalEntry, Revocation } from "./answers.js";
+
+/**
+ * Part of a lifetime after which a renewal is overdue. The agent and the usual ACME clients renew within two thirds.
+ */
+const OVERDUE_AFTER = 3 / 4;
+
+/** One device's certificates and last refused request, as the validators have recorded them. */
+export interface DeviceRecord {
+  /** Newest first. */
+  readonly certificates: readonly CertificateEntry[];
+  readonly lastRefusal: RefusalEntry | null;
+}
+
+export const NO_RECORD: DeviceRecord = { certificates: [], lastRefusal: null };
+
+export type Standing = Pick<DeviceStatus, "state" | "certificate" | "lastIssued" | "lastRefusal">;
+
+/** Derives a device's state. @param record undefined if the validators did not return the device's record */
+export function standingOf(
+  listing: Revocation["kind"] | undefined,
+  record: DeviceRecord | undefined,
+  now: number,
+): Standing {
+  const { certificates, lastRefusal } = record ?? NO_RECORD;
+  const [certificate = null] = certificates;
+  return { state: stateOf(listing, record, now), certificate, lastIssued: certificate?.notBefore ?? null, lastRefusal };
+}
+
+/** Rewrites the advice of a `revoked` refusal for the registrar: the original advice is to contact the registrar. */
+export function withRegistrarRemedy(
+  record: DeviceRecord,
+  listing: Revocation["kind"] | undefined,
+  index: number,
+): DeviceRecord {
+  const { lastRefusal } = record;
+  if (lastRefusal?.code !== "revoked") return record;
+  const remedy = {
+    revoked:
+      "A revocation is permanent: provision the device again, with a new key and index (`swarmkeep fleet provision`).",
+    held: `End the hold with \`swarmkeep revoke --release --device index:${index}\`.`,
+    "held-for-attestation": "The hold ends when the device passes an attestation.",
+    none: "The device is neither revoked nor held now: let it try again.",
+  }[listing ?? "none"];
+  return { ...record, lastRefusal: { ...lastRefusal, remedy } };
+}
+
+function stateOf(listing: Revocation["kind"] | undefined, record: DeviceRecord | undefined, now: number): DeviceState {
+  if (listing !== undefined) return listing === "revoked" ? "revoked" : "held";
+  if (record === undefined) return "unknown";
+  const [newest] = record.certificates;
+  if (newest === undefined) return "never-enrolled";
+  const { notBefore, expires } = newest;
+  if (expires <= now) return "expired";
+  return now >= notBefore + (expires - notBefore) * OVERDUE_AFTER ? "overdue" : "active";
+}
+
+/** Whether a device was refused after its newest certificate. Times are whole seconds, and a tie counts as refused. */
+export function isRefused({ lastRefusal, lastIssued }: Standing): boolean {
+  return lastRefusal !== null && lastRefusal.time >= (lastIssued ?? 0);
+}
+
+/**
+ * Whether a filter depends on the validators' record of certificates, and so cannot be applied from the ledger alone.
+ */
+export function needsRecord({ states, refused, expiresWithin }: DeviceFilter): boolean {
+  const isOfLedger = (state: DeviceState): boolean => state === "revoked" || state === "held" || state === "unknown";
+  return refused === true || expiresWithin !== undefined || states?.every(isOfLedger) === false;
+}
+
+export function fitsStanding(
+  { states, refused, expiresWithin }: DeviceFilter,
+  standing: Standing,
+  now: number,
+): boolean {
+  if (states?.includes(standing.state) === false || (refused === true && !isRefused(standing))) return false;
+  const left = (standing.certificate?.expires ?? now) - now;
+  return expiresWithin === undefined || (left > 0 && left <= expiresWithin);
+}

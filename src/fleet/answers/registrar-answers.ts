@@ -1,0 +1,275 @@
+/**
+ * Answers queries about a registrar's devices from its inventory, the ledger and the validators' record of
+ * certificates.
+ */
+import type { Batch, Fleet } from "../../base/ledger/projection.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { quotedText, visibleText } from "../../base/statements/text.js";
+import type { InventoryBatch, InventoryDevice } from "../inventory/inventory.js";
+import { comparable, macAddressOf } from "../inventory/labels.js";
+import {
+  type AttestationStanding,
+  DEVICE_STATES,
+  type DeviceFilter,
+  type DeviceReport,
+  type DeviceState,
+  type DeviceStatus,
+  type FleetAnswers,
+  type FleetSummary,
+  type KnownDevice,
+  type Revocation,
+  type ShardStanding,
+} from "./answers.js";
+import type { DeviceFinder } from "./device-finder.js";
+import {
+  type DeviceRecord,
+  NO_RECORD,
+  type Standing,
+  fitsStanding,
+  needsRecord,
+  standingOf,
+  withRegistrarRemedy,
+} from "./device-state.js";
+import type { FleetLedger } from "./fleet-ledger.js";
+
+/** The record of certificates and refused requests, merged from several validators. */
+export interface RecordSource {
+  /**
+   * Returns the devices that have entries, by index.
+   * @param index only this device, with all its certificates; otherwise the newest of each suffices
+   * @throws SwarmkeepError if too few validators answer
+   */
+  read(fleet: number, index?: number): Promise<ReadonlyMap<number, DeviceRecord>>;
+  warnings(): readonly string[];
+}
+
+export interface AnswerSources {
+  readonly now: number;
+  readonly finder: DeviceFinder;
+  readonly ledger: FleetLedger;
+  readonly record: RecordSource;
+  attestation(device: KnownDevice): Promise<AttestationStanding>;
+  /** @param scope the scope of the device's batch */
+  shards(device: KnownDevice, scope: string | undefined): ShardStanding | null;
+}
+
+/** A batch on the ledger. */
+interface OwnBatch {
+  readonly fleet: number;
+  readonly base: number;
+  readonly count: number;
+  /** The batch's local data; undefined if it is missing from the registrar's folder. */
+  readonly kept: InventoryBatch | undefined;
+}
+
+type Records = ReadonlyMap<number, DeviceRecord>;
+
+const folded = (text: string | null): string => comparable("name", text ?? "") ?? "";
+
+export class RegistrarAnswers implements FleetAnswers {
+  readonly now: number;
+  readonly #sources: AnswerSources;
+  readonly #batches: readonly OwnBatch[];
+  readonly #records = new Map<number, Promise<Records>>();
+  readonly #warnings = new Set<string>();
+
+  constructor(sources: AnswerSources) {
+    this.now = sources.now;
+    this.#sources = sources;
+    const { batches } = sources.finder.inventory;
+    const own = ({ fleetId, base, count }: Batch): OwnBatch => ({
+      fleet: Number(fleetId),
+      base: Number(base),
+      count: Number(count),
+      kept: batches.find(({ facts }) => facts.registered?.fleetId === Number(fleetId) && facts.base === Number(base)),
+    });
+    this.#batches = sources.ledger.fleets
+      .flatMap((fleet) => fleet.batches.map(own))
+      .toSorted((a, b) => a.base - b.base);
+  }
+
+  warnings(): readonly string[] {
+    return [...this.#warnings, ...this.#sources.record.warnings()];
+  }
+
+  async fleets(): Promise<readonly FleetSummary[]> {
+    this.#warnOfUnregistered();
+    const summaries: FleetSummary[] = [];
+    for (const fleet of this.#sources.ledger.fleets) summaries.push(await this.#summary(fleet));
+    return summaries;
+  }
+
+  async *devices(filter: DeviceFilter = {}): AsyncGenerator<DeviceStatus> {
+    const batches = this.#selected(filter);
+    const fitsLabels = labelFilter(filter, this.headings(filter));
+    if (filter.batch === undefined) this.#warnOfUnregistered();
+    // Fetch all records before the first device is yielded, so that a failure cannot leave a partly printed list.
+    const records = new Map<number, Records | undefined>();
+    for (const fleet of new Set(batches.map((batch) => batch.fleet))) {
+      const record = this.#recordOf(fleet);
+      records.set(fleet, await (needsRecord(filter) ? record : this.#ifAvailable(fleet, record)));
+    }
+    for (const batch of batches) {
+      for await (const device of this.#devicesOf(batch, filter.from ?? 0)) {
+        const standing = this.#standing(records.get(batch.fleet), device.index);
+        if (fitsStanding(filter, standing, this.now) && fitsLabels(device)) yield { ...device, ...standing };
+      }
+    }
+  }
+
+  /** Returns the headings of the additional inventory columns in the batches that the filter selects. */
+  headings(filter: DeviceFilter): readonly string[] {
+    return [...new Set(this.#selected(filter).flatMap(({ kept }) => kept?.columns ?? []))];
+  }
+
+  async find(text: string): Promise<KnownDevice> {
+    return this.#known((await this.#sources.finder.find(text)).index);
+  }
+
+  async report(index: number): Promise<DeviceReport> {
+    const { ledger, record, attestation, shards } = this.#sources;
+    const device = await this.#known(index);
+    const [records, revocation, attested] = await Promise.all([
+      this.#ifAvailable(device.fleet, record.read(device.fleet, index)),
+      ledger.revocation(index),
+      attestation(device),
+    ]);
+    const { certificates } = records?.get(index) ?? NO_RECORD;
+    const standing = this.#standing(records, index);
+    return {
+      ...device,
+      ...standing,
+      certificates,
+      lastRenewal: certificates.length > 1 ? standing.lastIssued : null,
+      revocation,
+      attestation: attested,
+      shards: shards(device, this.#batchOf(index).kept?.facts.scope),
+    };
+  }
+
+  revocation(index: number): Promise<Revocation | null> {
+    return this.#sources.ledger.revocation(index);
+  }
+
+  async #summary({ fleetId, policy }: Fleet): Promise<FleetSummary> {
+    const fleet = Number(fleetId);
+    const batches = this.#selected({ fleet });
+    const records = await this.#ifAvailable(fleet, this.#recordOf(fleet));
+    const states = Object.fromEntries(DEVICE_STATES.map((state) => [state, 0])) as Record<DeviceState, number>;
+    for (const { base, count } of batches) {
+      for (let index = base; index < base + count; index++) states[this.#standing(records, index).state] += 1;
+    }
+    return {
+      fleet,
+      scopes: policy.scopes,
+      batches: batches.map(({ kept, base, count }) => ({ name: kept?.name ?? null, base, count })),
+      devices: batches.reduce((sum, { count }) => sum + count, 0),
+      states,
+    };
+  }
+
+  #standing(records: Records | undefined, index: number): Standing {
+    const listing = this.#sources.ledger.listing(index);
+    const record = records && withRegistrarRemedy(records.get(index) ?? NO_RECORD, listing, index);
+    return standingOf(listing, record, this.now);
+  }
+
+  #recordOf(fleet: number): Promise<Records> {
+    const records = this.#records.get(fleet) ?? this.#sources.record.read(fleet);
+    this.#records.set(fleet, records);
+    return records;
+  }
+
+  async #ifAvailable(fleet: number, records: Promise<Records>): Promise<Records | undefined> {
+    try {
+      return await records;
+    } catch (error) {
+      if (!(error instanceof SwarmkeepError)) throw error;
+      this.#warnings.add(`the certificates of fleet ${fleet} are unknown: ${error.message}`);
+      return undefined;
+    }
+  }
+
+  async *#devicesOf(batch: OwnBatch, from: number): AsyncGenerator<KnownDevice> {
+    const { base, count, kept } = batch;
+    if (kept === undefined) {
+      this.#warnings.add(
+        `this folder lacks the batch of devices ${base} to ${base + count - 1}, so their serial numbers and names are unknown`,
+      );
+      for (let index = Math.max(base, from); index < base + count; index++) yield known(batch, index, undefined);
+      return;
+    }
+    for await (const device of this.#sources.finder.inventory.devices({ batch: kept.name, from })) {
+      yield known(batch, device.index, device);
+    }
+  }
+
+  async #known(index: number): Promise<KnownDevice> {
+    const batch = this.#batchOf(index);
+    const { inventory } = this.#sources.finder;
+    return known(batch, index, batch.kept && (await inventory.device(index, { batch: batch.kept.name })));
+  }
+
+  #batchOf(index: number): OwnBatch {
+    const batch = this.#batches.find(({ base, count }) => base <= index && index < base + count);
+    if (batch !== undefined) return batch;
+    throw usage("no-such-device", `this registrar has no device ${index}`, "`swarmkeep fleet list` shows its indexes.");
+  }
+
+  #selected({ fleet, batch }: DeviceFilter): readonly OwnBatch[] {
+    const ofFleet = this.#batches.filter((one) => fleet === undefined || one.fleet === fleet);
+    if (fleet !== undefined && ofFleet.length === 0) {
+      throw usage("unknown-fleet", `this registrar has no fleet ${fleet}`, "`swarmkeep fleet list` shows its fleets.");
+    }
+    const selected = ofFleet.filter(({ kept }) => batch === undefined || kept?.name === batch);
+    if (batch === undefined || selected.length > 0) return selected;
+    const owner = fleet === undefined ? "this registrar" : `fleet ${fleet}`;
+    const message = `${owner} has no registered batch ${quotedText(batch)}`;
+    throw usage("no-batch", message, "`swarmkeep fleet list` shows the batches of each fleet.");
+  }
+
+  #warnOfUnregistered(): void {
+    for (const batch of this.#sources.finder.inventory.batches) {
+      if (this.#batches.some(({ kept }) => kept === batch)) continue;
+      this.#warnings.add(`the batch ${batch.name} is not registered, so its ${batch.facts.count} devices are left out`);
+    }
+  }
+}
+
+function known({ fleet, kept }: OwnBatch, index: number, device: InventoryDevice | undefined): KnownDevice {
+  const { serial = null, mac = null, name = null, columns = {} } = device ?? {};
+  return { index, fleet, batch: kept?.name ?? null, serialNumber: serial, mac, name, columns };
+}
+
+/** @throws SwarmkeepError `no-such-column` */
+function labelFilter({ search, where = [] }: DeviceFilter, headings: readonly string[]): (one: KnownDevice) => boolean {
+  const conditions = where.map(([heading, value]) => cellCondition(headings, heading, value));
+  if (search !== undefined) {
+    const [part, address] = [folded(search), macAddressOf(search)];
+    const digits = /^[0-9a-f:.-]{4,}$/.test(part) ? part.replace(/[:.-]/g, "") : "";
+    conditions.push(
+      ({ serialNumber, mac, name, columns }) =>
+        mac === address ||
+        (digits !== "" && mac?.replaceAll(":", "").includes(digits) === true) ||
+        [serialNumber, mac, name, ...Object.values(columns)].some((cell) => folded(cell).includes(part)),
+    );
+  }
+  return (device) => conditions.every((fits) => fits(device));
+}
+
+function cellCondition(headings: readonly string[], heading: string, value: string): (one: KnownDevice) => boolean {
+  const [wanted, cell] = [folded(heading), folded(value)];
+  const own = headings.filter((one) => folded(one) === wanted);
+  if (own.length > 0) {
+    return ({ columns }) => own.some((one) => Object.hasOwn(columns, one) && folded(columns[one] ?? "") === cell);
+  }
+  if (wanted === "mac") return ({ mac }) => (mac ?? "") === (macAddressOf(value) ?? cell);
+  if (wanted === "name") return ({ name }) => folded(name) === cell;
+  if (wanted === "serial" || wanted === "serial number") return ({ serialNumber }) => folded(serialNumber) === cell;
+  const advice = `Use one of ${visibleText(["serial", "mac", "name", ...headings].join(", "))}.`;
+  throw usage("no-such-column", `the inventory has no column ${quotedText(heading)}`, advice);
+}
+
+function usage(code: string, message: string, advice: string): SwarmkeepError {
+  return new SwarmkeepError(message, { kind: "usage", code, advice });
+}

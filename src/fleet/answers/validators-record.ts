@@ -1,0 +1,121 @@
+/** Reads the certificates and refused requests that validators have recorded for a registrar's fleets, by device. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import type { Account } from "../../base/ledger/account.js";
+import { when } from "../../base/statements/time.js";
+import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
+import { type DeviceRefusal, FleetRecord, type IssuedCertificate, type RecordAnswer } from "../fleet-record.js";
+import type { RegistrarFolder } from "../registrar-folder.js";
+import type { CertificateEntry, RefusalEntry } from "./answers.js";
+import { type DeviceRecord, NO_RECORD } from "./device-state.js";
+import { type FleetLedger, readFleetLedger } from "./fleet-ledger.js";
+import type { RecordSource } from "./registrar-answers.js";
+
+export type OpenRecord = Pick<
+  FleetRecord,
+  "certificates" | "lastCertificates" | "refusals" | "certificateWith" | "close"
+>;
+
+/** Maximum number of devices named in a warning. */
+const NAMED_DEVICES = 10;
+
+export class ValidatorsRecord implements RecordSource {
+  readonly #ledger: FleetLedger;
+  readonly #records: ReadonlyMap<number, OpenRecord>;
+  readonly #warnings = new Map<string, string>();
+
+  constructor(ledger: FleetLedger, open: (fleetId: number) => OpenRecord) {
+    this.#ledger = ledger;
+    this.#records = new Map(ledger.fleets.map(({ fleetId }) => [Number(fleetId), open(Number(fleetId))]));
+  }
+
+  async read(fleet: number, index?: number): Promise<ReadonlyMap<number, DeviceRecord>> {
+    const record = this.#records.get(fleet) as OpenRecord;
+    const range = index === undefined ? undefined : { from: index, to: index + 1 };
+    const longest = this.#ledger.longestFromPeriod(fleet);
+    const subject = `unconfirmed ${fleet} ${index ?? ""}`;
+    const doubtful: number[] = [];
+    const devices = new Map<number, DeviceRecord>();
+    for await (const part of range === undefined ? record.lastCertificates() : record.certificates(range)) {
+      for (const device of part.doubtful ?? []) doubtful.push(device);
+      for (const one of this.#items(part)) {
+        if (one.isUnconfirmed) {
+          const request = `the request of device ${one.index} for the certificate ${one.serial} from ${when(one.notBefore)}`;
+          this.#warnings.set(subject, `${request} is not counted: too few validators report that they signed it`);
+          continue;
+        }
+        this.#warnings.delete(subject);
+        const { certificates } = devices.get(one.index) ?? NO_RECORD;
+        devices.set(one.index, { certificates: [entryOf(one, longest), ...certificates], lastRefusal: null });
+      }
+    }
+    if (doubtful.length > 0) this.#warnings.set(subject, notCounted(doubtful));
+    for await (const part of record.refusals(range)) {
+      for (const one of this.#items(part)) {
+        const { certificates, lastRefusal } = devices.get(one.index) ?? NO_RECORD;
+        // A refusal of an unauthenticated request must not hide why the device itself is still being refused.
+        const isKept = lastRefusal?.isProven && !one.isProven && lastRefusal.time >= (certificates[0]?.notBefore ?? 0);
+        if (!isKept) devices.set(one.index, { certificates, lastRefusal: refusalOf(one) });
+      }
+    }
+    return devices;
+  }
+
+  /** Returns the index of the device that got a certificate, in any of the fleets. */
+  async deviceOf(serial: Uint8Array): Promise<number | undefined> {
+    for (const record of this.#records.values()) {
+      const found = await record.certificateWith(bytesToHex(serial));
+      if (found !== undefined) return found.index;
+    }
+    return undefined;
+  }
+
+  warnings(): readonly string[] {
+    return [...this.#warnings.values()];
+  }
+
+  close(): void {
+    for (const record of this.#records.values()) record.close();
+  }
+
+  #items<Item>({ items, missing, begins }: RecordAnswer<Item>): readonly Item[] {
+    for (const { account, problem } of missing) {
+      this.#warnings.set(account, `the result comes from a quorum without the validator ${account}: ${problem}`);
+    }
+    if (begins > 0) {
+      const warning = `the record begins at ${when(begins)}: a device without a certificate since then counts as never enrolled`;
+      this.#warnings.set("begins", warning);
+    }
+    return items;
+  }
+}
+
+function notCounted(devices: readonly number[]): string {
+  const more = devices.length > NAMED_DEVICES ? ` and ${devices.length - NAMED_DEVICES} more` : "";
+  const named = `${devices.length === 1 ? "device" : "devices"} ${devices.slice(0, NAMED_DEVICES).join(", ")}${more}`;
+  return `the last request of ${named} is not counted: it failed, or one of its signers does not report it`;
+}
+
+/** @param longest seconds from the start of a period until all its certificates have ended */
+function entryOf({ serial, way, notBefore, expires }: IssuedCertificate, longest: number): CertificateEntry {
+  return { serial, kind: way, notBefore, expires: expires ?? notBefore + longest };
+}
+
+function refusalOf({ time, code, message, advice, isProven, isConfirmed }: DeviceRefusal): RefusalEntry {
+  return { time, code, reason: message, remedy: advice, isProven, isConfirmed };
+}
+
+export function openValidatorsRecord(ledger: MeshLedger, wallet: Account, fleets: FleetLedger): ValidatorsRecord {
+  return new ValidatorsRecord(fleets, (fleetId) => new FleetRecord({ ledger, wallet, fleetId }));
+}
+
+/** Returns the index of the registrar's device that got a certificate. @throws LedgerError; errors of `FleetRecord` */
+export function deviceOfCertificate(
+  { mesh, wallet, address }: RegistrarFolder,
+  serial: Uint8Array,
+): Promise<number | undefined> {
+  return withLedger(mesh, async (ledger) => {
+    const record = openValidatorsRecord(ledger, wallet, await readFleetLedger(ledger, address));
+    return record.deviceOf(serial).finally(() => record.close());
+  });
+}

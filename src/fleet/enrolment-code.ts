@@ -1,0 +1,173 @@
+/**
+ * One-time codes (docs/protocol/est.md, section 14.3): a registrar creates one for a device and a key, and sends its
+ * hash to validators.
+ */
+import { randomBytes } from "node:crypto";
+
+import { keccak_256 } from "@noble/hashes/sha3.js";
+
+import type { CertifiedKey } from "../base/encoding/certified-key.js";
+import { firstBootCode, firstBootKeyHash } from "../ca/core/first-boot.js";
+import { proofOfCode } from "../ca/client/provisioning/code-proof.js";
+import { toHex0x } from "../base/encoding/hex.js";
+import type { Account } from "../base/ledger/account.js";
+import { CA_PATH } from "../ca/core/paths.js";
+import {
+  type EnrolmentCode,
+  MAXIMUM_CODES,
+  MAXIMUM_CODE_LIFETIME,
+  encodeCodeList,
+  encodeEnrolmentCodes,
+  hashOfCode,
+  hashOfKey,
+} from "../ca/core/enrolment-codes.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
+import { scopeContains } from "../base/statements/scope.js";
+import { type BatchFolder, decodeRecord } from "./batch-folder.js";
+import { type Delivery, deliver, deliverPatiently } from "./deliveries.js";
+import { expectX509, policyOf } from "./fleet-policy.js";
+import type { MeshLedger } from "../committee/client/ledger.js";
+import { signByAccount } from "./registrar.js";
+import type { Validators } from "../ca/client/swarm-signature.js";
+
+/** Digits and letters that are not easily confused (Crockford's base 32), five bits each. */
+const ALPHABET = "0123456789abcdefghjkmnpqrstvwxyz";
+const CODE_BYTES = 16;
+
+/** Creates a code of 128 random bits that a person can type: 26 characters in groups. */
+export function makeCode(): string {
+  let rest = BigInt(toHex0x(randomBytes(CODE_BYTES)));
+  let digits = "";
+  for (let i = 0; i < 26; i++, rest >>= 5n) digits = ALPHABET[Number(rest & 31n)] + digits;
+  return digits.replace(/(.{5})(?=.)/g, "$1-");
+}
+
+export interface CodeRequest {
+  readonly index: number;
+  /**
+   * The key that the code may enrol. Defaults to the manifest key, or the key that the device generates at first boot.
+   */
+  readonly key?: CertifiedKey | undefined;
+  /** Defaults to the batch's scope. */
+  readonly scope?: string;
+  readonly lifetimeSeconds: number;
+}
+
+export interface GivenCode {
+  readonly index: number;
+  readonly code: string;
+  /** Seconds since 1970. */
+  readonly expiry: number;
+  /** The upload result for each committee member. */
+  readonly validators: readonly Delivery[];
+}
+
+const usage = (code: string, message: string, advice: string): SwarmkeepError =>
+  new SwarmkeepError(message, { kind: "usage", code, advice });
+
+/**
+ * Checks that a device of a batch can get X.509 certificates for a scope. @returns its fleet and the scope
+ * @throws SwarmkeepError `not-registered`, `no-such-device`, `x509-not-offered`, `scope-not-allowed`, `revoked`
+ */
+export async function expectX509Device(
+  ledger: MeshLedger,
+  batch: BatchFolder,
+  order: Pick<CodeRequest, "index" | "scope">,
+): Promise<{ readonly fleetId: number; readonly scope: string }> {
+  return expectDevices(ledger, batch, order, true);
+}
+
+/** Checks that a device can enrol. Without an index, checks the batch as a whole. */
+async function expectDevices(
+  ledger: MeshLedger,
+  batch: BatchFolder,
+  { index, scope = batch.facts.scope }: Partial<Pick<CodeRequest, "index" | "scope">>,
+  needsX509: boolean,
+): Promise<{ readonly fleetId: number; readonly scope: string }> {
+  const { registered, base, count } = batch.facts;
+  if (registered === undefined) {
+    throw usage("not-registered", "the batch is not registered yet", "Run `swarmkeep fleet register` first.");
+  }
+  if (index !== undefined && (index < base || index >= base + count)) {
+    const range = `${base} to ${base + count - 1}`;
+    throw usage("no-such-device", `the batch has devices ${range}, but not ${index}`, "Use an index of this batch.");
+  }
+  const policy = await policyOf(ledger, registered.fleetId);
+  if (needsX509) await expectX509(ledger, policy);
+  if (!policy.scopes.some((one) => scopeContains(one, scope))) {
+    const within = policy.scopes.join(", ");
+    throw usage("scope-not-allowed", `the fleet has no scope that contains ${scope}`, `Use one within ${within}.`);
+  }
+  if (index !== undefined && (await ledger.contracts.revocations.isRevoked(index))) {
+    throw usage(
+      "revoked",
+      `device ${index} is revoked or held`,
+      "Release it first if it is held; a revocation is permanent.",
+    );
+  }
+  return { fleetId: registered.fleetId, scope };
+}
+
+/**
+ * Creates a code for a device of a registered batch and sends its hash to the validators. It is valid once t of them
+ * have stored it.
+ * @throws SwarmkeepError `bad-expiry`, `too-few-validators`, and the errors of `expectX509Device`
+ */
+export async function giveCode(
+  ledger: MeshLedger,
+  validators: Validators,
+  wallet: Account,
+  batch: BatchFolder,
+  order: CodeRequest,
+): Promise<GivenCode> {
+  return (await giveCodes(ledger, validators, wallet, batch, order))[0] as GivenCode;
+}
+
+/**
+ * Creates and uploads a code for one device, or for the whole batch if no index is given. A revoked device's code is
+ * unusable.
+ */
+export async function giveCodes(
+  ledger: MeshLedger,
+  validators: Validators,
+  wallet: Account,
+  batch: BatchFolder,
+  order: Omit<CodeRequest, "index"> & { readonly index?: number },
+): Promise<GivenCode[]> {
+  const { base, count, deviceClass, firstBoot } = batch.facts;
+  if (order.lifetimeSeconds > MAXIMUM_CODE_LIFETIME) {
+    throw usage("bad-expiry", "a one-time code is valid for at most 30 days", "Choose a shorter --lifetime.");
+  }
+  const client = order.key === undefined ? firstBoot : undefined;
+  const { fleetId, scope } = await expectDevices(ledger, batch, order, client !== "agent");
+  const records = await batch.records();
+  const now = Math.floor(Date.now() / 1000);
+  // A new first-boot code cancels the device's earlier codes only while its signed message lasts. The message therefore
+  // gets the longest lifetime, so that no earlier code outlives it. The new code itself ends at `validUntil`.
+  const expiry = now + (client === undefined ? order.lifetimeSeconds : MAXIMUM_CODE_LIFETIME - CLOCK_SKEW_SECONDS);
+  const validUntil = Math.min(expiry, now + order.lifetimeSeconds);
+  const codeFor = (index: number): Pick<EnrolmentCode, "codeHash" | "keyHash"> & { readonly code: string } => {
+    const code = client === undefined ? makeCode() : firstBootCode(index, makeCode());
+    if (client === "agent") {
+      const { ticket, signer } = proofOfCode(ledger.mesh.meshId, code);
+      return { code, codeHash: hashOfCode(ticket), keyHash: firstBootKeyHash(validUntil, signer.key) };
+    }
+    const keyHash =
+      client === "est" ? firstBootKeyHash(validUntil) : hashOfKey(order.key ?? decodeRecord(records, index - base).key);
+    return { code, codeHash: hashOfCode(code), keyHash };
+  };
+  const [first, end] = order.index === undefined ? [base, base + count] : [order.index, order.index + 1];
+  const send = order.index === undefined || client !== undefined ? deliverPatiently : deliver;
+  const given: GivenCode[] = [];
+  for (let from = first; from < end; from += MAXIMUM_CODES) {
+    const indexes = Array.from({ length: Math.min(MAXIMUM_CODES, end - from) }, (_, i) => from + i);
+    const codes = indexes.map((index) => ({ index, deviceClass, scope, ...codeFor(index) }));
+    const values = { fleetId, codesHash: keccak_256(encodeCodeList(codes)), expiry };
+    const signature = await signByAccount(ledger, wallet, "fleets", "EnrolmentCodes", values);
+    const body = encodeEnrolmentCodes({ fleetId, expiry, codes, signature });
+    const deliveries = await send(ledger, validators, CA_PATH.enrolmentCodes, body, "code");
+    given.push(...codes.map(({ index, code }) => ({ index, code, expiry: validUntil, validators: deliveries })));
+  }
+  return given;
+}

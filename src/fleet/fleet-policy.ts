@@ -1,0 +1,100 @@
+/** The policy of a fleet from its registration on the ledger, and the checks that precede a registration. */
+import { checkX509Offered } from "../ca/core/issuance-rules.js";
+import type { MeshLedger } from "../committee/client/ledger.js";
+import { fleetIn, grantsAndFleets } from "./grants.js";
+import type { FleetPolicy } from "./registrar.js";
+import { SwarmkeepError, refused } from "../base/statements/errors.js";
+import { scopeContains } from "../base/statements/scope.js";
+import { MAXIMUM_SERIALS_PER_DEVICE } from "../base/statements/x509.js";
+import { readMeshState } from "../committee/client/mesh-state.js";
+import { isX509Offered, serialsPerDevice } from "../ca/core/crl.js";
+import { type CrlTimes, spanOf } from "../ca/core/periods.js";
+import { hasSecondListFormat } from "../ca/core/x509/list-format.js";
+import type { BatchFacts } from "./batch-folder.js";
+
+/** @throws SwarmkeepError `no-such-fleet` */
+export async function policyOf(ledger: MeshLedger, fleetId: number): Promise<FleetPolicy> {
+  const registered = fleetIn(await grantsAndFleets(ledger), BigInt(fleetId));
+  const { scopes, maximumLifetime, quota, joinMethods, graceSeconds } = registered.policy;
+  return {
+    scopes: [...scopes],
+    maximumLifetime: Number(maximumLifetime),
+    quota: Number(quota),
+    joinMethods: Number(joinMethods),
+    graceSeconds: Number(graceSeconds),
+  };
+}
+
+/**
+ * Checks that the fleet's devices can have X.509 certificates (docs/protocol/certificates.md, section 8.1).
+ * @throws SwarmkeepError `x509-not-offered`, with the numbers
+ */
+export async function expectX509(ledger: MeshLedger, policy: FleetPolicy): Promise<void> {
+  checkX509Offered(policy, await timesOf(ledger));
+}
+
+async function timesOf(ledger: MeshLedger): Promise<CrlTimes> {
+  const [parameters, { projection }] = await Promise.all([ledger.contracts.anchor.parameters(), readMeshState(ledger)]);
+  return {
+    certificatePeriodSeconds: Number(parameters.certificatePeriodSeconds),
+    headLifetimeSeconds: Number(parameters.headLifetimeSeconds),
+    secondListFormat: hasSecondListFormat(projection.certifications),
+  };
+}
+
+/**
+ * Returns the length in seconds of the period to which a fleet's quota applies, at its maximum certificate lifetime.
+ */
+export async function quotaPeriodOf(ledger: MeshLedger, policy: FleetPolicy): Promise<number> {
+  const times = await timesOf(ledger);
+  return times.certificatePeriodSeconds * (isX509Offered(policy, times) ? spanOf(policy, times) : 1);
+}
+
+/** Checks a policy before it is registered for good. @throws SwarmkeepError `x509-not-offered`, with the remedies */
+export async function expectX509BeforeRegistration(ledger: MeshLedger, policy: FleetPolicy): Promise<void> {
+  const times = await timesOf(ledger);
+  if (isX509Offered(policy, times)) return;
+  let quota = Math.min(policy.quota, MAXIMUM_SERIALS_PER_DEVICE);
+  while (quota > 0 && !isX509Offered({ ...policy, quota }, times)) quota--;
+  const remedies = [
+    ...(isX509Offered(policy, { ...times, secondListFormat: true })
+      ? ["have the founder run `swarmkeep mesh update-profile`"]
+      : []),
+    ...(quota > 0 ? [`use --quota ${quota}`] : []),
+    "choose a shorter lifetime",
+  ];
+  throw refused(
+    "x509-not-offered",
+    `a fleet with a lifetime of ${policy.maximumLifetime} s and a quota of ${policy.quota} would get no X.509 certificates: a revoked device could have ${serialsPerDevice(policy, times)} entries in the revocation list, more than ${MAXIMUM_SERIALS_PER_DEVICE}`,
+    `Nothing was sent. You can ${remedies.join(", or ")}. --compact-only registers the fleet as it is.`,
+  );
+}
+
+/**
+ * Checks that a fleet's policy permits the certificates that the devices of a batch will request.
+ * @throws SwarmkeepError `lifetime-too-short`, `scope-not-allowed`
+ */
+export function expectBatchFits(
+  { scope, lifetimeSeconds }: Pick<BatchFacts, "scope" | "lifetimeSeconds">,
+  policy: FleetPolicy,
+): void {
+  const { maximumLifetime: longest, scopes } = policy;
+  if (longest < lifetimeSeconds) {
+    throw new SwarmkeepError(
+      `the devices of this batch ask for certificates of ${lifetimeSeconds} s, but the fleet's --maximum-lifetime allows ${longest} s`,
+      {
+        kind: "usage",
+        code: "lifetime-too-short",
+        advice:
+          "Register a fleet with a higher --maximum-lifetime, or provision the batch again with a shorter --lifetime.",
+        details: { longest, lifetimeSeconds },
+      },
+    );
+  }
+  if (scopes.some((one) => scopeContains(one, scope))) return;
+  throw refused(
+    "scope-not-allowed",
+    `the devices of this batch ask for the scope ${scope}, which is outside the fleet's ${scopes.join(", ")}`,
+    "Register a fleet with that --scope, or provision the batch again within the fleet's.",
+  );
+}

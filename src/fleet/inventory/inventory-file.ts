@@ -1,0 +1,180 @@
+/**
+ * The inventory of a batch: one file, replaced as a whole, so that readers need no lock and a crash leaves the old or the
+ * new one. SQLite in WebAssembly is not used because its readers take a lock, which outlasts a killed process.
+ *
+ * ```
+ * blocks   gzip of a JSON list of 256 rows, each [serial, MAC, name, other cells...], in the order of the devices
+ * search   for each label of each row, ascending: 4 bytes of the label's hash | 4-byte position
+ * summary  gzip of JSON: format, count, columns, the end of each block, the number of labels
+ * length   of the summary, 4 bytes
+ * ```
+ */
+import { createHash } from "node:crypto";
+import { type FileHandle, open } from "node:fs/promises";
+import { gunzipSync, gzipSync } from "node:zlib";
+
+import * as v from "../../base/encoding/schema.js";
+import { SwarmkeepError, fileError, systemCode } from "../../base/runtime/errors.js";
+import { LABELS, type Label, comparable } from "./labels.js";
+
+export const INVENTORY_FILE = "inventory.bin";
+export const BLOCK_ROWS = 256;
+const FORMAT = 1;
+/** Maximum decompressed size of a block or the summary: 256 rows of maximum length, with every character escaped. */
+const MAXIMUM_PART = 128 << 20;
+
+/** Serial number, MAC address, name, and the other cells. A missing value is empty. */
+export type InventoryRow = readonly string[];
+
+const COLUMNS: v.Schema<readonly string[]> = v.strings;
+
+const SUMMARY = v.object({
+  format: v.literal(FORMAT),
+  count: v.count,
+  columns: COLUMNS,
+  ends: v.array(v.count),
+  labels: v.count,
+});
+const ROWS = v.array(v.strings);
+
+function hashOf(label: Label, value: string): number {
+  return createHash("sha256").update(`${label} ${value}`).digest().readUInt32BE();
+}
+
+/** Collects rows, compressed, in the order of the devices. */
+export class InventoryWriter {
+  readonly #blocks: Uint8Array[] = [];
+  #rows: InventoryRow[] = [];
+  #search = new BigUint64Array(1_024);
+  #labels = 0;
+  #count = 0;
+
+  add(row: InventoryRow): void {
+    for (const [column, label] of LABELS.entries()) {
+      const value = comparable(label, row[column]);
+      if (value === undefined) continue;
+      if (this.#labels === this.#search.length) {
+        const larger = new BigUint64Array(2 * this.#labels);
+        larger.set(this.#search);
+        this.#search = larger;
+      }
+      this.#search[this.#labels++] = (BigInt(hashOf(label, value)) << 32n) | BigInt(this.#count);
+    }
+    this.#count++;
+    if (this.#rows.push(row) === BLOCK_ROWS) this.#endBlock();
+  }
+
+  #endBlock(): void {
+    // Copied, since zlib returns a view of a larger buffer.
+    this.#blocks.push(new Uint8Array(gzipSync(JSON.stringify(this.#rows))));
+    this.#rows = [];
+  }
+
+  /** Returns the file's content. @param columns names of the cells after the labels */
+  finish(columns: readonly string[]): Uint8Array {
+    if (this.#rows.length > 0) this.#endBlock();
+    const sorted = this.#search.subarray(0, this.#labels).sort();
+    const search = Buffer.from(sorted.buffer, 0, sorted.byteLength);
+    sorted.forEach((entry, i) => search.writeBigUInt64BE(entry, 8 * i));
+    let end = 0;
+    const ends = this.#blocks.map(({ length }) => (end += length));
+    const facts: v.InferOutput<typeof SUMMARY> = {
+      format: FORMAT,
+      count: this.#count,
+      columns,
+      ends,
+      labels: this.#labels,
+    };
+    const summary = gzipSync(JSON.stringify(facts));
+    const length = Buffer.alloc(4);
+    length.writeUInt32BE(summary.length);
+    return Buffer.concat([...this.#blocks, search, summary, length]);
+  }
+}
+
+export interface InventoryFile {
+  /** Headings of the additional columns, which follow serial number, MAC address and name. */
+  readonly columns: readonly string[];
+  /** Returns the rows from position `block * BLOCK_ROWS`. */
+  rows(block: number): Promise<readonly InventoryRow[]>;
+  /** Yields the positions, ascending, whose label has the same hash as this comparable value. */
+  candidates(label: Label, value: string): AsyncIterable<number>;
+  close(): Promise<void>;
+}
+
+/**
+ * Returns undefined if the batch has no inventory.
+ * @throws SwarmkeepError `inventory-damaged`, and file errors
+ */
+export async function openInventoryFile(path: string, count: number): Promise<InventoryFile | undefined> {
+  let handle: FileHandle;
+  try {
+    handle = await open(path, "r");
+  } catch (error) {
+    if (systemCode(error) === "ENOENT") return undefined;
+    throw fileError(path, error);
+  }
+  try {
+    return await opened(handle, path, count);
+  } catch (error) {
+    await handle.close();
+    throw fileError(path, error);
+  }
+}
+
+async function opened(handle: FileHandle, path: string, count: number): Promise<InventoryFile> {
+  const { size } = await handle.stat();
+  const bytes = async (from: number, to: number): Promise<Buffer> => {
+    if (!(from >= 0 && from <= to && to <= size && to - from <= MAXIMUM_PART)) throw damaged(path, "it is truncated");
+    return (await handle.read(Buffer.alloc(to - from), 0, to - from, from)).buffer;
+  };
+  const part = async <Value>(schema: v.Schema<Value>, from: number, to: number): Promise<Value> => {
+    const compressed = await bytes(from, to);
+    let json: Buffer;
+    try {
+      json = gunzipSync(compressed, { maxOutputLength: MAXIMUM_PART });
+    } catch (cause) {
+      throw damaged(path, `its bytes ${from} to ${to} fail their checksum`, cause);
+    }
+    return v.readJson(
+      schema,
+      json,
+      v.quoting((problem) => damaged(path, problem)),
+    );
+  };
+  const summary = await part(SUMMARY, size - 4 - (await bytes(size - 4, size)).readUInt32BE(), size - 4);
+  if (summary.count !== count) throw damaged(path, `it has ${summary.count} rows for ${count} devices`);
+  const { columns, ends, labels } = summary;
+  const search = ends.at(-1) ?? 0;
+  const entry = (at: number): Promise<Buffer> => bytes(search + 8 * at, search + 8 * at + 8);
+  return {
+    columns,
+    rows: (block) => part(ROWS, ends[block - 1] ?? 0, ends[block] ?? -1),
+    async *candidates(label, value) {
+      const hash = hashOf(label, value);
+      let low = 0;
+      for (let high = labels; low < high;) {
+        const middle = (low + high) >>> 1;
+        if ((await entry(middle)).readUInt32BE() < hash) low = middle + 1;
+        else high = middle;
+      }
+      for (; low < labels; low++) {
+        const found = await entry(low);
+        if (found.readUInt32BE() !== hash) return;
+        if (found.readUInt32BE(4) >= count) throw damaged(path, `its label ${low} belongs to no device`);
+        yield found.readUInt32BE(4);
+      }
+    },
+    close: () => handle.close(),
+  };
+}
+
+function damaged(path: string, problem: string, cause?: unknown): SwarmkeepError {
+  return new SwarmkeepError(`the inventory ${path} is damaged: ${problem}`, {
+    kind: "environment",
+    code: "inventory-damaged",
+    advice: "Restore the file from a backup, or give the batch its list again with `swarmkeep fleet inventory`.",
+    details: { path },
+    cause,
+  });
+}

@@ -1,0 +1,207 @@
+/** Reads a public key from a cell: a point or a DER object, in hexadecimal digits, base64 or PEM. */
+import { ECDH, createPublicKey } from "node:crypto";
+
+import { hexToBytes } from "@noble/hashes/utils.js";
+
+import { isEd25519Key } from "../../base/crypto/points.js";
+import { type CertifiedKey, expectDeviceKey, readTlsOnlyKey } from "../../base/encoding/certified-key.js";
+import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import { DER, DerReader, derOid, readSequence } from "../../base/encoding/der.js";
+import { type PemBlock, parsePem } from "../../base/encoding/pem.js";
+import { readCertifiedKey } from "../../base/encoding/public-key-info.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import "../../base/runtime/sodium.js";
+import { KEY_TYPE } from "../../base/statements/cose.js";
+import { quotedText } from "../../base/statements/text.js";
+import { REQUEST_LABELS, verifyCertificateRequest } from "../../ca/core/x509/pkcs10.js";
+import { deviceKeyOf } from "../../ca/client/provisioning/identity.js";
+import { ListProblem, cleanCell } from "./list-source.js";
+
+export interface FoundKey<Key = DeviceKey> {
+  readonly key: Key;
+  readonly form: "point" | "public key" | "request" | "certificate";
+  /** The DER subject and issuer, if the key came from a request or certificate. */
+  readonly subject?: Uint8Array;
+  readonly issuer?: Uint8Array;
+}
+
+/** A long number that a spreadsheet has cut to 15 digits or fewer. */
+export const ROUNDED = /^[0-9]+([.,][0-9]+)?E\+[0-9]+$/i;
+const HEX = /^(?:0x)?([0-9a-f]{24,})$/i;
+/** Bytes with colons, as OpenSSL prints them, or digits in groups or lines. */
+const SPACED_HEX = /^[0-9a-f]{2,}[:\s][0-9a-f:\s]{60,}$/i;
+const BASE64 = /^[A-Za-z0-9+/_-]{43,}={0,2}$/;
+const PEM_LABELS = ["PUBLIC KEY", "CERTIFICATE", ...REQUEST_LABELS];
+const ATTRIBUTES = { serial: derOid("2.5.4.5"), name: derOid("2.5.4.3") } as const;
+const BMP_STRING = 0x1e;
+const ONLY_PUBLIC = "Ask the factory for a list with public keys only.";
+
+/** Whether a cell has the form of a key, whatever its content. */
+export function looksLikeKey(cell: string): boolean {
+  if (cell.startsWith("-----BEGIN ") && cell.endsWith("-----")) return true;
+  const text = withoutSpaces(cell);
+  return (
+    text.length >= 43 &&
+    (HEX.test(text) ? text.length >= 60 : BASE64.test(text) && /[a-z]/.test(text) && /[A-Z]/.test(text))
+  );
+}
+
+/** Whether a cell may contain a truncated or corrupted key. */
+export function looksDamaged(cell: string): boolean {
+  return /[0-9a-f]{24}/i.test(cell) || ROUNDED.test(cell) || looksLikeKey(cell);
+}
+
+function withoutSpaces(cell: string): string {
+  if (SPACED_HEX.test(cell)) return cell.replace(/[:\s]/g, "");
+  return /^\S{43,}\s/.test(cell) ? cell.replace(/\s/g, "") : cell;
+}
+
+/** Returns undefined if the cell has no valid key. */
+export function keyIn(cell: string): FoundKey | undefined {
+  try {
+    return looksLikeKey(cell) ? readKeyCell(cell) : undefined;
+  } catch (error) {
+    if (error instanceof ListProblem) return undefined;
+    throw error;
+  }
+}
+
+/** @throws ListProblem whose message the caller prefixes with the row's location */
+export function readKeyCell(cell: string): FoundKey {
+  const text = withoutSpaces(cell);
+  const digits = HEX.exec(text)?.[1];
+  if (digits !== undefined) {
+    const found = digits.length % 2 === 0 ? keyOfBytes(hexToBytes(digits), `${digits.length} digits`) : undefined;
+    if (found !== undefined) return found;
+    throw new ListProblem(
+      `has ${digits.length} digits; a key has 64 (Ed25519) or 66 (P-256), or 128 or 130 if it is not compressed`,
+    );
+  }
+  if (cell.includes("-----BEGIN ")) {
+    // Databases write the line breaks of a cell as \n.
+    const blocks = reading(() => parsePem(cell.replace(/\\[rn]/g, "\n")));
+    if (blocks.length === 1) return ofDevice(readKeyBlock(blocks[0] as PemBlock));
+    throw new ListProblem(`has ${blocks.length} PEM blocks in a cell, so it is ambiguous which is the device's`);
+  }
+  if (ROUNDED.test(cell))
+    throw new ListProblem("has a key that a spreadsheet converted to a number: format that column as text");
+  // A hexadecimal key with a typo is also valid base64, so reject long runs of hexadecimal digits.
+  if (!BASE64.test(text) || /[0-9a-f]{24}/i.test(text.replace(/AAAA/g, "-"))) {
+    throw new ListProblem(`has no key in hexadecimal digits, base64 or PEM, but ${quotedText(cell)}`);
+  }
+  const bytes = new Uint8Array(Buffer.from(text, "base64"));
+  const found = keyOfBytes(bytes, `${bytes.length} bytes in base64`);
+  if (found !== undefined) return found;
+  throw new ListProblem(`has ${bytes.length} bytes in base64; a key has 32 (Ed25519), or 33, 64 or 65 (P-256)`);
+}
+
+/** Returns undefined if the length fits no key. */
+function keyOfBytes(bytes: Uint8Array, size: string): FoundKey | undefined {
+  if (bytes.length === 32) {
+    if (isEd25519Key(bytes)) return { key: { type: KEY_TYPE.ed25519, bytes }, form: "point" };
+    const problem = `has ${size} that are not a point of Ed25519`;
+    if (p256Key(Uint8Array.of(2, ...bytes)) === undefined) throw new ListProblem(problem);
+    throw new ListProblem(
+      `${problem}; as the x of a P-256 key they are ambiguous, since two keys have that x`,
+      "Ask the factory for whole P-256 keys: with their first byte 02 or 03, or with y.",
+    );
+  }
+  if (bytes.length === 33 || bytes.length === 64 || bytes.length === 65) {
+    // Secure elements return x and y without the 0x04 prefix.
+    const key = p256Key(bytes.length === 64 ? Uint8Array.of(4, ...bytes) : bytes);
+    if (key !== undefined) return { key, form: "point" };
+    const other = bytes.length === 64 ? "; they may be a private and a public key of Ed25519, or on another curve" : "";
+    throw new ListProblem(`has ${size} that are not a point of P-256${other}`);
+  }
+  return bytes[0] === DER.sequence && bytes.length > 40 ? ofDevice(readKeyObject(bytes)) : undefined;
+}
+
+/** Uses OpenSSL, which decompresses a point several times faster than JavaScript. */
+function p256Key(point: Uint8Array): DeviceKey | undefined {
+  if (point.length === 65 && point[0] !== 4) return undefined;
+  try {
+    const bytes = ECDH.convertKey(point, "prime256v1", undefined, undefined, "compressed") as Buffer;
+    return { type: KEY_TYPE.p256, bytes: new Uint8Array(bytes) };
+  } catch {
+    return undefined;
+  }
+}
+
+function ofDevice(found: FoundKey<CertifiedKey>): FoundKey {
+  const key = reading(() => expectDeviceKey(found.key));
+  if (key.type === KEY_TYPE.p256 || isEd25519Key(key.bytes)) return { ...found, key };
+  throw new ListProblem(`has a ${found.form} whose key is not a point of Ed25519`);
+}
+
+/** Reads the key in a PEM block. Unlike `readKeyCell`, also accepts P-384 and RSA. @throws ListProblem */
+export function readKeyBlock({ label, der }: PemBlock): FoundKey<CertifiedKey> {
+  if (PEM_LABELS.includes(label)) return readKeyObject(der);
+  const advice = label.includes("PRIVATE") ? ONLY_PUBLIC : undefined;
+  throw new ListProblem(`is a ${quotedText(label)}; expected PUBLIC KEY, CERTIFICATE REQUEST or CERTIFICATE`, advice);
+}
+
+/**
+ * Verifies a request's signature. A certificate only carries a key and names: its issuer and its dates are not checked.
+ */
+function readKeyObject(der: Uint8Array): FoundKey<CertifiedKey> {
+  return reading(() => {
+    const outer = readSequence(der, "DER", "object");
+    if (outer.has(DER.integer)) throw new ListProblem("has a private key", ONLY_PUBLIC);
+    const inner = outer.enter(DER.sequence, "content");
+    if (inner.has(DER.oid)) return { key: publicKeyOf(der), form: "public key" };
+    if (inner.has(DER.context(0))) inner.any();
+    inner.whole(DER.integer);
+    // Tell the two apart by this field: a certificate has its signature algorithm here, and a PKCS#10 request its
+    // subject.
+    if (!inner.enter(DER.sequence, "algorithm").has(DER.oid)) {
+      const { key, subject } = verifyCertificateRequest(der, nativeSignatures);
+      return { key, subject, form: "request" };
+    }
+    const issuer = inner.whole(DER.sequence);
+    inner.whole(DER.sequence);
+    const subject = inner.whole(DER.sequence);
+    return { key: readCertifiedKey(inner), subject, issuer, form: "certificate" };
+  });
+}
+
+function publicKeyOf(der: Uint8Array): CertifiedKey {
+  try {
+    return readCertifiedKey(new DerReader(der, "key"));
+  } catch (error) {
+    // Fall back to other key types, and to OpenSSL, which accepts explicit curve parameters.
+    if (!(error instanceof SwarmkeepError) || error.code !== "wrong-kind") throw error;
+    return (
+      readTlsOnlyKey(new DerReader(der, "key")) ??
+      deviceKeyOf(createPublicKey({ key: Buffer.from(der), format: "der", type: "spki" }))
+    );
+  }
+}
+
+function reading<Value>(read: () => Value): Value {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof ListProblem || !(error instanceof Error)) throw error;
+    throw new ListProblem(
+      `has an unusable key: ${error.message}`,
+      error instanceof SwarmkeepError ? error.advice : undefined,
+    );
+  }
+}
+
+/** Returns the first serialNumber or commonName of a subject; empty if it has none. @throws ListProblem */
+export function subjectLabel(subject: Uint8Array, label: keyof typeof ATTRIBUTES): string {
+  return reading(() => {
+    for (const names = readSequence(subject, "subject", "name"); !names.done;) {
+      for (const set = names.enter(DER.set, "attributes"); !set.done;) {
+        const attribute = set.enter(DER.sequence, "attribute");
+        if (!attribute.skipIf(ATTRIBUTES[label])) continue;
+        const value = attribute.any();
+        const content = new DerReader(value, "subject").content(value[0] as number);
+        return cleanCell(new TextDecoder(value[0] === BMP_STRING ? "utf-16be" : "utf-8").decode(content));
+      }
+    }
+    return "";
+  });
+}

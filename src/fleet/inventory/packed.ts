@@ -1,0 +1,82 @@
+/** Collections for millions of devices, as flat bytes: objects and strings would take five times the memory. */
+import { createHash } from "node:crypto";
+
+import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import { KEY_TYPE } from "../../base/statements/cose.js";
+
+const KEYS_IN_PAGE = 4_096;
+const KEY_LENGTH = 33;
+
+/** A list of keys. The first byte tells the type: a compressed P-256 point begins with 2 or 3. */
+export class PackedKeys {
+  readonly #pages: Uint8Array[] = [];
+  length = 0;
+
+  push({ bytes }: DeviceKey): void {
+    if (this.length % KEYS_IN_PAGE === 0) this.#pages.push(new Uint8Array(KEYS_IN_PAGE * KEY_LENGTH));
+    this.#slot(this.length++).set(bytes, KEY_LENGTH - bytes.length);
+  }
+
+  at(position: number): DeviceKey {
+    const slot = this.#slot(position);
+    return slot[0] === 0
+      ? { type: KEY_TYPE.ed25519, bytes: slot.slice(1) }
+      : { type: KEY_TYPE.p256, bytes: slot.slice() };
+  }
+
+  #slot(position: number): Uint8Array {
+    const at = (position % KEYS_IN_PAGE) * KEY_LENGTH;
+    return (this.#pages[Math.floor(position / KEYS_IN_PAGE)] as Uint8Array).subarray(at, at + KEY_LENGTH);
+  }
+}
+
+/**
+ * 32-bit words per entry: 96 bits of SHA-256, and the number plus 1. Among 12 million values, the probability of a
+ * collision is 2^-50.
+ */
+const WORDS = 4;
+/** Tables that grow separately, so that growth needs little spare memory. */
+const TABLES = 64;
+
+/** Maps values to numbers by their hashes, with open addressing. */
+export class NumbersByValue {
+  readonly #tables = Array.from({ length: TABLES }, () => ({ words: new Uint32Array(8 * WORDS), count: 0 }));
+
+  get(kind: string, value: string | Uint8Array): number | undefined {
+    return this.#find(kind, value, undefined);
+  }
+
+  /** Returns the number already stored for a value. For a new value, stores `number` and returns undefined. */
+  claim(kind: string, value: string | Uint8Array, number: number): number | undefined {
+    return this.#find(kind, value, number);
+  }
+
+  #find(kind: string, value: string | Uint8Array, number: number | undefined): number | undefined {
+    const hash = createHash("sha256").update(`${kind}\0`).update(value).digest();
+    const entry = [hash.readUInt32BE(0), hash.readUInt32BE(4), hash.readUInt32BE(8), (number ?? 0) + 1];
+    const table = this.#tables[hash.readUInt8(12) % TABLES] as { words: Uint32Array; count: number };
+    const at = slotOf(table.words, entry);
+    const known = table.words[at + 3] as number;
+    if (known !== 0) return known - 1;
+    if (number === undefined) return undefined;
+    table.words.set(entry, at);
+    if (++table.count > (0.8 * table.words.length) / WORDS) table.words = doubled(table.words);
+    return undefined;
+  }
+}
+
+function slotOf(words: Uint32Array, entry: ArrayLike<number>): number {
+  for (let at = ((entry[0] as number) * WORDS) % words.length; ; at = (at + WORDS) % words.length) {
+    if (words[at + 3] === 0 || (words[at] === entry[0] && words[at + 1] === entry[1] && words[at + 2] === entry[2]))
+      return at;
+  }
+}
+
+function doubled(words: Uint32Array): Uint32Array {
+  const larger = new Uint32Array(2 * words.length);
+  for (let at = 0; at < words.length; at += WORDS) {
+    const entry = words.subarray(at, at + WORDS);
+    if (entry[3] !== 0) larger.set(entry, slotOf(larger, entry));
+  }
+  return larger;
+}

@@ -1,0 +1,136 @@
+/** Merges several members' records of certificates into the certificates and refused requests that a registrar sees. */
+import { type Entry, type Way, certificateOf, isMark, refusalOf, serialOf, withoutWay } from "../ca/record/entries.js";
+import { type Report, confirmedCertificates, countsOf, witnessesOf } from "../ca/record/merging.js";
+import { agreedByMoreThan } from "../base/statements/quorum.js";
+
+export interface IssuedCertificate {
+  /** The device's index. An ACME server certificate is attributed to the device of its credential. */
+  readonly index: number;
+  /** 32 hexadecimal digits; the same in the compact form, in X.509 and in a twin. */
+  readonly serial: string;
+  /** SHA-256 of the SubjectPublicKeyInfo in hexadecimal; undefined if `way` is `unknown`. */
+  readonly key: string | undefined;
+  /** Seconds since 1970. If `way` is `unknown`, this is the start of the certificate's period. */
+  readonly notBefore: number;
+  /** Undefined if `way` is `unknown`. */
+  readonly expires: number | undefined;
+  /**
+   * The enrolment protocol; `unknown` if members older than 0.3.0 signed the certificate. A single member's report
+   * suffices to show `coap` instead of `est`.
+   */
+  readonly way: Exclude<Way, "twin">;
+  /** Whether any member reports a P-256 twin of the certificate. */
+  readonly hasTwin: boolean;
+  /** The number of members that report the certificate, always more than f. */
+  readonly witnesses: number;
+  /** Set if fewer than t members vouch for it: the request failed, or one of its signers does not report it. */
+  readonly isUnconfirmed?: true;
+}
+
+export interface DeviceRefusal {
+  readonly index: number;
+  /** When the device was last refused for this reason, in seconds since 1970. */
+  readonly time: number;
+  readonly code: string;
+  /** Printable ASCII, like `advice`. */
+  readonly message: string;
+  readonly advice: string;
+  readonly way: Way;
+  /** False if the request only named the device, which anyone can do. Show that beside the refusal. */
+  readonly isProven: boolean;
+  /**
+   * Whether more than f members refused with the same message and advice. EST and ACME clients contact only one member,
+   * so a real refusal of theirs can be unconfirmed.
+   */
+  readonly isConfirmed: boolean;
+  /** Accounts of the members that report it. */
+  readonly members: readonly string[];
+}
+
+/**
+ * Returns the certificates that more than f members report, by device and then by time.
+ * @param needed a certificate for which fewer members vouch is marked `isUnconfirmed`
+ */
+export function certificatesIn(reports: readonly Report[], f: number, needed: number): IssuedCertificate[] {
+  const counts = countsOf(reports);
+  const entries = confirmedCertificates(counts, f);
+  const vouching = witnessesOf(reports);
+  // Signers that ran a version before 0.3.0 have only the serial.
+  const bare = countsOf(
+    reports.map((one) => ({
+      entries: [...new Set(one.entries.filter((entry) => entry.endsWith("00")).map(serialOf))],
+    })),
+  );
+  const marks = new Set(entries.filter(isMark));
+  const certificates = entries
+    .filter((entry) => !marks.has(entry))
+    .map((entry): IssuedCertificate => {
+      const { way, ...fields } = certificateOf(entry);
+      const witnesses = counts.get(entry) ?? 0;
+      if (way === "unknown" || way === "twin") return withoutDetails(entry, witnesses);
+      const has = (mark: string): boolean => marks.size > 0 && marks.has(withoutWay(entry) + mark);
+      const isSigned = (vouching.get(entry) ?? 0) + (bare.get(fields.serial) ?? 0) >= needed;
+      return {
+        ...fields,
+        way: way === "est" && has("04") ? "coap" : way,
+        hasTwin: has("05"),
+        witnesses,
+        ...(!isSigned && { isUnconfirmed: true }),
+      };
+    });
+  // A committee that is upgraded one member at a time has details at some signers, and only the serial at others.
+  const detailed = new Set(certificates.flatMap(({ way, serial }) => (way === "unknown" ? [] : serial)));
+  const all = [...certificates.filter(({ way }) => way !== "unknown"), ...bySerialAlone(reports, detailed, f)];
+  return all.sort((a, b) => a.index - b.index || a.notBefore - b.notBefore || (a.serial < b.serial ? -1 : 1));
+}
+
+function withoutDetails(entry: Entry, witnesses: number): IssuedCertificate {
+  return { ...certificateOf(entry), key: undefined, expires: undefined, way: "unknown", hasTwin: false, witnesses };
+}
+
+/** Returns the serials outside `detailed` that more than f members report, at least one of them without details. */
+function bySerialAlone(reports: readonly Report[], detailed: ReadonlySet<string>, f: number): IssuedCertificate[] {
+  const serials = new Map<string, Map<string, Entry>>();
+  for (const { name, entries } of reports) {
+    for (const entry of entries) {
+      if (isMark(entry) || detailed.has(serialOf(entry))) continue;
+      const key = entry.slice(0, 12) + serialOf(entry);
+      const members = serials.get(key) ?? new Map<string, Entry>();
+      if (!members.has(name)) serials.set(key, members.set(name, entry));
+    }
+  }
+  return [...serials.values()].flatMap((members) => {
+    const entries = [...members.values()].sort().reverse();
+    // Skip the f latest times, which dishonest members could have inflated.
+    const entry = entries[f];
+    return entry && entries.some((one) => one.endsWith("00")) ? withoutDetails(entry, members.size) : [];
+  });
+}
+
+/** Seconds within which members' refusals for one reason confirm each other. */
+const SAME_SECONDS = 600;
+
+/**
+ * Returns one refusal per device and reason, sorted by device and time. Prefers the newest confirmed report.
+ * @param now refusals dated later are ignored
+ */
+export function refusalsIn(reports: readonly Report[], f: number, now: number): DeviceRefusal[] {
+  const reasons = new Map<string, Map<string, ReturnType<typeof refusalOf>>>();
+  for (const { name, entries } of reports) {
+    for (const refusal of entries.map(refusalOf).filter(({ time }) => time <= now)) {
+      const key = `${refusal.index} ${refusal.isProven} ${refusal.code}`;
+      reasons.set(key, (reasons.get(key) ?? new Map()).set(name, refusal));
+    }
+  }
+  const merged = [...reasons.values()].flatMap((members): DeviceRefusal[] => {
+    const newestFirst = [...members.values()].sort((a, b) => b.time - a.time);
+    const [newest] = newestFirst;
+    if (newest === undefined) return [];
+    const recent = newestFirst.filter(({ isRelayed, time }) => !isRelayed && time > newest.time - SAME_SECONDS);
+    // Compare the texts too. Otherwise one member could insert its own advice into a refusal that others confirm.
+    const [agreed] = agreedByMoreThan(f, recent, ({ message, advice }) => JSON.stringify([message, advice]));
+    const { isRelayed: _, ...refusal } = agreed ?? newest;
+    return [{ ...refusal, isConfirmed: agreed !== undefined, members: [...members.keys()].sort() }];
+  });
+  return merged.sort((a, b) => a.index - b.index || a.time - b.time);
+}

@@ -1,0 +1,120 @@
+/**
+ * Revokes a registrar's devices permanently, by the committee's signature, or holds and releases them with its own
+ * transactions.
+ */
+import { solidityPackedKeccak256, toBigInt } from "ethers";
+
+import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
+import type { Account } from "../base/ledger/account.js";
+import { MAXIMUM_REVOKED_AT_ONCE, encodeRevokeRequest } from "../ca/core/messages.js";
+import { decodePartialAnswer } from "../committee/core/api.js";
+import { CA_PATH } from "../ca/core/paths.js";
+import { revocationDigest, revocationEntries, revocationParts } from "../ca/core/revocation.js";
+import { signatureStruct } from "../base/ledger/points.js";
+import type { Receipt, TransactionSender } from "../base/ledger/sender.js";
+import { type MeshLedger, assertNotMoving } from "../committee/client/ledger.js";
+import { batchesOfDevices, expectRegistrar, signByAccount } from "./registrar.js";
+import { type Validators, askPatiently, gatherSwarmSignature } from "../ca/client/swarm-signature.js";
+
+/** Validity of the statement in seconds. */
+const LIFETIME_SECONDS = 600;
+/** Number of revocation list words read concurrently from the ledger. */
+const WORDS_AT_ONCE = 64;
+
+export interface Revoked {
+  readonly receipt: Receipt;
+  /** Milliseconds until the committee had signed, and from then until the transaction was in a block. */
+  readonly signedAfter: number;
+  readonly minedAfter: number;
+}
+
+/** Returns the devices that are already revoked on the ledger: revoking them again would only cost gas. */
+export async function revokedAlready(
+  { contracts }: Pick<MeshLedger, "contracts">,
+  indexes: readonly number[],
+): Promise<readonly number[]> {
+  const { words } = revocationEntries(indexes);
+  const revoked = new Map<number, bigint>();
+  for (let first = 0; first < words.length; first += WORDS_AT_ONCE) {
+    const read = async (word: number): Promise<unknown> => revoked.set(word, await contracts.revocations.revoked(word));
+    await Promise.all(words.slice(first, first + WORDS_AT_ONCE).map(read));
+  }
+  return indexes.filter((index) => {
+    const { words: own, masks } = revocationEntries([index]);
+    return ((revoked.get(own[0] as number) ?? 0n) & toBigInt(masks[0] as Uint8Array)) !== 0n;
+  });
+}
+
+/** Splits devices into groups that each fit one revocation statement, within the members' and the ledger's limits. */
+export function partsToRevoke(indexes: readonly number[]): readonly (readonly number[])[] {
+  return revocationParts(indexes, MAXIMUM_REVOKED_AT_ONCE);
+}
+
+/**
+ * Revokes devices permanently. @param request its indexes must fit one statement, like each group from `partsToRevoke`
+ */
+export async function revokeDevices(
+  ledger: MeshLedger,
+  validators: Validators,
+  sender: TransactionSender,
+  wallet: Account,
+  request: { readonly indexes: readonly number[]; readonly reason: number },
+): Promise<Revoked> {
+  const begun = performance.now();
+  const indexes = [...new Set(request.indexes)].sort((a, b) => a - b);
+  await expectRegistrar(ledger, indexes, wallet.address);
+
+  const { reason } = request;
+  const expiry = Math.floor(Date.now() / 1000) + LIFETIME_SECONDS;
+  const values = {
+    indexesHash: fromHex0x(solidityPackedKeccak256(["uint64[]"], [indexes])),
+    reason,
+    expiry,
+  };
+  const signature = await signByAccount(ledger, wallet, "revocations", "RevocationRequest", values);
+  const body = encodeRevokeRequest({ by: "registrar", indexes, reason, expiry, signature });
+  const entries = revocationEntries(indexes);
+  const digest = revocationDigest(ledger.separator("revocations"), entries, reason, expiry);
+  const swarm = await gatherSwarmSignature(validators, digest, async (client, signal) => {
+    const request = { method: "POST", path: CA_PATH.revoke, body, signal } as const;
+    return decodePartialAnswer((await askPatiently(() => client.request(request), signal)).body);
+  });
+  const signedAfter = performance.now() - begun;
+
+  const data = ledger.contracts.revocations.interface.encodeFunctionData("revoke", [
+    [...entries.words],
+    entries.masks.map((mask) => toHex0x(mask)),
+    reason,
+    expiry,
+    signatureStruct(swarm),
+  ]);
+  const receipt = await sender.send({ to: ledger.addresses.revocations, data, action: "revoke the devices" });
+  return { receipt, signedAfter, minedAfter: performance.now() - begun - signedAfter };
+}
+
+/** Splits devices into groups that each fit one hold or release transaction. A group never spans batches. */
+export async function partsToHold(
+  ledger: MeshLedger,
+  indexes: readonly number[],
+): Promise<readonly (readonly number[])[]> {
+  const batches = await batchesOfDevices(ledger, indexes);
+  return batches.flatMap(({ indexes: own }) => revocationParts(own, Infinity));
+}
+
+/** Holds or releases devices of one batch, with a transaction of the registrar. */
+export async function holdDevices(
+  ledger: MeshLedger,
+  sender: TransactionSender,
+  kind: "hold" | "release",
+  indexes: readonly number[],
+): Promise<Receipt> {
+  // During a mesh move, holds are copied to the new contracts but releases are not, so a release has to wait.
+  if (kind === "release") assertNotMoving(ledger);
+  const [found] = await batchesOfDevices(ledger, indexes);
+  const { batch } = found as NonNullable<typeof found>;
+  const { words, masks } = revocationEntries(indexes);
+  const { interface: abi } = ledger.contracts.revocations;
+  const values: [typeof batch, number[], string[]] = [batch, [...words], masks.map((mask) => toHex0x(mask))];
+  const data = kind === "hold" ? abi.encodeFunctionData("hold", values) : abi.encodeFunctionData("release", values);
+  return sender.send({ to: ledger.addresses.revocations, data, action: `${kind} the devices` });
+}

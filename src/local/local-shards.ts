@@ -1,0 +1,52 @@
+/**
+ * Generates the next version of shards for the local registrar's fleets, unless a `shards run` daemon does that first.
+ */
+import { existsSync } from "node:fs";
+
+import type { RegistrarFolder } from "../fleet/registrar-folder.js";
+import { describeEnding } from "../commands/shards/retention.js";
+import { openMaster } from "../shards/client/registrar/shard-master.js";
+import { versionInForce } from "../shards/client/registrar/shard-recovery.js";
+import { fleetsIn } from "../shards/client/registrar/shard-retention.js";
+import { generateShards } from "../shards/client/registrar/shard-runs.js";
+import { generatorTurns, isDue } from "../shards/client/registrar/shard-service.js";
+import type { LocalMesh } from "./local-mesh.js";
+
+/** Returns the fleets for which the registrar has generated shards. */
+export async function fleetsWithShards({ folder }: RegistrarFolder): Promise<readonly number[]> {
+  return existsSync(folder.file("shards")) ? fleetsIn(folder.file("shards")) : [];
+}
+
+/** Rotates a fleet's shards if that is overdue. @returns a message for the user if they were rotated */
+export async function renewShards(
+  { ledger, running }: LocalMesh,
+  registrar: RegistrarFolder,
+  fleetId: number,
+  say: (text: string) => void,
+): Promise<string | undefined> {
+  const isLate = (): Promise<boolean> => isDue({ ledger }, fleetId, Date.now() / 1000);
+  if (!(await isLate())) return undefined;
+  const { fleets } = ledger.contracts;
+  const grant = await fleets.grantOf((await fleets.fleetOf(fleetId)).grantId);
+  // Skip a fleet that has another registrar now or whose grant has expired. A separate warning reports the expiry.
+  if (grant.registrar !== registrar.address || grant.expiry < Date.now() / 1000) return undefined;
+  const source = await openMaster(registrar);
+  try {
+    return await generatorTurns(
+      registrar,
+      source,
+      fleetId,
+    )(async (generator) => {
+      const inForce = await versionInForce(generator, fleetId);
+      // Skip the rotation if the retention is zero, because rotating would make sealed data unreadable at once.
+      if (inForce?.run === undefined || inForce.order.retainSeconds === 0 || !(await isLate())) return undefined;
+      const { terms, invalidated } = await ledger.contracts.shards.mapOf(fleetId, 0, inForce.version);
+      // The registrar has ended this version on purpose.
+      if (invalidated || terms.validUntil - terms.validFrom < inForce.run.validSeconds) return undefined;
+      const { version } = await generateShards(generator, inForce.order, (ending) => say(describeEnding(ending)));
+      return `The shards of fleet ${fleetId} were rotated to version ${version}.`;
+    }, running.stop.signal);
+  } finally {
+    await source.close();
+  }
+}

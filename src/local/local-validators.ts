@@ -1,0 +1,69 @@
+/** The processes of the founding validators on this machine. */
+import { parseListen } from "../base/net/endpoint.js";
+import { portsOrFree } from "../base/net/free-ports.js";
+import type { Progress } from "../terminal/progress.js";
+import type { Absences } from "./absences.js";
+import { supervise } from "./supervision.js";
+import { validatorFolder, validatorName } from "./validator-folders.js";
+import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
+import type { Workspace } from "./workspace.js";
+
+export interface RunningValidators {
+  validators: ValidatorProcess[];
+  absences: Absences;
+  /** Whether committee rotation is postponed. It is passed on to validators that are started later. */
+  holdsEpoch?: boolean;
+  /** Aborted for a shutdown: nothing more is started, and processes that are not ready yet are stopped. */
+  readonly stop: AbortController;
+}
+
+/**
+ * Starts a validator, and lists it in `running`.
+ * @param ended its previous process, whose side port is reused because the explorer reads metrics there
+ */
+export async function startLocalValidator(
+  workspace: Workspace,
+  running: RunningValidators,
+  number: number,
+  ended?: ValidatorProcess,
+): Promise<ValidatorProcess> {
+  const [name, side] = [validatorName(number), ended?.ready["side"]];
+  const [sidePort] = typeof side === "string" ? await portsOrFree([parseListen(side).port]) : [];
+  const started = await startValidatorProcess({
+    name,
+    dataFolder: validatorFolder(workspace, number),
+    meshFile: workspace.folder.file("operator", "mesh.json"),
+    passphraseFile: workspace.passphraseFile,
+    logFile: workspace.folder.file("logs", `validator-${number}.log`),
+    signal: running.stop.signal,
+    holdsEpoch: running.holdsEpoch,
+    sidePort,
+  });
+  // Sort by name: validators become ready in any order, and users rely on the first validator's address.
+  running.validators = [...running.validators.filter((one) => one !== ended), started].sort((a, b) =>
+    a.name.localeCompare(b.name, "en", { numeric: true }),
+  );
+  running.absences.names.delete(name);
+  return started;
+}
+
+/** Keeps all validators of this machine running, also those that could not start, until the mesh is stopped. */
+export async function superviseValidators(
+  { workspace, running, elsewhere }: { workspace: Workspace; running: RunningValidators; elsewhere: readonly number[] },
+  { say }: Progress,
+): Promise<void> {
+  running.absences.silence();
+  const numbers = workspace.validatorPorts.map((_, i) => i + 1).filter((number) => !elsewhere.includes(number));
+  await Promise.all(
+    numbers.map((number) =>
+      supervise(
+        {
+          process: running.validators.find(({ name }) => name === validatorName(number)),
+          start: (ended) => startLocalValidator(workspace, running, number, ended),
+        },
+        (text) => say(`\n${text}`),
+        running.stop.signal,
+      ),
+    ),
+  );
+}

@@ -1,0 +1,120 @@
+/**
+ * Fetches the root-signed documents (the issuer chain and the first root's CRL) from validators, and publishes them
+ * there. The documents are verified by their signatures, so no validator has to be trusted.
+ */
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { fromHex0x } from "../../base/encoding/hex.js";
+import { createClient } from "../../base/net/client.js";
+import { parseEndpoint } from "../../base/net/endpoint.js";
+import { RemoteError } from "../../base/net/error-body.js";
+import { type MeshLedger, VALIDATOR_STATES } from "../../committee/client/ledger.js";
+import { underRootInForce } from "../../ca/core/issuer/chain.js";
+import { type DocumentKind, type Signed, orderOf } from "../../ca/core/issuer/document-kinds.js";
+
+const TIMEOUT_MILLISECONDS = 5_000;
+/** Enough for an issuer chain, and for the list of signed records that describe an issuer's key. */
+const MAXIMUM_ANSWER_BYTES = 65_536;
+
+export interface DocumentHolder {
+  readonly account: string;
+  readonly endpoint: string;
+  readonly isInOffice: boolean;
+  /** GET, or POST with a body. @throws SwarmkeepError of kind `network`; RemoteError */
+  request(path: string, body?: Uint8Array): Promise<Uint8Array>;
+}
+
+/** Returns the members of the committee, and with `all` the other registered validators too. */
+export async function documentHolders(
+  { contracts }: MeshLedger,
+  which: "committee" | "all",
+): Promise<DocumentHolder[]> {
+  const [{ committee }, candidates] = await Promise.all([
+    contracts.groupKeys.office(),
+    contracts.registry.candidates(),
+  ]);
+  const accounts = candidates.filter((account) => which === "all" || committee.includes(account));
+  const entries = await Promise.all(accounts.map((account) => contracts.registry.validator(account)));
+  return entries.flatMap(({ endpoint, tlsPin, state }, position) => {
+    const account = accounts[position] as string;
+    const isInOffice = committee.includes(account);
+    if (!isInOffice && VALIDATOR_STATES[Number(state)] !== "active") return [];
+    return {
+      account,
+      endpoint,
+      isInOffice,
+      request: (path, body) => requestOnce(endpoint, fromHex0x(tlsPin), path, body),
+    };
+  });
+}
+
+async function requestOnce(endpoint: string, pin: Uint8Array, path: string, body?: Uint8Array): Promise<Uint8Array> {
+  const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin } });
+  try {
+    const limits = { maximumAnswerBytes: MAXIMUM_ANSWER_BYTES, timeoutMilliseconds: TIMEOUT_MILLISECONDS };
+    const request = body === undefined ? { method: "GET" as const } : { method: "POST" as const, body };
+    return (await client.request({ path, ...request, ...limits })).body;
+  } finally {
+    client.close();
+  }
+}
+
+export interface Fetched<T> {
+  /** The valid version with the highest number. */
+  readonly newest: T | undefined;
+  /** How many validators returned `newest`. The next two fields count the validators and members that responded. */
+  readonly holding: number;
+  readonly answering: number;
+  readonly answeringMembers: number;
+}
+
+/** Asks each of these validators for its version of the document. */
+export async function fetchDocument<T extends Signed>(
+  kind: DocumentKind<T>,
+  holders: readonly DocumentHolder[],
+): Promise<Fetched<T>> {
+  const answers = await Promise.allSettled(
+    holders.map(async (each) => kind.verify(await each.request(underRootInForce(kind.path)))),
+  );
+  const valid = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value as T] : []));
+  const answering = answers.flatMap((one, i) =>
+    one.status === "fulfilled" || isAbsent(one.reason) ? [holders[i]] : [],
+  );
+  const answeringMembers = answering.filter((holder) => holder?.isInOffice).length;
+  const [newest] = valid.toSorted((a, b) => orderOf(kind, b) - orderOf(kind, a) || kind.timeOf(b) - kind.timeOf(a));
+  const holding = valid.filter(({ encoded }) => newest !== undefined && equalBytes(encoded, newest.encoded));
+  return { newest, holding: holding.length, answering: answering.length, answeringMembers };
+}
+
+function isAbsent(error: unknown): boolean {
+  return error instanceof RemoteError && error.status === 404;
+}
+
+export interface Published {
+  /** Number of the members in office that have stored the document. */
+  readonly members: number;
+  /** The endpoint and error of each validator that did not store the document. */
+  readonly failures: readonly string[];
+}
+
+/** Sends a document to all validators. Only those still in office after storing it count towards `members`. */
+export async function publishDocument<T extends Signed>(
+  kind: DocumentKind<T>,
+  document: T,
+  currentHolders: () => Promise<readonly DocumentHolder[]>,
+): Promise<Published> {
+  const problemOf = async (holder: DocumentHolder): Promise<string | undefined> => {
+    try {
+      const stored = await holder.request(kind.path, document.encoded);
+      return equalBytes(stored, document.encoded) ? undefined : `keeps version ${kind.numberOf(kind.verify(stored))}`;
+    } catch (error) {
+      return isAbsent(error) ? "runs an earlier program" : error instanceof Error ? error.message : String(error);
+    }
+  };
+  const holders = await currentHolders();
+  const problems = await Promise.all(holders.map(problemOf));
+  const storing = new Set(holders.filter((_, i) => problems[i] === undefined).map(({ account }) => account));
+  return {
+    members: (await currentHolders()).filter(({ isInOffice, account }) => isInOffice && storing.has(account)).length,
+    failures: problems.flatMap((problem, position) => (problem ? `${holders[position]?.endpoint}: ${problem}` : [])),
+  };
+}

@@ -1,0 +1,132 @@
+/** The state of a mesh's P-256 issuer and of its roots' CRLs, as the validators serve it, for people and programs. */
+import { join } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { pem } from "../../base/encoding/pem.js";
+import { PUBLIC_FILE, PUBLIC_FOLDER, makeFolder, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { fingerprintOf } from "../../base/runtime/mesh-file.js";
+import type { Quorum } from "../../base/statements/quorum.js";
+import { when } from "../../base/statements/time.js";
+import { type ChainTrust, type IssuerChain, leafIssuer, usableIssuers } from "../../ca/core/issuer/chain.js";
+import { chainKind, firstRootCrlKind, type Signed, signerOf } from "../../ca/core/issuer/document-kinds.js";
+import type { RootCrl } from "../../ca/core/issuer/root-crl.js";
+import { type RootDocuments, rootWarnings } from "../../ca/core/issuer/root-deadlines.js";
+import { type DocumentHolder, fetchDocument } from "./document-holders.js";
+import { rootsPem } from "../../ca/client/roots/device-roots.js";
+import type { OperatedMesh } from "./operated-mesh.js";
+
+type PublicRoots = Pick<OperatedMesh, "rootCertificate" | "trustedRoots">;
+
+/**
+ * Returns the newest issuer chain and root CRL that the validators have, and the number of validators that answered.
+ */
+export async function fetchRootDocuments(
+  trust: ChainTrust,
+  holders: readonly DocumentHolder[],
+): Promise<RootDocuments & { readonly answering: number }> {
+  const [chain, list] = await Promise.all([
+    fetchDocument(chainKind(trust, nativeSignatures), holders),
+    fetchDocument(firstRootCrlKind(trust, nativeSignatures), holders),
+  ]);
+  const inForce = <T extends Signed>(document: T | undefined): T | undefined =>
+    document && signerOf(document) === (trust.replacedRoots?.length ?? 0) ? document : undefined;
+  return { chain: inForce(chain.newest), firstRootCrl: inForce(list.newest), answering: chain.answering };
+}
+
+/** Returns warning lines about the security trade-off of the P-256 issuer for this committee size. */
+export function issuerCost({ n, f, t }: Quorum): string[] {
+  return [
+    "The P-256 issuer is experimental: no outside cryptographer has checked its protocol.",
+    `Any ${f + 1} of the ${n} members of one committee could compute its key, where the mesh's other keys need ${t}.`,
+    "So it has a root of its own. Some TLS stacks ignore its name constraints: trust that root only within the mesh.",
+  ];
+}
+
+export function listReport({ number, nextUpdate, entries }: RootCrl) {
+  const revoked = entries.map(({ serial, revoked: time, reason }) => ({ serial, time, reason }));
+  return { number, nextUpdate, revoked };
+}
+
+function chainReport(chain: IssuerChain, generation: number, now: number) {
+  const [usable, leaves] = [usableIssuers(chain, generation, now), leafIssuer(chain, generation, now)];
+  return {
+    experimental: true,
+    sequence: chain.sequence,
+    rootFingerprint: fingerprintOf(chain.root.encoded),
+    rootNotAfter: chain.root.notAfter,
+    rootCrl: listReport(chain.rootCrl),
+    wanted: chain.wanted,
+    issuers: chain.issuers.map((issuer) => {
+      const { serial, key, notAfter } = issuer.certificate;
+      const signs = issuer === leaves ? "leaves and CRLs" : usable.includes(issuer) ? "CRLs" : "nothing";
+      return { ...issuer, certificate: undefined, serial, publicKey: key.bytes, notAfter, signs };
+    }),
+  };
+}
+
+export function issuerReport(documents: RootDocuments, generation: number, now: number) {
+  const { chain, firstRootCrl } = documents;
+  return {
+    p256: chain && chainReport(chain, generation, now),
+    rootCrl: firstRootCrl && listReport(firstRootCrl),
+    warnings: rootWarnings(documents, generation, now),
+  };
+}
+
+export type IssuerReport = ReturnType<typeof issuerReport>;
+
+export function describeList({ number, nextUpdate, revoked }: ReturnType<typeof listReport>): string {
+  const listed = revoked.map(({ serial, reason }) => `${bytesToHex(serial)} (${reason})`).join(", ");
+  return `number ${number}, until ${when(nextUpdate)}, lists ${listed || "no issuer"}`;
+}
+
+/** Formats the report as lines; none if the mesh has neither an issuer chain nor a root CRL. */
+export function describeIssuer({ p256, rootCrl, warnings }: IssuerReport, now: number): string[] {
+  const issuers = (p256?.issuers ?? []).map(({ number, notAfter, signs, leavesFrom }) => {
+    const later = signs === "CRLs" && now < leavesFrom ? `, and leaves from ${when(leavesFrom)}` : "";
+    return `P-256 issuer ${number} (experimental), until ${when(notAfter)}, signs ${signs}${later}`;
+  });
+  return [
+    ...(rootCrl === undefined ? [] : [`root CRL     ${describeList(rootCrl)}`]),
+    ...(p256 === undefined
+      ? []
+      : [
+          `P-256 root   SHA-256 ${bytesToHex(p256.rootFingerprint)}, until ${when(p256.rootNotAfter)}`,
+          `its CRL      ${describeList(p256.rootCrl)}`,
+        ]),
+    ...issuers,
+    ...(p256?.wanted === undefined ? [] : [`P-256 issuer ${p256.wanted} (experimental) is not certified yet`]),
+    ...warnings.map((warning) => `WARNING      ${warning}`),
+  ];
+}
+
+/** Returns the public files by their names, in PEM. */
+function publicFiles(
+  { rootCertificate, trustedRoots = [rootCertificate] }: PublicRoots,
+  documents: RootDocuments,
+): Record<string, string> {
+  const { chain, firstRootCrl } = documents;
+  return {
+    "root.pem": rootsPem(trustedRoots),
+    ...(firstRootCrl && { "root-crl.pem": pem("X509 CRL", firstRootCrl.encoded) }),
+    ...(chain && {
+      "p256-root.pem": pem("CERTIFICATE", chain.root.encoded),
+      "p256-root-crl.pem": pem("X509 CRL", chain.rootCrl.encoded),
+      "p256-issuers.pem": chain.issuers.map(({ certificate }) => pem("CERTIFICATE", certificate.encoded)).join(""),
+    }),
+  };
+}
+
+/** Writes the public files into a folder. @returns their paths */
+export async function writePublicFiles(
+  folder: string,
+  trust: PublicRoots,
+  documents: RootDocuments,
+): Promise<string[]> {
+  await makeFolder(folder, PUBLIC_FOLDER);
+  const files = Object.entries(publicFiles(trust, documents));
+  for (const [name, content] of files) await writeAtomically(join(folder, name), content, PUBLIC_FILE);
+  return files.map(([name]) => join(folder, name));
+}

@@ -1,0 +1,272 @@
+/** Current state of a mesh by its ledger and its validators' own reports, for information only: nothing is verified. */
+import { bytesToHex } from "@noble/hashes/utils.js";
+import { ZeroAddress } from "ethers";
+
+import { toHex0x } from "../../base/encoding/hex.js";
+import { newestCeremony } from "../../base/ledger/newest-ceremony.js";
+import { paysRewards } from "../../base/ledger/reward-projection.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { formatEther } from "../../base/statements/ether.js";
+import { quorumOf } from "../../base/statements/quorum.js";
+import { quotedText } from "../../base/statements/text.js";
+import { describeCondition } from "../../committee/core/condition.js";
+import { type MeshLedger, VALIDATOR_STATES, blockTime, rootNumber } from "../../committee/client/ledger.js";
+import type { GenesisMember } from "./genesis.js";
+import { type MeshParameters, PUBLIC_PARAMETERS } from "../../committee/client/parameters.js";
+import { balanceOf, fundsOf, gasPriceOf, memberGas } from "../../committee/client/running-costs.js";
+import { type Presence, type Signing, askUntilReady, conditionBy, presenceOf, signingOf } from "./signing-check.js";
+import { describeWaitingRoot, pinOf, readRoots, waitingRoot } from "./root-state.js";
+
+export const PHASES = ["none", "accept", "deal", "complain", "acknowledge", "active", "abandoned"] as const;
+
+/** Ceremony numbers that are skipped in a move (`NUMBERS_SKIPPED` in contracts/CeremonyInvitations.sol). */
+const SKIPPED_BY_MOVE = 10_000;
+
+/**
+ * Collects the data that `mesh status` shows.
+ * @param known members whose operators are named: the ledger has only the hash of a name
+ */
+export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMember[] = []) {
+  const { contracts, mesh, endpoint, addresses, places } = ledger;
+  const { anchor, groupKeys, ceremony, registry, revocations, fleets, rotation, measurement, reputation } = contracts;
+  const [time, start, parameters, office, running, candidates, head, checkpoint, counts, pool] = await Promise.all([
+    blockTime(endpoint),
+    anchor.start(),
+    anchor.parameters(),
+    groupKeys.office(),
+    newestCeremony(ceremony),
+    registry.candidates(),
+    revocations.latestHead(),
+    revocations.latestCheckpoint(),
+    Promise.all([fleets.grantCount(), fleets.fleetCount(), fleets.nextIndex()]),
+    Promise.all([contracts.rewards.unallotted(), contracts.rewards.totalOwed()]),
+  ]);
+  const [grants, fleetCount, nextIndex] = counts.map(Number) as [number, number, number];
+  const certificateHash = office.generation === 0n ? undefined : await anchor.certificateHash(office.generation);
+  const seats = quorumOf(Number(parameters.committeeSize));
+  const entries = await Promise.all(
+    candidates.map(async (account) => {
+      const { state, stake, endpoint: address, scope, tlsPin, operator } = await registry.validator(account);
+      const name = known.find((member) => member.operator === operator)?.name;
+      return {
+        account,
+        name,
+        state: VALIDATOR_STATES[Number(state)] ?? "unknown",
+        stake,
+        endpoint: address,
+        scope,
+        tlsPin,
+      };
+    }),
+  );
+  const term = {
+    generation: Number(office.generation),
+    epoch: Number(office.epoch),
+    committee: [...office.committee],
+    headSeconds: Number(parameters.headSeconds),
+    headLifetimeSeconds: Number(parameters.headLifetimeSeconds),
+    finalityBlocks: Number(parameters.finalityBlocks),
+  };
+  const expected = entries.filter(({ account, state }) => state === "active" || term.committee.includes(account));
+  const replies = await askUntilReady(expected, term);
+  const gasPrice = await gasPriceOf(endpoint);
+  // Infer how often validators post heads (`postEvery`), which is not on the ledger. Only with a fixed interval do they
+  // post a checkpoint with each head.
+  const postEvery = head.number !== 0n && head.number === checkpoint.number ? 1 : "auto";
+  const gas = memberGas({ chainId: mesh.chainId, seats: office.committee.length || seats.n, parameters }, postEvery);
+  return {
+    meshId: toHex0x(mesh.meshId),
+    chainId: mesh.chainId,
+    rootFingerprint: (await rootNumber(ledger)) === 0 ? mesh.rootFingerprint : pinOf(await readRoots(ledger)),
+    waitingRoot: await waitingRoot(ledger),
+    started: Number(start),
+    time,
+    contracts: { ...addresses },
+    release: await ledger.release(),
+    /** Number of moves to other contracts, and the trust anchor of a move in progress. */
+    moves: places.all.length - 1,
+    movingTo: places.next?.obstacle === undefined ? places.next?.anchor : undefined,
+    ignoredSuccessor: places.next?.obstacle && { anchor: places.next.anchor, ...places.next.obstacle },
+    parameters: Object.fromEntries(
+      (Object.keys(PUBLIC_PARAMETERS) as (keyof MeshParameters)[]).map((name) => [name, parameters[name]]),
+    ) as Record<keyof MeshParameters, bigint>,
+    quorum: { seats: seats.n, faulty: seats.f, signatures: seats.t },
+    signing: { ...signingOf(replies.values(), term) },
+    office:
+      office.generation === 0n
+        ? undefined
+        : {
+            generation: Number(office.generation),
+            epoch: Number(office.epoch),
+            /** The current committee's seat count, including empty seats. `quorum` describes the first committee. */
+            seats: office.committee.length,
+            committee: office.committee.filter((account) => account !== ZeroAddress),
+            certified: certificateHash !== undefined && !/^0x0{64}$/.test(certificateHash),
+          },
+    ceremony:
+      running === undefined
+        ? undefined
+        : {
+            number: Number(running.number),
+            phase: PHASES[Number(running.status.phase)] ?? "unknown",
+            attempt: Number(running.status.attempt),
+            accepted: running.status.accepted.toString(2).replaceAll("0", "").length,
+            deadline: Number(running.status.deadline),
+          },
+    members: await Promise.all(
+      entries.map(async ({ account, name, state, stake, endpoint: address, scope }, rank) => {
+        const reply = replies.get(account);
+        const presence: Partial<Presence> = reply === undefined ? {} : presenceOf(account, reply, term);
+        const [quality, score, weight, balance] = await Promise.all([
+          measurement.qualityOf(rank),
+          reputation.scoreOf(account),
+          rotation.weightOf(rank),
+          balanceOf(endpoint, account),
+        ]);
+        const { daysLeft, warning } = fundsOf(balance, gasPrice, gas);
+        return {
+          account,
+          operatorName: name,
+          /** Seat number, starting at 1; undefined for a candidate that is not in office. */
+          seat: seatOf(office.committee, account),
+          /** The registration state on the ledger. It does not show whether the validator is running. */
+          state,
+          /** Whether the validator responded; undefined if it was not contacted. */
+          answers: presence.answers,
+          problem: presence.problem,
+          /** The state and cause that the validator reports, as in its `/health`; undefined if it was not contacted. */
+          condition: reply && { ...conditionBy(reply, term, term.committee.includes(account)) },
+          /** Version of Swarmkeep by its own report (`reportedVersion`); undefined without an answer. */
+          version: reply === undefined || "failure" in reply ? undefined : reply.version,
+          stake,
+          endpoint: address,
+          scope,
+          quality: Number(quality),
+          reputation: Number(score),
+          weight: Number(weight),
+          /** In wei. */
+          balance,
+          /** Undefined if transactions cost nothing. */
+          fundsDaysLeft: daysLeft,
+          /** Set only for validators that are expected to be running. */
+          fundsWarning: expected.some((one) => one.account === account) ? warning : undefined,
+        };
+      }),
+    ),
+    head:
+      head.number === 0n
+        ? undefined
+        : { number: Number(head.number), issued: Number(head.issued), expires: Number(head.expires) },
+    checkpoint:
+      checkpoint.number === 0n
+        ? undefined
+        : { number: Number(checkpoint.number), block: Number(checkpoint.blockNumber) },
+    /** In wei. */
+    rewards: { unallotted: pool[0], owed: pool[1] },
+    grants,
+    fleets: fleetCount,
+    devices: nextIndex,
+  };
+}
+
+function seatOf(committee: readonly string[], account: string): number | undefined {
+  const index = committee.indexOf(account);
+  return index < 0 ? undefined : index + 1;
+}
+
+export type MeshStatus = Awaited<ReturnType<typeof meshStatus>>;
+
+function describeSigning({ canSign, ready, needed }: Signing): string {
+  if (needed === 0) return "no committee is in office";
+  const count = `${ready} ${ready === 1 ? "validator is" : "validators are"} ready to sign`;
+  if (!canSign && ready >= needed) return `${count}, but they wait for each other`;
+  return canSign ? `${count}, ${ready - needed} more may fail` : `${count}, but ${needed} are needed`;
+}
+
+/**
+ * Throws unless enough members are ready to sign.
+ * @throws SwarmkeepError `cannot-sign`
+ */
+export function expectSigning({ signing, members }: MeshStatus): void {
+  if (signing.canSign) return;
+  const away = members.filter(
+    ({ seat, problem, condition }) => seat !== undefined && problem !== undefined && condition?.cause !== "quorum",
+  );
+  const which = away.length === 0 ? "" : `; not ready: ${away.map(({ endpoint }) => endpoint).join(", ")}`;
+  throw new SwarmkeepError(`the mesh cannot sign: ${describeSigning(signing)}${which}`, {
+    kind: "network",
+    code: "cannot-sign",
+    advice: "Start the validators that are not ready, and read their /health and their logs.",
+    details: { ready: signing.ready, needed: signing.needed },
+  });
+}
+
+function describeMember(member: MeshStatus["members"][number]): string {
+  const { account, seat, state, answers, problem, quality, reputation, endpoint, operatorName } = member;
+  const place = seat === undefined ? "no seat" : `seat ${seat}`;
+  const fault = member.condition?.state === "waits" ? "WAITING" : "FAULTY";
+  const condition = problem === undefined ? state : answers === true ? fault : "DOWN";
+  const rating = `quality ${String(quality).padEnd(2)} reputation ${String(reputation).padEnd(2)}`;
+  const version = `version ${(member.version ?? "unknown").padEnd(7)}`;
+  const why = member.condition === undefined ? "" : ` ${describeCondition(member.condition)}`;
+  const operator = operatorName === undefined ? "" : ` operator ${quotedText(operatorName)}`;
+  return `validator    ${account} ${place.padEnd(7)} ${condition.padEnd(8)} ${rating} ${version} ${endpoint}${operator}${why}`;
+}
+
+export function describeCeremony({ ceremony, moves }: Pick<MeshStatus, "ceremony" | "moves">): string {
+  if (ceremony === undefined) return "none yet";
+  const hasSkipped = moves > 0 && ceremony.number >= SKIPPED_BY_MOVE;
+  const why = hasSkipped ? ` (a move skips ${SKIPPED_BY_MOVE} numbers)` : "";
+  return `number ${ceremony.number}${why}, attempt ${ceremony.attempt}, ${ceremony.phase}`;
+}
+
+function describeFunds(members: MeshStatus["members"]): string[] {
+  const low = members.flatMap(({ account, fundsWarning }) =>
+    fundsWarning ? `funds        LOW: ${account} ${fundsWarning}` : [],
+  );
+  const days = members.flatMap(({ state, fundsDaysLeft }) => (state === "active" ? (fundsDaysLeft ?? []) : []));
+  if (low.length > 0 || days.length === 0) return low;
+  return [`funds        each validator has enough for about ${Math.floor(Math.min(...days))} days or more`];
+}
+
+/** Formats the status as text. @param issuer extra lines about the P-256 issuer, whose state is not on the ledger */
+export function describeStatus(status: MeshStatus, issuer: readonly string[] = []): string {
+  const { office, members, head, signing } = status;
+  const { n, t, f } = quorumOf(office?.seats ?? status.quorum.seats);
+  const keys =
+    office === undefined
+      ? "no group keys yet"
+      : `generation ${office.generation}, epoch ${office.epoch}, ${office.committee.length} validators in office, ${
+          office.certified ? "certified by the root" : "NOT certified by the root yet (swarmkeep mesh certify)"
+        }`;
+  const lines = [
+    `mesh         ${status.meshId}`,
+    `root         SHA-256 ${bytesToHex(status.rootFingerprint)}`,
+    ...describeWaitingRoot(status.waitingRoot),
+    `chain        ${status.chainId}, anchor ${status.contracts.anchor}, contracts of release ${status.release}`,
+    ...(status.movingTo === undefined
+      ? []
+      : [`moving       to the trust anchor ${status.movingTo} (swarmkeep mesh migrate)`]),
+    ...(status.ignoredSuccessor === undefined
+      ? []
+      : [
+          `successor    ${status.ignoredSuccessor.anchor} is named, but ${status.ignoredSuccessor.reason} (docs/guides/upgrade.md)`,
+        ]),
+    `keys         ${keys}`,
+    ...issuer,
+    `quorum       ${t} of ${n} validators sign, ${f} may be faulty`,
+    `signing      ${signing.canSign ? "yes" : "NO"}: ${describeSigning(signing)}`,
+    `ceremony     ${describeCeremony(status)}`,
+    `head         ${head === undefined ? "none posted" : `number ${head.number}, ${head.expires < status.time ? `EXPIRED ${status.time - head.expires} s ago` : `expires in ${head.expires - status.time} s`}`}`,
+    `fleets       ${status.fleets}, grants ${status.grants}, device indexes used ${status.devices}`,
+    `rewards      ${
+      !paysRewards(status.parameters)
+        ? "not enabled for this mesh"
+        : `${formatEther(status.rewards.unallotted)} in the pool, ${formatEther(status.rewards.owed)} to claim`
+    }`,
+    ...members.map(describeMember),
+    ...describeFunds(members),
+    ...Object.entries(status.parameters).map(([name, value]) => `parameter    ${name} ${value}`),
+  ];
+  return lines.join("\n");
+}

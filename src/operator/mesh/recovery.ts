@@ -1,0 +1,144 @@
+/**
+ * Recovery: the root CA requests new group keys if those in office are lost or compromised (docs/protocol/committee.md,
+ * section 4.8). Also executes the next step of a recovery.
+ */
+import { AbiCoder, keccak256 } from "ethers";
+
+import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
+import { INTERFACES } from "../../base/ledger/contracts.js";
+import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { statementDigest } from "../../base/statements/eip712.js";
+import { when } from "../../base/statements/time.js";
+import type { GenesisMember } from "./genesis.js";
+import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
+import type { RootAuthority } from "./root-ca.js";
+
+export interface RecoveryRequest {
+  /** Counts from 1 in a mesh. */
+  readonly number: bigint;
+  /** Generation of the keys to replace. */
+  readonly generation: bigint;
+  /** Whether the keys are compromised, not lost. */
+  readonly isCompromised: boolean;
+  /** The next committee, ascending by account. */
+  readonly members: readonly GenesisMember[];
+}
+
+/** The argument of the contract's function. */
+function requestStruct({ members, ...fields }: RecoveryRequest) {
+  return { ...fields, members: members.map((member) => ({ ...member })) };
+}
+
+/** Returns the digest that the root CA signs, 32 bytes. @param recovery EIP-712 domain separator of the Recovery */
+export function recoveryDigest(request: RecoveryRequest, recovery: Uint8Array): Uint8Array {
+  const { number, generation, isCompromised } = request;
+  const parts = INTERFACES.recovery.getFunction("requestRecovery")?.inputs[0]?.components ?? [];
+  const types = parts.filter(({ name }) => name === "members");
+  const members = AbiCoder.defaultAbiCoder().encode(types, [requestStruct(request).members]);
+  const membersHash = fromHex0x(keccak256(members));
+  return statementDigest(recovery, "Recovery", {
+    number,
+    generation,
+    membersHash,
+    isCompromised: isCompromised ? 1 : 0,
+  });
+}
+
+/**
+ * Requests new keys for these members with a signature of the root CA, and submits the request. @throws SwarmkeepError
+ * `root-signature-needed`, and ledger errors
+ */
+export async function requestRecovery(
+  ledger: MeshLedger,
+  root: RootAuthority,
+  sender: TransactionSender,
+  { members, isCompromised }: Pick<RecoveryRequest, "members" | "isCompromised">,
+): Promise<{ readonly request: RecoveryRequest; readonly receipt: Receipt }> {
+  const { contracts, addresses } = ledger;
+  const { number } = await contracts.recovery.standing();
+  const request: RecoveryRequest = {
+    number: number + 1n,
+    generation: await contracts.groupKeys.generation(),
+    isCompromised,
+    members: members.toSorted((a, b) => (a.account.toLowerCase() < b.account.toLowerCase() ? -1 : 1)),
+  };
+  const signature = await root.sign(
+    `recovery-${request.number}`,
+    recoveryDigest(request, ledger.placeSeparator("recovery")),
+  );
+  const data = contracts.recovery.interface.encodeFunctionData("requestRecovery", [
+    requestStruct(request),
+    toHex0x(signature.subarray(0, 32)),
+    toHex0x(signature.subarray(32)),
+  ]);
+  const receipt = await sender.send({ to: addresses.recovery, data, action: "request new group keys" });
+  return { request, receipt };
+}
+
+/** Stages of a request, as numbered by the contract. */
+export const RECOVERY_STAGE = { none: 0n, requested: 1n, cancelled: 2n, begun: 3n } as const;
+
+/** One step of a recovery. */
+export interface RecoveryStep {
+  readonly number: bigint;
+  readonly step: "begun" | "started";
+  readonly transaction: string;
+}
+
+/**
+ * Executes the next step for the newest request: begins the recovery once the committee's time to cancel it is over, or
+ * once enough members have declared the keys compromised. The step after that starts its key ceremony.
+ * @throws SwarmkeepError `no-recovery`, `window-lasts`; ledger errors, with the missing requirement
+ */
+export async function continueRecovery(ledger: MeshLedger, sender: TransactionSender): Promise<RecoveryStep> {
+  const { contracts, addresses, endpoint } = ledger;
+  const { number, generation, until, isCompromised, stage } = await contracts.recovery.standing();
+  const current = await contracts.groupKeys.generation();
+  if (stage === RECOVERY_STAGE.none || stage === RECOVERY_STAGE.cancelled || generation !== current) {
+    const cancelled = stage === RECOVERY_STAGE.cancelled;
+    const why = cancelled
+      ? `the committee cancelled request ${number}`
+      : "there is no request to recover the current keys";
+    throw new SwarmkeepError(why, {
+      kind: "usage",
+      code: "no-recovery",
+      advice: cancelled
+        ? "The committee can sign: replace the keys with `swarmkeep mesh rekey`."
+        : "Request a recovery with --member <file...>, signed by the root CA.",
+      details: { number, generation, current },
+    });
+  }
+  const now = await blockTime(endpoint, "latest");
+  if (stage === RECOVERY_STAGE.requested && !isCompromised && now <= Number(until)) {
+    throw new SwarmkeepError(`the committee may cancel request ${number} until ${when(Number(until))}`, {
+      kind: "usage",
+      code: "window-lasts",
+      advice: "Run this command again after that.",
+      details: { number, until },
+    });
+  }
+  const abi = contracts.recovery.interface;
+  const due =
+    stage === RECOVERY_STAGE.requested
+      ? ({
+          step: "begun",
+          action: "begin the recovery",
+          data: abi.encodeFunctionData("beginRecovery", [number]),
+        } as const)
+      : ({
+          step: "started",
+          action: "start the ceremony for new group keys",
+          data: abi.encodeFunctionData("startRecovery", [number]),
+        } as const);
+  const { step, ...call } = due;
+  const { transactionHash } = await sender.send({ to: addresses.recovery, ...call });
+  return { number, step, transaction: transactionHash };
+}
+
+/** Declares, as a member in office, that the keys are compromised, as the newest request states. */
+export async function declareCompromise(ledger: MeshLedger, sender: TransactionSender): Promise<Receipt> {
+  const { number } = await ledger.contracts.recovery.standing();
+  const data = ledger.contracts.recovery.interface.encodeFunctionData("declareCompromise", [number]);
+  return sender.send({ to: ledger.addresses.recovery, data, action: "declare the group keys compromised" });
+}

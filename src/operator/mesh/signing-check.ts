@@ -1,0 +1,163 @@
+/** Asks validators for their state: the ledger shows a fault only after they have missed a duty. */
+import { ZeroAddress } from "ethers";
+
+import { fromHex0x } from "../../base/encoding/hex.js";
+import { createClient } from "../../base/net/client.js";
+import { parseEndpoint } from "../../base/net/endpoint.js";
+import { pause } from "../../base/runtime/clock.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import { quorumOf } from "../../base/statements/quorum.js";
+import type { Status } from "../../committee/core/api.js";
+import {
+  type Condition,
+  REPORT_PATH,
+  SIGNS,
+  type StatusReport,
+  conditionOf,
+  decodeStatusReport,
+  isOfHandover,
+  isWell,
+} from "../../committee/core/condition.js";
+import { reportedVersion } from "../../committee/core/member-version.js";
+
+const TIMEOUT_MILLISECONDS = 10_000;
+/** Maximum number of validators that are asked, those in office first: an open mesh may have thousands. */
+const MOST_ASKED = 64;
+/** Scheduled heads that a validator may miss on a chain whose blocks are final at once. */
+const MISSED_HEADS = 4;
+
+const SETTLING = { milliseconds: 5_000, interval: 500 } as const;
+
+/** A registered validator, as the ledger has it. */
+export interface Registration {
+  readonly account: string;
+  readonly endpoint: string;
+  readonly tlsPin: string;
+}
+
+/** The status and version of a validator, or why it gave none. */
+export type Reply = (StatusReport & { readonly version: string }) | { readonly failure: string };
+
+/**
+ * Requests the status of up to `MOST_ASKED` validators.
+ * @returns the replies by account
+ */
+export async function askValidators(
+  validators: readonly Registration[],
+  committee: readonly string[],
+): Promise<ReadonlyMap<string, Reply>> {
+  const place = ({ account }: Registration): number => (committee.includes(account) ? 0 : 1);
+  const asked = validators.toSorted((a, b) => place(a) - place(b)).slice(0, MOST_ASKED);
+  return new Map(await Promise.all(asked.map(async (one) => [one.account, await replyOf(one)] as const)));
+}
+
+/** Calls `askValidators`, and retries for a few seconds while members are still starting or completing a handover. */
+export async function askUntilReady(
+  validators: readonly Registration[],
+  term: Term,
+): Promise<ReadonlyMap<string, Reply>> {
+  const replies = new Map(await askValidators(validators, term.committee));
+  for (const end = performance.now() + SETTLING.milliseconds; performance.now() < end;) {
+    const answering = validators.filter(({ account }) => "seat" in (replies.get(account) ?? {}));
+    const reports = [...replies.values()].flatMap((reply) => ("failure" in reply ? [] : reply));
+    const isChanging = new Set(reports.map(({ epoch }) => epoch)).size > 1 && !signingOf(reports, term).canSign;
+    if (!isChanging && !reports.some(({ condition }) => isOfHandover(condition))) break;
+    await pause(SETTLING.interval);
+    for (const [account, reply] of await askValidators(answering, term.committee)) replies.set(account, reply);
+  }
+  return replies;
+}
+
+async function replyOf({ endpoint, tlsPin }: Registration): Promise<Reply> {
+  try {
+    const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin: fromHex0x(tlsPin) } });
+    const request = { method: "GET", path: REPORT_PATH, timeoutMilliseconds: TIMEOUT_MILLISECONDS } as const;
+    const { body, headers } = await client.request(request).finally(() => client.close());
+    return { ...decodeStatusReport(body), version: reportedVersion(headers) };
+  } catch (error) {
+    return { failure: error instanceof Error ? error.message : String(error) };
+  }
+}
+
+/** The committee in office at the newest block. */
+export interface Term {
+  readonly generation: number;
+  readonly epoch: number;
+  /** The members' accounts in seat order, with the zero address for an empty seat. */
+  readonly committee: readonly string[];
+  readonly headSeconds: number;
+  readonly headLifetimeSeconds: number;
+  readonly finalityBlocks: number;
+}
+
+export interface Presence {
+  readonly answers: boolean;
+  /** Why the validator is unreachable, or is reachable but cannot sign. */
+  readonly problem?: string;
+}
+
+export interface Signing {
+  readonly canSign: boolean;
+  /** Number of members of one committee that sign, or wait only for a quorum. */
+  readonly ready: number;
+  readonly needed: number;
+}
+
+/**
+ * Returns whether a validator's view of the ledger is stale. Validators stop signing once their final block is older
+ * than a head's lifetime (`ledger-watch.ts`). With one-block finality, a lag of a few heads is already a fault, because
+ * slow finality cannot explain it.
+ */
+function isBehind({ time, blockTime }: Status, { headSeconds, headLifetimeSeconds, finalityBlocks }: Term): boolean {
+  const stalledAfter = finalityBlocks === 1 ? MISSED_HEADS * headSeconds : Infinity;
+  return time - blockTime > Math.min(headLifetimeSeconds, stalledAfter) + CLOCK_SKEW_SECONDS;
+}
+
+/**
+ * Returns the condition that a validator reports. Versions before 0.4.0 report none, so it is inferred from the status.
+ */
+export function conditionBy(reply: Reply, term: Term, hasSeat: boolean): Condition {
+  if ("failure" in reply) return conditionOf("network", reply.failure);
+  if (reply.condition !== undefined) {
+    const { isAble: _, ...condition } = reply.condition;
+    return condition;
+  }
+  if (isBehind(reply, term)) {
+    const age =
+      reply.blockTime === 0 ? "it has not read the ledger" : `its ledger is ${reply.time - reply.blockTime} s old`;
+    return conditionOf("ledger", age);
+  }
+  if (reply.seat !== 0) return SIGNS;
+  return hasSeat && reply.generation === term.generation && reply.epoch === term.epoch
+    ? conditionOf("share", "it has no share of the group keys")
+    : conditionOf("no-seat", "it has no seat in the committee");
+}
+
+export function presenceOf(account: string, reply: Reply, term: Term): Presence {
+  const condition = conditionBy(reply, term, term.committee.includes(account));
+  const answers = !("failure" in reply);
+  return isWell(condition) ? { answers } : { answers, problem: condition.reason ?? condition.state };
+}
+
+/**
+ * Determines whether the mesh can sign. Members are counted separately for each committee, because the previous
+ * committee signs until a handover is final, and shares of different committees cannot be combined.
+ */
+export function signingOf(replies: Iterable<Reply>, term: Term): Signing {
+  const seated = [...replies].flatMap((reply) => ("failure" in reply || reply.seat === 0 ? [] : reply));
+  const signing = seated.filter((reply) => conditionBy(reply, term, true).state === "signs");
+  const waiting = seated.filter(({ condition }) => condition?.cause === "quorum");
+  const ready = mostOfOneCommittee([...signing, ...waiting]);
+  const hasOffice = term.committee.some((account) => account !== ZeroAddress);
+  const needed = hasOffice ? quorumOf(term.committee.length).t : 0;
+  return { canSign: hasOffice && mostOfOneCommittee(signing) >= needed, ready, needed };
+}
+
+function mostOfOneCommittee(members: readonly Status[]): number {
+  const seats = new Map<string, Set<number>>();
+  for (const { generation, epoch, seat } of members) {
+    const committee = `${generation}/${epoch}`;
+    seats.set(committee, (seats.get(committee) ?? new Set()).add(seat));
+  }
+  return Math.max(0, ...[...seats.values()].map(({ size }) => size));
+}

@@ -1,0 +1,182 @@
+/**
+ * Changes the permitted name spaces and the profile in the issuing CAs' certificates (docs/protocol/certificates.md,
+ * section 6.4).
+ */
+import { covers, isHostName, rangeOf } from "../../base/encoding/x509/name-spaces.js";
+import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import { meshDomain, meshLabel } from "../../base/encoding/x509/x509-names.js";
+import { MAXIMUM_NAME_SPACES, MAXIMUM_SHARED_NAMES } from "../../base/encoding/x509/x509-own-names.js";
+import { verifyCrossCertificate } from "../../base/encoding/x509/x509-root.js";
+import { isPermittedBy } from "../../base/encoding/x509/x509-root-use.js";
+import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { MeshLedger } from "../../committee/client/ledger.js";
+import { type CertifiedContent, postCertificate } from "../mesh/certification.js";
+import { permittedHosts } from "../../ca/core/x509/x509-authority.js";
+import type { DocumentHolder } from "../issuer/document-holders.js";
+import { type ChainChange, IssuerOperator } from "../issuer/issuer-operator.js";
+import { type OperatedMesh, operatedMesh } from "../issuer/operated-mesh.js";
+import type { RootOwner } from "../issuer/second-root.js";
+import { expectUpdated, knowsOwnNames, knowsSecondListFormat } from "./validator-versions.js";
+import { announcesSecondListFormat } from "../../ca/core/x509/list-format.js";
+
+export interface NameChange {
+  /** Canonical name spaces (`checkedNameSpace`). */
+  readonly permit?: readonly string[];
+  readonly withdraw?: readonly string[];
+  /** DNS names that every validator's certificate gets, in place of the present ones. */
+  readonly shared?: readonly string[] | undefined;
+  /** Also replaces the name constraints and the format of revocation lists that versions before 0.4.0 have chosen. */
+  readonly updatesProfile?: boolean;
+  /**
+   * Permits an IP range or shared name even if some validators are unreachable, and so may be too old to support it.
+   */
+  readonly force?: boolean | undefined;
+}
+
+export interface ChangedNames {
+  readonly permitted: readonly string[];
+  readonly shared: readonly string[];
+  /** Undefined if the cross-certificate already contained these names. */
+  readonly receipt: Receipt | undefined;
+  /** Undefined for a mesh without the P-256 issuer. */
+  readonly p256: ChainChange | undefined;
+}
+
+/**
+ * Has both roots certify their issuers again, with the same keys. A second call continues one that was interrupted.
+ * @throws SwarmkeepError `keys-uncertified`, `too-many-domains`, `domain-unknown`, `root-forbids-name`, `validators-outdated`
+ */
+export async function changeOwnNames(
+  ledger: MeshLedger,
+  keeper: RootOwner,
+  sender: TransactionSender,
+  change: NameChange,
+): Promise<ChangedNames> {
+  const mesh = await operatedMesh(ledger);
+  const { names: before = [], hosts } = await mesh.keys();
+  const { shared: sharedBefore = [] } = hosts;
+  const shared = change.shared === undefined ? sharedBefore : checkedSharedNames(change.shared);
+  const newlyShared = shared.filter((name) => !sharedBefore.includes(name));
+  const permitted = changedNameSpaces(before, change);
+  const added = permitted.filter((space) => !before.includes(space));
+  const issuer = new IssuerOperator({ keeper, mesh, now: () => seconds(systemClock) });
+  const second = await issuer.root();
+  expectPermittedBy(decodeX509Certificate(mesh.rootCertificate, "root"), "root CA", [...added, ...newlyShared]);
+  if (second !== undefined) expectPermittedBy(second, "P-256 root", [...added, ...newlyShared]);
+  await expectRangesRead(mesh.holders, added, change.force === true);
+  if (newlyShared.length > 0) {
+    const problem = "older versions cannot sign validator certificates with a shared name";
+    await expectUpdated(mesh.holders, knowsOwnNames, change.force === true, problem);
+  }
+  const secondListFormat = change.updatesProfile === true && !(await hasCurrentProfile(mesh));
+  if (secondListFormat) {
+    // With `force`, ask only members: any account that stakes can be a candidate, and must not be able to block the
+    // update.
+    const asked = mesh.holders.filter(({ isInOffice }) => isInOffice || change.force !== true);
+    await expectUpdated(
+      asked,
+      knowsSecondListFormat,
+      change.force === true,
+      "older versions build revocation lists in a different format",
+    );
+  }
+  const isSame = !secondListFormat && permitted.join() === before.join() && shared.join() === sharedBefore.join();
+  const receipt = isSame
+    ? undefined
+    : await certifyNames(ledger, keeper, sender, mesh, { names: permitted, shared, secondListFormat });
+  return { permitted, shared, receipt, p256: second && (await issuer.constrain()) };
+}
+
+/**
+ * Returns whether the newest cross-certificate has the profile of version 0.4.0. It checks only the announcement of the
+ * second CRL format, since every version that announces it also writes the new name constraints.
+ */
+async function hasCurrentProfile(mesh: OperatedMesh): Promise<boolean> {
+  return (await mesh.crossCertificates(mesh.generation)).slice(-1).some(announcesSecondListFormat);
+}
+
+/**
+ * Certifies new names but keeps the certified hosts. The registry's hosts are not used, because a validator could have
+ * registered the name of a registrar's server.
+ */
+async function certifyNames(
+  ledger: MeshLedger,
+  { root }: RootOwner,
+  sender: TransactionSender,
+  mesh: OperatedMesh,
+  content: Pick<CertifiedContent, "names" | "shared" | "secondListFormat">,
+): Promise<Receipt | undefined> {
+  const { encoded } = (await mesh.crossCertificates(mesh.generation)).at(-1) as X509Certificate;
+  const facts = verifyCrossCertificate(encoded, decodeX509Certificate(mesh.rootCertificate, "root"), nativeSignatures);
+  const hosts = permittedHosts(encoded);
+  const dns = hosts.dns.filter((host) => host !== meshDomain(meshLabel(mesh.meshId)));
+  return (await postCertificate(ledger, root, sender, { facts, hosts: { ...hosts, dns }, ...content })).receipt;
+}
+
+/**
+ * Validates the DNS names that all validators' certificates share, and returns them sorted.
+ * @param names canonical name spaces.
+ * @throws SwarmkeepError `bad-shared-name`
+ */
+export function checkedSharedNames(names: readonly string[]): string[] {
+  const sorted = [...new Set(names)].sort();
+  if (sorted.length <= MAXIMUM_SHARED_NAMES && sorted.every(isHostName)) return sorted;
+  throw new SwarmkeepError(`validators cannot share ${sorted.slice(0, 8).join(", ")}`, {
+    kind: "usage",
+    code: "bad-shared-name",
+    advice: `Give at most ${MAXIMUM_SHARED_NAMES} DNS names, and no addresses.`,
+  });
+}
+
+/** Returns the name spaces after a change, ascending, without those that another one covers. */
+export function changedNameSpaces(before: readonly string[], { permit = [], withdraw = [] }: NameChange): string[] {
+  for (const space of withdraw) {
+    const outer = before.find((one) => covers(one, space) && !withdraw.includes(one));
+    if (outer === undefined) continue;
+    throw new SwarmkeepError(`${space} is only a part of the permitted ${outer}`, {
+      kind: "usage",
+      code: "domain-unknown",
+      advice: `Withdraw ${outer}, then permit the subdomains or subranges that you want to keep.`,
+    });
+  }
+  const all = [...new Set([...before.filter((one) => !withdraw.some((space) => covers(space, one))), ...permit])];
+  const spaces = all.filter((space) => !all.some((outer) => outer !== space && covers(outer, space))).sort();
+  if (spaces.length <= MAXIMUM_NAME_SPACES) return spaces;
+  throw new SwarmkeepError(`a mesh has at most ${MAXIMUM_NAME_SPACES} domains and ranges, not ${spaces.length}`, {
+    kind: "usage",
+    code: "too-many-domains",
+    advice:
+      "Permit a domain or range that covers several of them; grants can still assign its subdomains or subranges.",
+  });
+}
+
+function expectPermittedBy(root: X509Certificate, which: string, spaces: readonly string[]): void {
+  const space = spaces.find((one) => !isPermittedBy(root, one));
+  if (space === undefined) return;
+  throw new SwarmkeepError(`the name constraints of the ${which} do not permit all of ${space}`, {
+    kind: "refused",
+    code: "root-forbids-name",
+    advice:
+      "Permit a subdomain or subrange that the constraints allow. Only the owner of that root can change its constraints.",
+  });
+}
+
+/**
+ * Checks that validators support IP ranges. Older versions reject a cross-certificate with a range, and stop issuing.
+ */
+export async function expectRangesRead(
+  holders: readonly DocumentHolder[],
+  spaces: readonly string[],
+  isForced: boolean,
+): Promise<void> {
+  const range = spaces.find((space) => {
+    const found = rangeOf(space);
+    return found !== undefined && found.bits < 8 * found.base.length;
+  });
+  if (range === undefined) return;
+  const problem = `older versions stop issuing under a range such as ${range}`;
+  await expectUpdated(holders, knowsOwnNames, isForced, problem, ", or permit single addresses");
+}

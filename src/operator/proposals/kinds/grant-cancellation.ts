@@ -1,0 +1,90 @@
+/** Cancellations of grants: a registrar whose key is lost or stolen loses its grants, its names and its fleets. */
+import { ZeroAddress } from "ethers";
+
+import { parseAddress } from "../../../base/ledger/address.js";
+import { when } from "../../../base/statements/time.js";
+import { MAXIMUM_NUMBERS, grantsAndFleets, noGrant, numbersOf, grantInForce } from "../../../fleet/grants.js";
+import { type MeshLedger, expectRemedies } from "../../../committee/client/ledger.js";
+import { LIFETIME, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
+
+interface CancellationFields {
+  /** Grant ids in ascending order. One statement is signed for each. */
+  readonly grants: readonly bigint[];
+  /** Seconds since 1970; the ledger accepts the statements until then. */
+  readonly expiry: bigint;
+}
+
+interface CancelOptions {
+  readonly registrar?: string;
+  readonly grant?: readonly string[];
+  readonly lifetime: string;
+}
+
+const expectCancellations = (ledger: MeshLedger): Promise<void> =>
+  expectRemedies(ledger, "cancel a grant", "Until then, `swarmkeep mesh revoke` revokes the grant's devices.");
+
+export const GRANT_CANCELLATION = new ProposalKind<"GrantCancellation", CancellationFields, CancelOptions>({
+  name: "grant-cancellation",
+  statements: ["GrantCancellation"],
+  // Allowed during a move, which replays cancellations at the successor.
+  whileMoving: true,
+  isPermanent: true,
+  command: {
+    name: "cancel-grant",
+    description: "propose to cancel grants; with --statement, collect the committee's signature and submit it",
+    options: [
+      ["--registrar <address>", "all grants of this account, also expired ones"],
+      ["--grant <number...>", "these grants"],
+      LIFETIME,
+    ],
+  },
+  async propose(ledger, options) {
+    if ((options.registrar === undefined) === (options.grant === undefined)) {
+      throw optionMissing("cancel-grant", "either --registrar or --grant");
+    }
+    const registrar = options.registrar === undefined ? undefined : parseAddress(options.registrar, "--registrar");
+    await expectCancellations(ledger);
+    const expiry = expiryOf(options);
+    if (registrar === undefined) return { grants: numbersOf(options.grant ?? [], "--grant"), expiry };
+    const own = [...(await grantsAndFleets(ledger)).grants.values()].filter((one) => one.registrar === registrar);
+    if (own.length === 0) throw noGrant(registrar);
+    return {
+      grants: numbersOf(
+        own.map(({ grantId }) => grantId),
+        "--grant",
+      ),
+      expiry,
+    };
+  },
+  read: (file) => ({ grants: file.numbers("grants", MAXIMUM_NUMBERS), expiry: file.time("expiry") }),
+  write: ({ grants }) => ({ grants: grants.map(Number) }),
+  parts: (proposal) => proposal.grants.map((grantId) => ({ ...proposal, grants: [grantId] })),
+  values: ({ grants: [grantId = 0n] }) => ({ grantId }),
+  describe: ({ meshId, chainId, fleets, grants, expiry }) => [
+    `${grants.length === 1 ? `Grant ${grants[0]} is` : `Grants ${grants.join(", ")} are`} cancelled permanently`,
+    `  submitted until ${when(Number(expiry))}`,
+    `  in mesh   ${meshId}, chain ${chainId}, fleet registry ${fleets}`,
+    "The registrar loses their names and fleets. The devices keep renewing their certificates.",
+  ],
+  async notes(ledger, proposal) {
+    const { grants, fleets } = await grantsAndFleets(ledger);
+    return proposal.grants.map((grantId) => {
+      const { registrar = ZeroAddress } = grants.get(grantId) ?? {};
+      const own = [...fleets.values()].filter((fleet) => fleet.grantId === grantId).map(({ fleetId }) => fleetId);
+      const rest =
+        own.length === 0
+          ? "no fleet"
+          : `the fleets ${own.join(", ")}; for another registrar: swarmkeep mesh transfer --from-grant ${grantId} --grant NEW`;
+      return `Grant ${grantId}${registrar === ZeroAddress ? "" : ` of ${registrar}`} has ${rest}`;
+    });
+  },
+  async expectCurrent(ledger, { grants: [grantId = 0n] }) {
+    await expectCancellations(ledger);
+    await grantInForce(ledger, grantId);
+  },
+  call: ({ grants: [grantId], expiry }) => ({
+    method: "cancelGrant",
+    values: [grantId, expiry],
+    action: `cancel grant ${grantId}`,
+  }),
+});

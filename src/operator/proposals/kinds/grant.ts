@@ -1,0 +1,166 @@
+/** Grants: permission for a registrar to register devices, and to have own names certified. */
+import { randomBytes } from "node:crypto";
+
+import { AbiCoder, keccak256 } from "ethers";
+
+import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
+import { MAXIMUM_INDEXES } from "../../../ca/core/drl-tree.js";
+import { checkedNameSpace } from "../../../base/encoding/x509/name-spaces.js";
+import { meshNames } from "../../names/mesh-names.js";
+import { expectGrantable, nameSpaceOfScope, scopeOfNameSpace } from "../../../ca/core/names/name-grants.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { parseAddress } from "../../../base/ledger/address.js";
+import { GRANT_COUNTING } from "../../../base/ledger/release.js";
+import { checkedScope, parseCount } from "../../../base/runtime/option-values.js";
+import { isScope } from "../../../base/statements/scope.js";
+import { when } from "../../../base/statements/time.js";
+import type { MeshLedger } from "../../../committee/client/ledger.js";
+import { badStatement } from "../proposal-fields.js";
+import { type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
+import { checkedCommonNameSpace } from "../../../ca/core/names/common-name.js";
+
+interface GrantFields {
+  readonly registrar: string;
+  readonly scopes: readonly string[];
+  /** Number of devices. */
+  readonly indexes: bigint;
+  /** Number of these devices that may become candidates for the committee. */
+  readonly candidates: bigint;
+  /** Seconds since 1970. */
+  readonly expiry: bigint;
+  /** `0x` and 64 digits. */
+  readonly salt: string;
+}
+
+export type GrantProposal = Proposal<"Grant", GrantFields>;
+
+interface GrantOptions {
+  readonly registrar?: string;
+  readonly scope?: readonly string[];
+  readonly domain?: readonly string[];
+  readonly commonName?: readonly string[];
+  readonly indexes?: string;
+  readonly gatewayCandidates: string;
+  readonly lifetime: string;
+}
+
+/** Limit of one grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol); each domain or range counts as a scope. */
+export const MAXIMUM_SCOPES = 8;
+/** Limit of one grant: the ledger counts candidates in a byte. */
+export const MAXIMUM_CANDIDATES = 255;
+
+const namesIn = (scopes: readonly string[]): string[] => scopes.flatMap((scope) => nameSpaceOfScope(scope) ?? []);
+
+/** Rejects names that an earlier grant already covers, since validators would ignore them. @throws Refusal */
+async function expectNamesFree(
+  ledger: MeshLedger,
+  { registrar, scopes }: Pick<GrantFields, "registrar" | "scopes">,
+): Promise<void> {
+  const spaces = namesIn(scopes);
+  if (spaces.length === 0) return;
+  const rights = { ...(await meshNames(ledger)), registrar };
+  for (const space of spaces) expectGrantable(space, rights);
+}
+
+export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
+  name: "grant",
+  statements: ["Grant"],
+  command: {
+    name: "grant",
+    description: "propose a grant to a registrar; with --statement, collect the committee's signature and submit it",
+    options: [
+      ["--registrar <address>", "account of the registrar"],
+      ["--scope <scope...>", "scopes, such as geo:u33d or grp:plant/line-2"],
+      ["--domain <name...>", "DNS domains and IP ranges that the root CA permits; alone, it needs no --indexes"],
+      ["--common-name <prefix...>", "common names for its devices, such as 'lamp-*'; alone, it needs no --indexes"],
+      [
+        "--indexes <number>",
+        "number of devices that it may register; contracts of release 2 count each batch as a multiple of 256",
+      ],
+      [
+        "--gateway-candidates <number>",
+        "number of gateways among them that may become candidates for the committee",
+        "0",
+      ],
+      ["--lifetime <time>", "how long the registrar may register devices and use the names", "365d"],
+    ],
+  },
+  propose(_, options) {
+    const { scope = [], domain = [], commonName = [], gatewayCandidates } = options;
+    const spaces = [...domain.map(checkedNameSpace), ...commonName.map(checkedCommonNameSpace)];
+    // The ledger requires at least one device index, even in a grant that only gives names.
+    const { indexes = scope.length === 0 ? "1" : undefined } = options;
+    if (options.registrar === undefined || scope.length + spaces.length === 0 || indexes === undefined) {
+      throw optionMissing("grant", "--registrar, --scope and --indexes (or --registrar and --domain)");
+    }
+    const scopes = [...scope.map(checkedScope), ...new Set(spaces.map(scopeOfNameSpace))];
+    if (scopes.length > MAXIMUM_SCOPES) {
+      throw new SwarmkeepError(`a grant has up to ${MAXIMUM_SCOPES} scopes, domains and ranges, not ${scopes.length}`, {
+        kind: "usage",
+        code: "bad-scope",
+        advice: "Propose several grants.",
+      });
+    }
+    const registrar = parseAddress(options.registrar, "--registrar");
+    return {
+      registrar,
+      scopes,
+      indexes: BigInt(parseCount(indexes, "--indexes", MAXIMUM_INDEXES)),
+      candidates: BigInt(parseCount(gatewayCandidates, "--gateway-candidates", MAXIMUM_CANDIDATES)),
+      expiry: expiryOf(options),
+      salt: toHex0x(randomBytes(32)),
+    };
+  },
+  read(file) {
+    const scopes = file.value("scopes");
+    const isList = Array.isArray(scopes) && scopes.length >= 1 && scopes.length <= MAXIMUM_SCOPES;
+    if (!isList || !scopes.every((scope) => typeof scope === "string" && isScope(scope))) {
+      throw badStatement("scopes", scopes);
+    }
+    return {
+      registrar: file.address("registrar"),
+      scopes: scopes as string[],
+      indexes: file.count("indexes", MAXIMUM_INDEXES),
+      candidates: file.count("candidates", MAXIMUM_CANDIDATES, 0),
+      expiry: file.time("expiry"),
+      salt: file.word("salt"),
+    };
+  },
+  values: ({ scopes }) => ({
+    scopesHash: fromHex0x(keccak256(AbiCoder.defaultAbiCoder().encode(["string[]"], [scopes]))),
+  }),
+  describe({ meshId, chainId, fleets, registrar, scopes, indexes, candidates, expiry }) {
+    const [names, others] = [namesIn(scopes), scopes.filter((scope) => nameSpaceOfScope(scope) === undefined)];
+    return [
+      `The account ${registrar} may register up to ${indexes} devices`,
+      ...(others.length === 0 ? [] : [`  within    ${others.join(", ")}`]),
+      ...(names.length === 0 ? [] : [`  and has   all names in ${names.join(", ")}, for its servers and devices`]),
+      `  until     ${when(Number(expiry))}`,
+      ...(candidates === 0n ? [] : [`  of which  ${candidates} gateways may become candidates for the committee`]),
+      `  in mesh   ${meshId}, chain ${chainId}, fleet registry ${fleets}`,
+      "Each of these devices can get certificates of this mesh. The ledger accepts the grant once.",
+    ];
+  },
+  expectCurrent: expectNamesFree,
+  notes: async (ledger, { scopes }) => [
+    ...(namesIn(scopes).length === 0
+      ? []
+      : ["The root CA permits these names, and no other registrar has one of them."]),
+    ...(namesIn(scopes).length === scopes.length
+      ? []
+      : [`At these contracts, ${GRANT_COUNTING[await ledger.release()]}.`]),
+  ],
+  call: ({ registrar, scopes, indexes, candidates, expiry, salt }) => ({
+    method: "giveGrant",
+    values: [{ registrar, scopes: [...scopes], indexes, candidates, expiry, salt }],
+    action: "give the grant",
+  }),
+  async outcome({ contracts }, { registrar }, { blockNumber }) {
+    const given = await contracts.fleets.queryFilter(
+      contracts.fleets.filters.GrantGiven(undefined, registrar),
+      blockNumber,
+      blockNumber,
+    );
+    return { grantId: given.at(-1)?.args.grantId ?? 0n };
+  },
+});

@@ -1,0 +1,281 @@
+/**
+ * The founder's renewal and replacement of the root (docs/protocol/root.md). Each function continues from the ledger, so
+ * it can be repeated after it was killed or has stopped for an external signature.
+ */
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { toHex0x } from "../../base/encoding/hex.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import { readOwnNames } from "../../base/encoding/x509/x509-own-names.js";
+import { readMeshFacts } from "../../base/encoding/x509/x509-root.js";
+import type { TransactionSender } from "../../base/ledger/sender.js";
+import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { writeMeshFile } from "../../base/runtime/mesh-file.js";
+import { statementDigest } from "../../base/statements/eip712.js";
+import { decodeText } from "../../base/statements/text.js";
+import { when } from "../../base/statements/time.js";
+import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
+import { certifyUnderRoot, newestCrossCertificate } from "../mesh/certification.js";
+import type { OperatorFolder } from "../mesh/operator-folder.js";
+import {
+  ROOT_LIFETIMES,
+  type RootAuthority,
+  addLaterRoot,
+  copyRoot,
+  laterKeyFolder,
+  openRootOf,
+  selectRoot,
+} from "../mesh/root-ca.js";
+import { expectChangeableRoot, expectInForce, readRoots, waitingRoot } from "../mesh/root-state.js";
+import { ROOT_REPLACEMENT, type ReplacementProposal, proposedRoot } from "../proposals/kinds/root-replacement.js";
+import { openValidators } from "../../ca/client/swarm-signature.js";
+import { hostTexts } from "../../ca/core/names/validator-hosts.js";
+import {
+  hasSameKey,
+  isRenewal,
+  renewedCertificate,
+  successionValues,
+  verifyRootStep,
+} from "../../ca/core/roots/root-steps.js";
+import { permittedHosts } from "../../ca/core/x509/x509-authority.js";
+import { DRAFT_SECONDS } from "../issuer/document-publisher.js";
+import { openSecondRoot } from "../issuer/second-root.js";
+import { type LedgerRoots, ifValid, lastingSeparator } from "../../ca/client/roots/ledger-roots.js";
+
+const NAMING_FILE = "spare-naming.sig";
+const PROPOSAL_SECONDS = 7 * 86_400;
+
+export interface RootWork {
+  readonly operator: OperatorFolder;
+  readonly ledger: MeshLedger;
+  readonly sender: TransactionSender;
+  /** Seconds since 1970. */
+  readonly now: number;
+}
+
+/** Returns the path of a file that a later run of the command needs. */
+async function draftPath({ folder }: OperatorFolder, name: string): Promise<string> {
+  await makeFolder(folder.file("drafts"));
+  return folder.file("drafts", name);
+}
+
+/**
+ * Extends the root to `lifetime` seconds from now, and certifies the group keys for as long.
+ * @throws SwarmkeepError `root-not-extended`, `root-not-in-force`, `contracts-too-old`, `root-signature-needed`
+ */
+export async function renewRoot(
+  { operator, ledger, sender, now }: RootWork,
+  lifetime: number = ROOT_LIFETIMES.usual,
+): Promise<void> {
+  await expectChangeableRoot(ledger);
+  const [{ root, folder }, roots] = [operator, await readRoots(ledger)];
+  expectInForce(root, roots);
+  const draft = await draftPath(operator, `root-renewal.${lifetime}`);
+  const begun = Number(decodeText((await readIfPresent(draft, 64)) ?? new Uint8Array()));
+  const isContinued = begun <= now && now < begun + DRAFT_SECONDS;
+  const notAfter = (isContinued ? begun : now) + lifetime;
+  if (!isContinued) {
+    if (notAfter <= roots.current.notAfter) {
+      throw new SwarmkeepError(
+        `the root is already valid until ${when(roots.current.notAfter)}, so an end at ${when(notAfter)} does not extend it`,
+        {
+          kind: "usage",
+          code: "root-not-extended",
+          advice: "Give a longer --lifetime, which counts from now.",
+        },
+      );
+    }
+    await writeAtomically(draft, `${now}\n`);
+  }
+  const own = decodeX509Certificate(root.certificate, "root");
+  let certificate = roots.current.encoded;
+  if (own.notAfter === notAfter && isRenewal(own, roots.current)) certificate = own.encoded;
+  else if (notAfter > roots.current.notAfter) {
+    certificate = await renewedCertificate(roots.current, notAfter, (tbs) =>
+      root.sign(`root-${roots.steps.length + 1}`, tbs),
+    );
+  }
+  await selectRoot(folder.path, certificate);
+  await certifyUnderRoot(ledger, { ...root, certificate }, sender);
+  await rm(draft);
+}
+
+/** Returns the signature of the current root that names `next` as its successor. */
+function signSuccession(
+  { operator, ledger }: RootWork,
+  roots: LedgerRoots,
+  next: X509Certificate,
+  isSpare: boolean,
+): Promise<Uint8Array> {
+  expectInForce(operator.root, roots);
+  const values = successionValues(roots.replaced.length + 1, next, isSpare);
+  const digest = statementDigest(lastingSeparator(ledger.mesh), "RootSuccession", values);
+  return operator.root.sign(`root-${isSpare ? "spare" : "succession"}-${values.number}`, digest);
+}
+
+/**
+ * Rejects a new root key that the mesh has used before.
+ * @throws Refusal `root-replayed`
+ */
+async function expectUnused(
+  operator: OperatorFolder,
+  { certificates }: LedgerRoots,
+  next: X509Certificate,
+): Promise<void> {
+  const second = await openSecondRoot(operator);
+  if (![...certificates, ...(second ? [second] : [])].some((root) => hasSameKey(root, next))) return;
+  throw new Refusal("root-replayed", "this key is or was a root key of the mesh", {
+    advice: "Use a new key; `swarmkeep mesh root renew` extends the present one.",
+  });
+}
+
+/** Names the root of another folder as the spare key. Nothing is published. */
+export async function nameSpare(work: RootWork, spare: OperatorFolder): Promise<void> {
+  const [roots, next] = [await readRoots(work.ledger), decodeX509Certificate(spare.root.certificate, "root")];
+  await expectUnused(work.operator, roots, next);
+  const signature = await signSuccession(work, roots, next, true);
+  // The mesh file is written last, and marks the folder as complete.
+  await writeAtomically(spare.folder.file(NAMING_FILE), signature);
+  await writeMeshFile(spare.folder.file("mesh.json"), work.ledger.mesh);
+}
+
+/** Copies a spare key into the founder's folder, and returns its certificate. */
+export async function importSpare({ operator, ledger }: RootWork, spare: OperatorFolder): Promise<Uint8Array> {
+  const { certificate } = spare.root;
+  const naming = await namingIn(spare.folder.path, certificate, ledger);
+  if (spare === operator) return certificate;
+  await addLaterRoot(operator.folder.path, (empty) =>
+    copyRoot(spare.folder.path, spare.sealer, empty, operator.sealer),
+  );
+  await writeAtomically(join(folderOfKey(operator, spare.root), NAMING_FILE), naming);
+  return certificate;
+}
+
+/**
+ * Reads and verifies the signature by which the current root has designated a spare key.
+ * @throws SwarmkeepError `not-a-spare`
+ */
+async function namingIn(folder: string, certificate: Uint8Array, ledger: MeshLedger): Promise<Uint8Array> {
+  const [signature, { certificates }] = [await readIfPresent(join(folder, NAMING_FILE), 64), await readRoots(ledger)];
+  const step = signature && { certificate, isSpare: true, signature };
+  if (step && ifValid(() => verifyRootStep(step, certificates, lastingSeparator(ledger.mesh), nativeSignatures)))
+    return step.signature;
+  throw new SwarmkeepError(`${folder} has no spare key that the current root has named for this mesh`, {
+    kind: "refused",
+    code: "not-a-spare",
+    advice: "Give the folder that `swarmkeep mesh root spare` wrote after the last replacement.",
+    details: { folder },
+  });
+}
+
+/**
+ * Returns the folder that holds the new root's key files.
+ * @throws SwarmkeepError `no-new-root`
+ */
+function folderOfKey({ folder, root }: OperatorFolder, next: Pick<X509Certificate, "key">): string {
+  const later = laterKeyFolder(folder.path, next.key);
+  if (existsSync(later)) return later;
+  if (hasSameKey(root, next)) return folder.path;
+  throw new SwarmkeepError(`${folder.path} does not have the new root key of this proposal`, {
+    kind: "usage",
+    code: "no-new-root",
+    advice: "Use the folder in which the proposal was made, or make a new proposal.",
+  });
+}
+
+/**
+ * Path of the cross-certificate that is saved with the proposal. The new root copies its names from there, because a
+ * thief of the old key could publish other names in the meantime.
+ */
+const modelPath = (operator: OperatorFolder, next: X509Certificate): string =>
+  join(folderOfKey(operator, next), "proposed-names.der");
+
+/**
+ * Proposes a key of the founder's folder as the next root.
+ * @param overlap seconds; 0 if the old key is stolen
+ * @returns also the hosts, names and address of the revocation list that the new key will certify
+ */
+export async function proposeReplacement(
+  { operator, ledger, now }: RootWork,
+  certificate: Uint8Array,
+  isSpare: boolean,
+  overlap: number,
+) {
+  const [roots, next] = [await readRoots(ledger), decodeX509Certificate(certificate, "root")];
+  if (!isSpare) expectInForce(operator.root, roots);
+  await expectUnused(operator, roots, next);
+  const model = await newestCrossCertificate(ledger);
+  if (model !== undefined) await writeAtomically(modelPath(operator, next), model.encoded);
+  const waiting = isSpare ? Number((await ledger.contracts.anchor.parameters()).recoverySeconds) : 0;
+  const fields = {
+    number: BigInt(roots.replaced.length + 1),
+    certificate: toHex0x(certificate),
+    isSpare: BigInt(isSpare),
+    overlapUntil: BigInt(overlap === 0 ? 0 : Math.min(now + waiting + overlap, roots.current.notAfter)),
+    expiry: BigInt(now + PROPOSAL_SECONDS),
+  };
+  const names = model === undefined ? [] : [...hostTexts(permittedHosts(model.encoded)), ...readOwnNames(model)];
+  const crlUrl = model && readMeshFacts(model, "crossCertificate").crlUrl;
+  if (crlUrl !== undefined) names.push(crlUrl);
+  return { proposal: await ROOT_REPLACEMENT.propose(ledger, fields, async () => ""), names };
+}
+
+/**
+ * Takes an approved replacement as far as the ledger allows, and certifies the group keys with the new key.
+ * @param confirm called before the submission; a rejection prevents it
+ * @returns the new root, or the end of the waiting time
+ */
+export async function replaceRoot(
+  work: RootWork,
+  proposal: ReplacementProposal,
+  confirm: () => Promise<void>,
+): Promise<{ readonly root: RootAuthority } | { readonly waitsUntil: number }> {
+  const { operator, ledger, sender, now } = work;
+  const next = proposedRoot(proposal);
+  const model = await readIfPresent(modelPath(operator, next));
+  const root = await openRootOf(next.encoded, operator.folder.path, operator.sealer, operator.custody);
+  const request = toHex0x(ROOT_REPLACEMENT.digest(proposal));
+  const isDone = (await readRoots(ledger)).certificates.some(({ encoded }) => equalBytes(encoded, next.encoded));
+  if (!isDone && (await waitingRoot(ledger))?.request !== request) await submit(work, proposal, root, confirm);
+  const waiting = await waitingRoot(ledger);
+  if (waiting?.request === request) {
+    if ((await blockTime(ledger.endpoint, "latest")) <= waiting.until) return { waitsUntil: waiting.until };
+    const data = ledger.contracts.anchor.interface.encodeFunctionData("completeRootReplacement", [next.encoded]);
+    await sender.send({ to: ledger.addresses.anchor, data, action: "complete the replacement of the root" });
+  }
+  const roots = await readRoots(ledger);
+  expectInForce(root, roots);
+  await selectRoot(operator.folder.path, roots.current.encoded);
+  await certifyUnderRoot(ledger, root, sender, model && decodeX509Certificate(model, "crossCertificate"));
+  // The spare key's certificate may have expired in storage.
+  if (roots.current.notAfter < now) await renewRoot({ ...work, operator: { ...operator, root } });
+  return { root };
+}
+
+async function submit(
+  work: RootWork,
+  proposal: ReplacementProposal,
+  root: RootAuthority,
+  confirm: () => Promise<void>,
+): Promise<void> {
+  const { operator, ledger, sender } = work;
+  await ROOT_REPLACEMENT.expectPossible(ledger, proposal);
+  await confirm();
+  const old =
+    proposal.isSpare === 1n
+      ? await namingIn(folderOfKey(operator, root), root.certificate, ledger)
+      : await signSuccession(work, await readRoots(ledger), proposedRoot(proposal), false);
+  const next = await root.sign(`new-root-consent-${proposal.number}`, ROOT_REPLACEMENT.digest(proposal));
+  const validators = await openValidators(ledger);
+  try {
+    await ROOT_REPLACEMENT.submit(ledger, validators, sender, { ...proposal, signatures: { old, next } });
+  } finally {
+    validators.close();
+  }
+}

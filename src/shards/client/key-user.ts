@@ -1,0 +1,62 @@
+/**
+ * Interface for a module, such as sealing, that derives keys from the seed that a device rebuilds from its shards, and
+ * retains them.
+ */
+import type { Clock } from "../../base/runtime/clock.js";
+import type { ShardMapTerms } from "../core/shard-map.js";
+import type { ShardContext } from "../keys/derivation.js";
+import type { MessageBudget } from "../keys/deterministic-aead.js";
+import type { ShardEntry } from "../keys/entry.js";
+import type { FetchShard, FetchedShards } from "../keys/reconstruct.js";
+
+export interface UseOptions {
+  /** Uses only stored data, without a connection. */
+  readonly offline?: boolean;
+  readonly signal?: AbortSignal;
+}
+
+/** The current version's secrets and metadata, available only while its seed is in memory. */
+export interface InForce {
+  readonly root: Uint8Array;
+  readonly seed: Uint8Array;
+  readonly terms: ShardMapTerms;
+  readonly entry: ShardEntry;
+  /** Prepares requests to holders. Undefined in offline mode. */
+  readonly connect: (() => Promise<FetchShard>) | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** Access to the device's secrets. */
+export interface KeyAccess {
+  readonly own: Omit<ShardContext, "version"> & { readonly fleetId: number };
+  readonly clock: Clock;
+  readonly budget: MessageBudget;
+  /** Returns the device's root, which the caller erases. @throws SwarmkeepError `no-shard-root` */
+  root(): Promise<Uint8Array>;
+  /** Rebuilds the seed, and calls `retain` before `use`. */
+  rebuild<T>(use: (inForce: InForce) => Promise<T> | T, options: UseOptions): Promise<T>;
+  /** Returns the shards that the device has cached, whichever version they belong to, unverified. */
+  storedShards(): Promise<Pick<FetchedShards, "entry" | "sealed"> | undefined>;
+  /**
+   * Checks that members have not refused the device as revoked, held or excluded from the current version.
+   * @throws SwarmkeepError while members exclude the device
+   */
+  expectGood(): Promise<void>;
+}
+
+/** Hooks that run whenever the device uses its shards. */
+export interface Retaining {
+  /** Stores the current version's keys, and erases keys whose retention has expired. */
+  retain(inForce: InForce): Promise<void>;
+  /**
+   * Stores the decryption keys that derive from the cached shards, before newer shards replace them. Older software
+   * kept no other copy of these keys. The caller must have checked the clock against a signed shard map.
+   */
+  retainStored(root: Uint8Array): Promise<void>;
+}
+
+export interface KeyUser<Methods> {
+  /** Paths of the module's key files, which are erased together with the shards if the device is revoked. */
+  readonly files: readonly string[];
+  open(access: KeyAccess): Retaining & { readonly methods: Methods };
+}

@@ -1,0 +1,102 @@
+/**
+ * A registrar's changes to existing shard maps: ends versions early, excludes devices, and adds gateway-class devices
+ * as holders. Each takes effect from its block on.
+ */
+import { toHex0x } from "../../../base/encoding/hex.js";
+import { parseEndpoint } from "../../../base/net/endpoint.js";
+import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
+import type { MapName } from "../../core/messages.js";
+import { type MeshLedger, blockTime } from "../../../committee/client/ledger.js";
+import { batchOfDevice } from "../../../fleet/registrar.js";
+
+export interface RegistrarOnLedger {
+  readonly ledger: MeshLedger;
+  readonly sender: TransactionSender;
+}
+
+/**
+ * Ends a version permanently and immediately, including its grace period. @throws LedgerError `reverted` if it does not
+ * exist, as all functions here
+ */
+export function invalidateShards(
+  { ledger, sender }: RegistrarOnLedger,
+  { fleetId, subject, version }: MapName,
+): Promise<Receipt> {
+  const data = ledger.contracts.shards.interface.encodeFunctionData("invalidate", [fleetId, subject, version]);
+  return sender.send({ to: ledger.addresses.shards, data, action: "invalidate the shards" });
+}
+
+/** Moves the end of a version to an earlier time. @param validUntil seconds since 1970 */
+export function shortenShards(
+  { ledger, sender }: RegistrarOnLedger,
+  { fleetId, subject, version }: MapName,
+  validUntil: number,
+  graceSeconds: number,
+): Promise<Receipt> {
+  const values = [fleetId, subject, version, validUntil, graceSeconds] as const;
+  const data = ledger.contracts.shards.interface.encodeFunctionData("shorten", [...values]);
+  return sender.send({ to: ledger.addresses.shards, data, action: "shorten the schedule" });
+}
+
+/** Denies shards to a scope's devices after `until`. Applies only to versions that started before that time. */
+function limitScope(
+  { ledger, sender }: RegistrarOnLedger,
+  fleetId: number,
+  scope: string,
+  until: number,
+): Promise<Receipt> {
+  const data = ledger.contracts.shards.interface.encodeFunctionData("limitScope", [fleetId, scope, until]);
+  return sender.send({ to: ledger.addresses.shards, data, action: "limit a scope" });
+}
+
+/** Denies shards to one device after `until`. Applies only to versions that started before that time. */
+async function limitDevice({ ledger, sender }: RegistrarOnLedger, index: number, until: number): Promise<Receipt> {
+  const batch = await batchOfDevice(ledger, index);
+  const data = ledger.contracts.shards.interface.encodeFunctionData("limitDevice", [batch, index, until]);
+  return sender.send({ to: ledger.addresses.shards, data, action: "limit a device" });
+}
+
+/**
+ * Excludes a device or a scope after `seconds`, and returns the effective time. A limit does not apply to later
+ * versions, so it is sent again if a daemon has started one in the meantime.
+ */
+export async function limitAfter(
+  on: RegistrarOnLedger,
+  target: { readonly device: number } | { readonly fleetId: number; readonly scope: string },
+  seconds: number,
+): Promise<number> {
+  const { endpoint, contracts } = on.ledger;
+  const fleetId = "device" in target ? (await batchOfDevice(on.ledger, target.device)).fleetId : target.fleetId;
+  for (;;) {
+    const until = (await blockTime(endpoint)) + seconds;
+    await ("device" in target
+      ? limitDevice(on, target.device, until)
+      : limitScope(on, target.fleetId, target.scope, until));
+    const { terms } = await contracts.shards.mapOf(fleetId, 0, await contracts.shards.latestVersion(fleetId, 0));
+    if (terms.validFrom < until || terms.validFrom > (await blockTime(endpoint))) return until;
+  }
+}
+
+/**
+ * Adds a gateway-class device as a holder for its fleet: later versions store shards on it.
+ * @param tlsPin SHA-256 of the SubjectPublicKeyInfo of its TLS key
+ * @throws SwarmkeepError `bad-endpoint`
+ */
+export async function offerHolder(
+  { ledger, sender }: RegistrarOnLedger,
+  index: number,
+  tlsPin: Uint8Array,
+  endpoint: string,
+): Promise<Receipt> {
+  parseEndpoint(endpoint);
+  const values = [await batchOfDevice(ledger, index), index, toHex0x(tlsPin), endpoint] as const;
+  const data = ledger.contracts.shards.interface.encodeFunctionData("addHolder", [...values]);
+  return sender.send({ to: ledger.addresses.shards, data, action: "offer a holder" });
+}
+
+/** Removes a holder; versions that contain it are not changed. */
+export async function withdrawHolder({ ledger, sender }: RegistrarOnLedger, index: number): Promise<Receipt> {
+  const batch = await batchOfDevice(ledger, index);
+  const data = ledger.contracts.shards.interface.encodeFunctionData("removeHolder", [batch, index]);
+  return sender.send({ to: ledger.addresses.shards, data, action: "withdraw a holder" });
+}

@@ -1,0 +1,141 @@
+/** Renewals of ACME clients: the suggested time, the certificate that an order replaces, requested times, and the quota. */
+import { X509Certificate } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { expect } from "chai";
+
+import { RECORD_KIND, encodeCertificateRecord, encodeRecordExchange } from "../../../src/acme/core/records.js";
+import { CA_PATH } from "../../../src/ca/core/paths.js";
+import { certificateNamed } from "../../../src/acme/node/records/certificate-store.js";
+import { removeScratchFolders } from "../../base/runtime/scratch.js";
+import { NOW, p256Holder } from "../../ca/core/fixtures.js";
+import { AcmeMesh, DOMAIN, binding, identifierOf } from "./acme-mesh.js";
+import { AcmeUser, send } from "./acme-user.js";
+
+const NAMES = [`shop.${DOMAIN}`];
+const ROOM = { fleet: { records: 100, bytes: 1 << 20 }, device: { records: 6, bytes: 1 << 20 } };
+const timeText = (seconds: number): string => new Date(seconds * 1000).toISOString().replace(".000", "");
+
+describe("ACME renewals", () => {
+  let mesh: AcmeMesh;
+  let user: AcmeUser;
+
+  beforeEach(async () => {
+    mesh = await AcmeMesh.start(ROOM);
+    user = new AcmeUser(mesh.at(1));
+    await user.register(binding());
+  });
+  afterEach(() => mesh.close());
+  after(removeScratchFolders);
+
+  /** Returns the suggested window in seconds from the test's start, or the error. */
+  async function windowAt(number: number, identifier: string): Promise<number[] | string> {
+    const { json, outcome } = await send(mesh.agent, "GET", `${mesh.at(number).directory.renewalInfo}/${identifier}`);
+    const window = json["suggestedWindow"] as Record<string, string> | undefined;
+    return window === undefined ? outcome : Object.values(window).map((time) => Date.parse(time) / 1000 - NOW);
+  }
+
+  it("have the same window at every validator, after a restart and after all members were replaced", async () => {
+    mesh.away.add(4);
+    const identifier = identifierOf(await user.certificate(NAMES));
+    mesh.away.clear();
+    await mesh.restart(2);
+    for (const number of [1, 2, 4]) expect(await windowAt(number, identifier)).to.deep.equal([1_769, 2_379]);
+    await mesh.rotate([5, 6, 7, 8]);
+    for (const number of [6, 1]) expect(await windowAt(number, identifier)).to.deep.equal([1_769, 2_379]);
+    const [authority, serial = ""] = identifier.split(".");
+    const padded = Buffer.concat([Buffer.of(0), Buffer.from(serial, "base64url")]).toString("base64url");
+    expect(await windowAt(6, `${authority}.${padded}`)).to.deep.equal([1_769, 2_379]);
+    expect([await windowAt(6, `${authority}.AAEC`), await windowAt(6, "x.y.z")]).to.deep.equal([
+      "404 malformed",
+      "400 malformed",
+    ]);
+    mesh.world.now += 3_601;
+    await mesh.rotate([5, 6, 7, 8]);
+    expect(await windowAt(6, identifier)).to.equal("404 malformed");
+  });
+
+  it("know a certificate at t members once its client has it, also if they are slow", async () => {
+    for (const number of [2, 3, 4]) mesh.lies.set(number, (_path, honest) => sleep(200).then(honest));
+    const { id } = certificateNamed(identifierOf(await user.certificate(NAMES)));
+    expect([1, 2, 3, 4].filter((number) => mesh.at(number).records.certificates.get(id))).to.have.length.at.least(3);
+  });
+
+  it("are due now for a revoked certificate, and for one of other group keys", async () => {
+    const chain = await user.certificate(NAMES);
+    expect(await windowAt(2, identifierOf(chain).replace(/^.{27}/, "A".repeat(27)))).to.deep.equal([-60, 0]);
+    mesh.revoked.add(new X509Certificate(chain).serialNumber.toLowerCase());
+    expect(await windowAt(2, identifierOf(chain))).to.deep.equal([-60, 0]);
+    const { certificates } = mesh.at(2).records;
+    certificates.keepOnly(2);
+    expect(certificates.get(certificateNamed(identifierOf(chain)).id)).to.equal(undefined);
+  });
+
+  it("replace a certificate once, at whichever validator", async () => {
+    const replaces = identifierOf(await user.certificate(NAMES));
+    const stranger = new AcmeUser(mesh.at(2));
+    await stranger.register(binding());
+    expect((await stranger.order(NAMES, { replaces })).outcome).to.equal("403 unauthorized");
+    await user.at(mesh.at(2)).certificate(NAMES, { replaces });
+    expect((await user.at(mesh.at(3)).order(NAMES, { replaces })).outcome).to.equal("409 alreadyReplaced");
+    expect((await user.at(mesh.at(3)).order(NAMES)).outcome).to.equal("201");
+  });
+
+  it("take no certificate and no replacement that a member has made up", async () => {
+    const [first, second] = [await user.certificate(NAMES), await user.certificate(NAMES)];
+    const [replaces, certificate] = [identifierOf(first), new X509Certificate(second).raw];
+    const changed = Buffer.from(certificate);
+    const serial = Buffer.from(identifierOf(second).split(".")[1] ?? "", "base64url");
+    changed.writeUInt8(serial.readUInt8(5) ^ 1, changed.indexOf(serial) + 5);
+    const order = await new AcmeUser(mesh.at(1), undefined, user.kid).sign(mesh.at(1).directory.newOrder, { replaces });
+    const records = [
+      encodeCertificateRecord({ fleetId: 1, certificate, order }),
+      encodeCertificateRecord({ fleetId: 1, certificate: changed, order: null }),
+    ];
+    const body = encodeRecordExchange({ kind: RECORD_KIND.certificate, epoch: 1, name: new Uint8Array(32), records });
+    await mesh.call(4, 2, CA_PATH.acmeRecord, body);
+    expect(await windowAt(2, identifierOf(new X509Certificate(changed).toString()))).to.equal("404 malformed");
+    expect((await user.at(mesh.at(2)).order(NAMES, { replaces })).outcome).to.equal("201");
+  });
+
+  it("at each start with the same key leave half of the quota, and go on when others have spent it", async () => {
+    const chains: string[] = [];
+    for (let start = 0; start < 7; start++) chains.push(await user.at(mesh.at(1 + (start % 2))).certificate(NAMES));
+    expect([new Set(chains).size, mesh.counts.signed]).to.deep.equal([4, 4]);
+    for (let i = 0; i < 4; i++) {
+      mesh.world.now++;
+      await user.certificate([`other.${DOMAIN}`], {}, p256Holder(`key ${i}`));
+    }
+    const refused = await user.order([`third.${DOMAIN}`]);
+    expect([refused.outcome, refused.headers["retry-after"]]).to.deep.equal(["429 rateLimited", "3596"]);
+    expect(chains).to.include(await user.certificate(NAMES));
+    const { certificates } = mesh.at(1).records;
+    const held = [...new Set(chains)].filter((chain) => certificates.get(certificateNamed(identifierOf(chain)).id));
+    expect(held, "the oldest have given way").to.have.length(2);
+    for (const chain of chains) mesh.revoked.add(new X509Certificate(chain).serialNumber.toLowerCase());
+    expect((await user.order(NAMES)).outcome, "none that is revoked").to.equal("429 rateLimited");
+    mesh.revoked.clear();
+    mesh.world.now += 1_800;
+    expect((await user.order(NAMES)).outcome, "none that is due").to.equal("429 rateLimited");
+  });
+
+  it("have the requested times, or are refused with the limit", async () => {
+    const times = { notBefore: timeText(NOW - 20), notAfter: timeText(NOW + 900) };
+    const { validFrom, validTo } = new X509Certificate(await user.certificate(NAMES, times));
+    expect([validFrom, validTo].map((time) => Date.parse(time) / 1000 - NOW)).to.deep.equal([-20, 900]);
+    const order = await user.order(NAMES, times);
+    expect(order.json).to.include({ ...times, expires: timeText(NOW + 100) });
+    const long = await user.order(NAMES, { notAfter: timeText(NOW + 3_601) });
+    expect([long.outcome, long.json.title]).to.deep.equal(["400 malformed", "bad-validity"]);
+    for (const wrong of [
+      { notAfter: timeText(NOW) },
+      { notBefore: timeText(NOW + 600) },
+      { notAfter: "2027" },
+      { notBefore: 7 },
+    ]) {
+      expect((await user.order(NAMES, wrong)).json.title, JSON.stringify(wrong)).to.equal("bad-validity");
+    }
+    mesh.world.now += 100;
+    expect((await user.post(order.location)).outcome).to.equal("404 malformed");
+  });
+});

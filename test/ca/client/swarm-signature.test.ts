@@ -1,0 +1,36 @@
+import { expect } from "chai";
+
+import { blstBls } from "../../../src/base/runtime/blst.js";
+import { refused } from "../../../src/base/statements/errors.js";
+import { type Validators, gatherSwarmSignature } from "../../../src/ca/client/swarm-signature.js";
+import { codeOf } from "../../errors.js";
+
+const [SHARE, FORMER_SHARE] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
+const DIGEST = new Uint8Array(32);
+
+/** Returns a committee of one member, whose list has the key of the given share. */
+function listWith(share: Uint8Array, reopen?: Validators["reopen"]): Validators {
+  return {
+    trust: { keys: { bls: blstBls.publicKey(SHARE) } },
+    quorum: { n: 1, f: 0, t: 1 },
+    members: [{ seat: 1, endpoint: "127.0.0.1:1", blsKey: blstBls.publicKey(share) }],
+    client: () => undefined,
+    close: () => undefined,
+    reopen,
+  } as unknown as Validators;
+}
+
+describe("a command's request for a swarm signature", () => {
+  it("is repeated with the new committee list after a rotation", async () => {
+    const partial = blstBls.sign(SHARE, DIGEST);
+    const outdated = listWith(FORMER_SHARE, async () => listWith(SHARE));
+    const ask = async () => ({ seat: 1, partial, evidence: new Uint8Array(64) });
+    expect(await gatherSwarmSignature(outdated, DIGEST, ask)).to.deep.equal(partial);
+  });
+
+  it("is not repeated after a refusal", async () => {
+    const validators = listWith(SHARE, () => expect.fail("the list is not read again"));
+    const ask = () => Promise.reject(refused("not-approved", "it is not approved", "Approve it."));
+    expect(await codeOf(gatherSwarmSignature(validators, DIGEST, ask))).to.equal("too-few-parts");
+  });
+});

@@ -1,0 +1,64 @@
+import { readFileSync } from "node:fs";
+
+import { expect } from "chai";
+import { ZeroAddress } from "ethers";
+
+import { DEADLINES, type DeadlineKind, stateOf } from "../../../src/base/statements/deadlines.js";
+import { grantDeadlines, mostUrgent } from "../../../src/ca/core/ledger-deadlines.js";
+import { scopeOfNameSpace } from "../../../src/ca/core/names/name-grants.js";
+
+const DAY = 86_400;
+const [END, registrar] = [365 * DAY, "0xAb"];
+const NAMES = { scopes: [scopeOfNameSpace("example.test")] };
+const LATER = { expiry: 2 * END };
+
+const deadlines = (changes: readonly object[], fleetUnder = 0) =>
+  grantDeadlines(
+    changes.map((change, i) => ({ grantId: i + 1, registrar, scopes: ["grp:a"], indexes: 9, expiry: END, ...change })),
+    [{ fleetId: 7, grantId: fleetUnder, registrar }],
+  );
+const remedy = (...given: Parameters<typeof deadlines>) => deadlines(...given).find(({ id }) => id === 1)?.commands;
+
+describe("deadlines", () => {
+  it("name only commands and options that exist", () => {
+    const manual = readFileSync("docs/commands.md", "utf8");
+    for (const { command = "up" } of Object.values<DeadlineKind>(DEADLINES)) {
+      const [words, option = ""] = command.split(" --");
+      expect(
+        manual.split(/^#+ swarmkeep /m).find((part) => part.startsWith(`${words}\n`)),
+        command,
+      ).to.contain(option);
+    }
+  });
+
+  it("warn 60 days before the end of a grant", () => {
+    const states = deadlines([{}]).flatMap((one) => [304, 305, 364, 366].map((day) => stateOf(one, day * DAY)));
+    expect(states).to.deep.equal(["valid", "due", "due", "ended"]);
+  });
+
+  it("give the steps that are left until a grant is renewed", () => {
+    const grant = "mesh grant --registrar 0xAb --scope grp:a --indexes 9";
+    expect(remedy([{}], 1)).to.deep.equal([grant, "fleet take --fleet 7"]);
+    expect(remedy([{}, LATER], 1)).to.deep.equal(["fleet take --fleet 7 --grant 2"]);
+    expect(remedy([{}, LATER], 2)).to.equal(undefined);
+    expect(remedy([{}, { ...LATER, registrar: "0xCd" }, { ...LATER, ...NAMES }])).to.deep.equal([grant]);
+    expect(remedy([NAMES, LATER])).to.deep.equal(["mesh grant --registrar 0xAb --domain example.test"]);
+    expect(remedy([NAMES, { ...LATER, ...NAMES }])).to.equal(undefined);
+    expect(remedy([{ registrar: ZeroAddress }], 1)).to.equal(undefined);
+  });
+
+  it("of one registrar hide no warning of another", () => {
+    const all = deadlines([...Array.from({ length: 40 }, () => ({})), { expiry: END + 1, registrar: "0xCd" }]);
+    expect(mostUrgent(all, END - DAY).map(({ id }) => id))
+      .to.have.lengthOf(16)
+      .and.to.include(41);
+  });
+
+  it("are limited in reports, where ended ones hide no warning and are left out in time", () => {
+    const all = deadlines([...Array.from({ length: 40 }, () => ({})), { ...LATER, registrar: "0xCd" }]);
+    expect(mostUrgent(all, END + DAY).map(({ id }) => id))
+      .to.have.lengthOf(17)
+      .and.to.include(41);
+    expect(mostUrgent(all, END + 91 * DAY).map(({ id }) => id)).to.deep.equal([41]);
+  });
+});

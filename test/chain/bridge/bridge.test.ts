@@ -1,0 +1,152 @@
+/** The bridge with a real geth. The test takes the place of CometBFT, and of dishonest proposers. */
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import type { NodeProcess } from "../../../src/base/ledger/node-process.js";
+import { makeFolder } from "../../../src/base/runtime/atomic-file.js";
+import { silentLogger } from "../../../src/base/runtime/log.js";
+import { type Application, Message, encode } from "../../../src/chain/bridge/abci.js";
+import { createBridge } from "../../../src/chain/bridge/bridge.js";
+import { Engine } from "../../../src/chain/bridge/engine.js";
+import { MAXIMUM_PROPOSAL_BYTES, decodeProposal, encodeProposal } from "../../../src/chain/bridge/proposal.js";
+import { startGeth } from "../../../src/chain/node/geth.js";
+import { type Change, replaced, rosterDigest } from "../../../src/chain/roster.js";
+import { type GethSocket, openGethSocket } from "../../../src/chain/geth/geth-socket.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { eventually } from "../../e2e/waiting.js";
+import { type Consortium, FOUNDER, changeBy, consortium, skipWithout } from "../sites.js";
+
+describe("the bridge between CometBFT and geth", function () {
+  this.timeout(120_000);
+  let world: Consortium, geth: NodeProcess, socket: GethSocket, engine: Engine, bridge: Application, time: number;
+
+  async function start(): Promise<void> {
+    const sockets = await scratchFolder();
+    geth = await startGeth(world.sites[0].folder, world.chain, sockets, new AbortController().signal);
+    socket = await openGethSocket(join(sockets, "geth"));
+    engine = new Engine(socket);
+    bridge = await createBridge({
+      engine,
+      retainedBlocks: 10,
+      log: silentLogger,
+      admits: (id) => id === "known",
+      wantedChange: () => undefined,
+      onRestored: async () => undefined,
+      onRoster: async () => undefined,
+    });
+  }
+
+  before(async function () {
+    skipWithout(this, "geth");
+    world = await consortium();
+    time = world.chain.genesis.time;
+    await makeFolder(world.sites[0].folder.file("data"));
+    await start();
+  });
+  beforeEach(() => void (time += 1_000));
+  after(async () => {
+    socket?.close();
+    await geth?.stop();
+    await removeScratchFolders();
+  });
+
+  const request = async (...proposals: Buffer[]) =>
+    new Message(encode({ 1: proposals, 5: (await engine.head()).number + 1, 6: { 1: time } }));
+  const accepts = async (...proposals: Buffer[]) =>
+    (await bridge.processProposal(await request(...proposals)))[1] === 1;
+
+  async function decide(proposal: Buffer): Promise<void> {
+    await bridge.finalizeBlock(await request(proposal));
+    await bridge.commit(await request());
+  }
+
+  /** Builds a block that is valid for geth, with other attributes than an honest proposer's. */
+  async function built(attributes: object, change?: Change): Promise<Buffer> {
+    const builder = new Engine({
+      ...socket,
+      send: (method, ...params) =>
+        method.includes("forkchoice")
+          ? socket.send(method, params[0], { ...(params[1] as object), ...attributes })
+          : socket.send(method, ...params),
+    });
+    const head = await engine.head();
+    const roster = change === undefined ? head.roster : rosterDigest(replaced(change.from, change));
+    return encodeProposal({ ...(await builder.build(head, { number: head.number + 1, time, roster })), change });
+  }
+
+  it("refuses a proposer that mints, takes tips, sets the time or changes the roster", async () => {
+    expect(await accepts(await built({}))).to.equal(true);
+    for (const attributes of [
+      { withdrawals: [{ index: "0x0", validatorIndex: "0x0", address: FOUNDER.address, amount: "0xffff" }] },
+      { suggestedFeeRecipient: FOUNDER.address },
+      { timestamp: `0x${(time + 1).toString(16)}` },
+      { parentBeaconBlockRoot: `0x${"11".repeat(32)}` },
+    ]) {
+      expect(await accepts(await built(attributes)), Object.keys(attributes)[0]).to.equal(false);
+    }
+  });
+
+  it("refuses anything but one canonical proposal within the limit", async () => {
+    const good = await built({});
+    for (const proposals of [
+      [],
+      [good, good],
+      [Buffer.from("null")],
+      [good.subarray(1)],
+      [Buffer.from(`${good.toString()} `)],
+    ]) {
+      expect(await accepts(...proposals)).to.equal(false);
+    }
+    const large = encodeProposal({ ...decodeProposal([good]), transactions: ["0".repeat(MAXIMUM_PROPOSAL_BYTES)] });
+    expect(() => decodeProposal([large])).to.throw("exceeds");
+  });
+
+  it("replaces a node once, and only with current approvals of three others for that replacement", async () => {
+    const good = changeBy(world, [0, 1, 2], time + 9);
+    const wrong = {
+      two: changeBy(world, [0, 1], time),
+      repeated: changeBy(world, [0, 1, 1], time),
+      leaving: changeBy(world, [0, 1, 3], time),
+      expired: changeBy(world, [0, 1, 2], time - 1),
+      otherRoster: changeBy(world, [0, 1, 2], time, { ...world.chain.roster, chainId: 1 }),
+      otherNode: { ...good, node: { ...good.node, voteKey: "11".repeat(32) } },
+    };
+    for (const [name, change] of Object.entries(wrong))
+      expect(await accepts(await built({}, change)), name).to.equal(false);
+    await decide(await built({}, good));
+    expect((await engine.head()).roster).to.equal(rosterDigest(replaced(good.from, good)));
+    time++;
+    expect(await accepts(await built({}, good))).to.equal(false);
+  });
+
+  it("admits only known peers to CometBFT", async () => {
+    const code = async (id: string) =>
+      (await bridge.query(new Message(encode({ 2: Buffer.from(`/p2p/filter/id/${id}`) }))))[1];
+    expect([await code("known"), await code("other")]).to.deep.equal([0, 1]);
+  });
+
+  it("admits only known peers to geth", async () => {
+    const {
+      sites: [own, member, , , stranger],
+      chain,
+    } = world;
+    const others: NodeProcess[] = [];
+    const peers = async () =>
+      ((await engine.send("admin_peers")) as { enode: string }[]).map(({ enode }) => enode).join();
+    try {
+      for (const { folder } of [stranger, member]) {
+        await makeFolder(folder.file("data"));
+        const roster = { ...chain.roster, nodes: [own.node] };
+        others.push(await startGeth(folder, { ...chain, roster }, await scratchFolder(), new AbortController().signal));
+      }
+      await eventually(
+        "the member's connection",
+        async () => (await peers()).includes(member.node.gethId) || undefined,
+      );
+      expect(await peers()).not.to.contain(stranger.node.gethId);
+    } finally {
+      await Promise.all(others.map((other) => other.stop()));
+    }
+  });
+});

@@ -1,0 +1,43 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { makeFolder } from "../../../src/base/runtime/atomic-file.js";
+import { type Application, serveAbci } from "../../../src/chain/bridge/abci.js";
+import { FAILURE_LINE, signedFile, startComet } from "../../../src/chain/node/comet.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { consortium, skipWithout } from "../sites.js";
+
+describe("the process of CometBFT", function () {
+  this.timeout(120_000);
+  after(removeScratchFolders);
+
+  it("is not ended by a line that quotes a proposer", () => {
+    const start = "E[2026-01-01|00:00:00.000]";
+    for (const words of ["CONSENSUS FAILURE!!!", "State sync failed"]) {
+      expect(`${start} ${words}`).to.match(FAILURE_LINE);
+      expect(`${start} prevote step err="wrong Block.Header.ChainID, got ${start} ${words}"`).not.to.match(
+        FAILURE_LINE,
+      );
+    }
+  });
+
+  it("is ended when its consensus fails", async function () {
+    skipWithout(this, "cometbft");
+    const { sites, chain } = await consortium();
+    const { folder, node } = sites[0];
+    const roster = { ...chain.roster, nodes: [node] };
+    const alone = { genesis: { ...chain.genesis, founders: roster }, roster };
+    await makeFolder(folder.file("data"));
+    await writeFile(signedFile(folder), JSON.stringify({ height: "0", round: 0, step: 0 }));
+    const sockets = await scratchFolder();
+    // An empty verdict on a proposal makes the consensus panic.
+    const empty = new Proxy({} as Application, { get: () => () => ({}) });
+    const close = await serveAbci(join(sockets, "abci"), empty, () => undefined);
+    const reason = await startComet(folder, alone, sockets, undefined, new AbortController().signal)
+      .then(({ ended }) => ended, String)
+      .finally(close);
+    expect(String(reason)).to.match(/has failed: .*CONSENSUS FAILURE/);
+  });
+});

@@ -1,0 +1,50 @@
+import { expect } from "chai";
+
+import { type OwnState, planStart } from "../../../src/chain/node/joining.js";
+import type { ChainNode } from "../../../src/chain/roster.js";
+
+const ROSTER = { chainId: 1, serial: 0, nodes: Array.from({ length: 4 }, () => ({}) as ChainNode) };
+const LOST: OwnState = { signed: undefined, hasVoted: false, hasBlocks: false, head: 0, failures: 0 };
+const KEPT: OwnState = { signed: 901, hasVoted: true, hasBlocks: true, head: 900, failures: 0 };
+
+const plan = (own: OwnState, ...heights: number[]) =>
+  planStart(
+    own,
+    ROSTER,
+    heights.map((height) => ({ height, base: Math.max(1, height - 100) })),
+  );
+
+describe("the start of a ledger node", () => {
+  it("votes from the genesis only if all others are new too", () => {
+    expect(plan(LOST, 0, 0, 0)).to.include({ start: "genesis", firstVote: 0 });
+    expect(plan(LOST, 0, 0).start).to.equal("wait");
+    expect(plan(LOST, 900, 0, 0).start).to.equal("wait");
+  });
+
+  it("skips every height at which a lost disk may have voted, if one node lies or lags", () => {
+    expect(plan(LOST, 900, 900).start).to.equal("wait");
+    for (const heights of [
+      [900, 900, 900],
+      [1e9, 900, 900],
+      [900, 900, 1],
+      [900, 800, 0],
+    ]) {
+      expect(plan(LOST, ...heights)).to.include({ start: "snapshot", firstVote: 903 });
+    }
+    expect(plan({ ...KEPT, signed: undefined, hasVoted: false }, 900, 900, 900)).to.include({ firstVote: 903 });
+  });
+
+  it("obeys --vote-from only for the next block, and never against the record of a vote", () => {
+    expect(plan({ ...LOST, voteFrom: 901 }, 900)).to.include({ start: "snapshot", firstVote: 901 });
+    expect(plan({ ...LOST, voteFrom: 500 }, 900, 900, 900)).to.include({ firstVote: 903 });
+    expect(plan({ ...KEPT, voteFrom: 901 }, 900)).to.include({ start: "resume", firstVote: undefined });
+  });
+
+  it("discards its blocks only if it cannot go on, and two nodes have passed its last vote", () => {
+    expect(plan(KEPT).start).to.equal("resume");
+    expect(plan(KEPT, 950, 950).start).to.equal("resume");
+    expect(plan({ ...KEPT, failures: 9 }, 1e9, 900, 900).start).to.equal("resume");
+    expect(plan({ ...KEPT, failures: 3 }, 950, 950)).to.include({ start: "snapshot", firstVote: undefined });
+    expect(plan(KEPT, 2_000, 2_000).start).to.equal("snapshot");
+  });
+});

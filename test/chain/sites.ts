@@ -1,0 +1,72 @@
+/** Folders of ledger nodes on loopback, and their chain file. */
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
+
+import { Wallet } from "ethers";
+
+import { freePorts } from "../../src/base/net/free-ports.js";
+import type { ChainFile } from "../../src/chain/chain-file.js";
+import { foundChain } from "../../src/chain/founding.js";
+import { type NodeFolder, initialiseNode } from "../../src/chain/node-folder.js";
+import { type ChainNode, type Change, type Roster, signApproval } from "../../src/chain/roster.js";
+import { CHAIN_PARAMETERS } from "../../src/committee/client/chains.js";
+import { scratchFolder } from "../base/runtime/scratch.js";
+
+export interface Site {
+  readonly data: string;
+  readonly folder: NodeFolder;
+  readonly node: ChainNode;
+}
+
+export interface Consortium {
+  /** The four founders, and a newcomer. */
+  readonly sites: readonly [Site, Site, Site, Site, Site];
+  readonly chain: ChainFile;
+  readonly path: string;
+}
+
+export const FOUNDER = Wallet.createRandom();
+
+export function skipWithout(context: Mocha.Context, ...programs: string[]): void {
+  const absent = programs.find((name) => spawnSync(name, ["version"]).error !== undefined);
+  if (absent === undefined) return;
+  console.log(`      skipped: ${absent} is not installed`);
+  context.skip();
+}
+
+async function site(name: string): Promise<Site> {
+  const [rpcPort = 0, first] = await freePorts(4);
+  const [data, listen] = [await scratchFolder(), `127.0.0.1:${first}`];
+  const folder = await initialiseNode(data, { listen, endpoint: listen, rpcPort });
+  return { data, folder, node: { name, ...folder.identity } };
+}
+
+export async function consortium(): Promise<Consortium> {
+  const sites = [await site("a"), await site("b"), await site("c"), await site("d"), await site("e")] as const;
+  const path = join(await scratchFolder(), "chain.json");
+  const nodes = sites.slice(0, 4).map(({ node }) => node);
+  const plan = {
+    founder: FOUNDER.address,
+    nodes,
+    members: [],
+    registrars: [],
+    parameters: CHAIN_PARAMETERS.consortium,
+  };
+  return { sites, path, chain: await foundChain(path, plan) };
+}
+
+/** Returns the replacement of the fourth founder by the newcomer, with the approvals of `seats`. */
+export function changeBy(
+  { sites, chain }: Consortium,
+  seats: number[],
+  until: number,
+  from: Roster = chain.roster,
+): Change {
+  const replacement = { seat: 3, node: sites[4].node };
+  const approvals = seats.map((by) => ({
+    by,
+    until,
+    signature: signApproval((sites[by] as Site).folder.tls.key, from, replacement, until),
+  }));
+  return { from, ...replacement, approvals };
+}

@@ -1,0 +1,81 @@
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { readChainFile, writeChainFile } from "../../src/chain/chain-file.js";
+import { openNodeFolder } from "../../src/chain/node-folder.js";
+import { expectComet } from "../../src/chain/node/comet.js";
+import { chainOf } from "../../src/chain/node/supervisor.js";
+import { omissionOf } from "../../src/commands/folders/roles.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { swarmkeepInProcess } from "../cli/in-process.js";
+
+describe("the commands of a consortium's ledger", function () {
+  this.timeout(120_000);
+  let root: string;
+  const run = (data: string, line: string, ...more: string[]) =>
+    swarmkeepInProcess([
+      ...line.split(" "),
+      ...more,
+      "--data",
+      join(root, data),
+      "--passphrase-file",
+      join(root, "passphrase"),
+    ]);
+  const member = (name: string): string => join(root, name, "member.json");
+
+  before(async () => {
+    root = await scratchFolder();
+    await writeFile(join(root, "passphrase"), "a passphrase for this test", { mode: 0o600 });
+    for (const [i, name] of ["a", "b", "c", "d"].entries()) {
+      await run(
+        name,
+        `validator init --operator ${name} --scope geo:u33 --listen 127.0.0.1:740${i} --chain-listen 0.0.0.0:75${i}0 --fast-keystore`,
+      );
+    }
+  });
+  after(removeScratchFolders);
+
+  it("publish the node in the member file, and keep its keys in a second run and in backups", async () => {
+    const first = await readFile(member("a"), "utf8");
+    expect(JSON.parse(first).node).to.include({ name: "a", endpoint: "127.0.0.1:7500" });
+    expect((await run("a", "validator init --operator a --chain-listen 127.0.0.1:65535")).stderr).to.contain("65533");
+    expect((await run("a", "validator init --operator a")).stderr).to.equal("");
+    expect(await readFile(member("a"), "utf8")).to.equal(first);
+    expect(omissionOf("validator", "chain/keys.json", false)).to.equal(undefined);
+    expect(omissionOf("validator", "chain/data", true)).to.be.a("string");
+  });
+
+  it("write one chain file that funds everybody, and keep a node on its genesis", async () => {
+    await run("founder", "mesh init --chain consortium --fast-keystore");
+    const [port] = await freePorts(1);
+    const found = () =>
+      run(
+        "founder",
+        `mesh found --yes --wait 1s --own-node --rpc http://127.0.0.1:${port} --member`,
+        ...["a", "b", "c", "d"].map(member),
+      );
+    expect((await found()).stderr).to.contain("Have every operator run");
+    const path = join(root, "founder", "chain.json");
+    const chain = await readChainFile(path);
+    expect(chain.genesis.balances).to.have.length(5);
+    await found();
+    const folder = await openNodeFolder(join(root, "a"));
+    expect(await chainOf(folder, path)).to.deep.equal(chain);
+    await writeChainFile(path, { ...chain, genesis: { ...chain.genesis, balances: [] } });
+    expect(await chainOf(folder, path).catch(String)).to.contain("a different genesis");
+  });
+
+  it("name the command that installs a missing engine", async () => {
+    const before = process.env["PATH"];
+    process.env["PATH"] = root;
+    try {
+      expect((await run("a", "chain run")).stderr).to.contain("go install github.com/ethereum/go-ethereum/cmd/geth@");
+      expect(await expectComet().catch(({ advice }) => advice)).to.contain("go install github.com/cometbft/");
+    } finally {
+      process.env["PATH"] = before;
+    }
+  });
+});

@@ -1,0 +1,51 @@
+import { readFileSync } from "node:fs";
+
+import { expect } from "chai";
+
+import { CHAINS, CHAIN_PARAMETERS, DEFAULT_CHAIN, chainOf } from "../../../src/committee/client/chains.js";
+import { formatParameters, parseParameters } from "../../../src/committee/client/parameters.js";
+import { brokenBounds } from "../../../src/base/statements/mesh-times.js";
+
+describe("parameters by chain", () => {
+  it("are accepted by the ledger, with times that the chain can meet", () => {
+    for (const [name, parameters] of Object.entries(CHAIN_PARAMETERS)) {
+      expect(parseParameters(formatParameters(parameters), name)).to.deep.equal(parameters);
+      const own = {
+        local: { blockSeconds: 1, finalitySeconds: 1 },
+        consortium: { blockSeconds: 5, finalitySeconds: 5 },
+      };
+      const pace = own[name as keyof typeof own] ?? CHAINS[name as keyof typeof CHAINS].pace;
+      expect(brokenBounds(parameters, pace), name).to.deep.equal([]);
+    }
+  });
+
+  it("have phases of more than twice Ethereum's finality, and heads valid for an hour there", () => {
+    for (const name of ["ethereum", "sepolia"] as const) {
+      expect(CHAIN_PARAMETERS[name].phaseSeconds).to.be.at.least(2_400);
+      expect(CHAIN_PARAMETERS[name].headLifetimeSeconds).to.equal(3_600);
+    }
+  });
+
+  it("are those of Ethereum by default, since no chain with checkpoints is slower", () => {
+    for (const name of ["ethereum", "sepolia", "hoodi", "gnosis", "chiado"] as const) {
+      expect(brokenBounds(CHAIN_PARAMETERS[DEFAULT_CHAIN], CHAINS[name].pace), name).to.deep.equal([]);
+    }
+  });
+
+  it("match the manual", () => {
+    const manual = readFileSync(new URL("../../../docs/protocol/times.md", import.meta.url), "utf8");
+    const rows = manual.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
+    for (const [name, { pace }] of Object.entries(CHAINS)) {
+      const { phaseSeconds, headLifetimeSeconds } = CHAIN_PARAMETERS[name as keyof typeof CHAINS];
+      const row = rows.find((cells) => cells[1]?.split(", ").includes(name));
+      expect(row?.slice(2, 5), name).to.deep.equal(
+        [pace.finalitySeconds, phaseSeconds, headLifetimeSeconds].map(String),
+      );
+    }
+  });
+
+  it("identify a chain by its number", () => {
+    expect(chainOf(11_155_111n)).to.include({ name: "sepolia" });
+    expect(chainOf(31_337n)).to.equal(undefined);
+  });
+});

@@ -1,0 +1,163 @@
+/** Scenario: a factory knows only serial numbers, and its devices make their keys at first boot. */
+import { X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdir, readFile, readdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { parse } from "csv-parse/sync";
+
+import { pem } from "../../src/base/encoding/pem.js";
+import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
+import { systemClock } from "../../src/base/runtime/clock.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { proofOfCode } from "../../src/ca/client/provisioning/code-proof.js";
+import { openSealedKeystore } from "../../src/ca/client/provisioning/keystore.js";
+import { openDeviceStore, readProvisioning } from "../../src/device/store.js";
+import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
+import { createAgent } from "../../src/device/agent.js";
+import { loadChecks, tlsTransport } from "../../src/device/open.js";
+import { p256Holder } from "../ca/core/fixtures.js";
+import { plainRequest } from "../est/node/est-world.js";
+import { swarmkeepInProcess } from "../cli/in-process.js";
+import { run, withTool } from "../tools.js";
+import { SCOPE, untilRead } from "./devices.js";
+import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
+import { command, succeed } from "./processes.js";
+import { PASSPHRASE } from "./waiting.js";
+
+const MODULES = ["/usr/lib/softhsm/libsofthsm2.so", "/usr/lib/x86_64-linux-gnu/softhsm/libsofthsm2.so"];
+
+describe("devices that make their key at first boot", () => {
+  let mesh: ScenarioMesh;
+  let codes: { serial: string; index: string; code: string }[];
+  tellLogsOnFailure(() => mesh);
+
+  const path = (...names: string[]): string => join(mesh.folder, "first-boot", ...names);
+  const lasting = (): string => `localhost:${mesh.validator(1).place.port}`;
+  const shared = (): string => path("registrar", "batches", "lamps", "first-boot.json");
+  const tried = (folder: string, ...words: string[]) =>
+    swarmkeepInProcess([`--data=${path(folder)}`, ...words], { SWARMKEEP_PASSPHRASE: PASSPHRASE });
+  async function done(folder: string, ...words: string[]) {
+    const outcome = await tried(folder, ...words);
+    expect(outcome.code, outcome.stderr).to.equal(0);
+    return outcome;
+  }
+  const init = (serial: string): string[] => [
+    "device",
+    "init",
+    `--provisioning=${shared()}`,
+    `--code-file=${path(serial)}`,
+  ];
+
+  async function register(name: string, client: string, serials: readonly string[]): Promise<string> {
+    await writeFile(path("list.csv"), ["serial", ...serials].join("\n"));
+    const options = [
+      `--inventory=${path("list.csv")}`,
+      `--scope=${SCOPE}`,
+      "--lifetime=600",
+      `--lasting-name=${lasting()}`,
+    ];
+    const { stderr } = await done("registrar", "fleet", "provision", name, `--first-boot=${client}`, ...options);
+    await done("registrar", "fleet", "register", name);
+    await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
+    return stderr;
+  }
+
+  before(async () => {
+    mesh = await sharedMesh("four");
+    await mkdir(path());
+    await (await createRegistrarFolder(path("registrar"), PASSPHRASE, mesh.mesh, LIGHT_KDF)).close();
+    await writeAccountKeystore(path("registrar", "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
+    await register("lamps", "agent", ["SN-0", "SN-1", "SN-2", "SN-3"]);
+    await done("registrar", "fleet", "code", "lamps", "--all", `--out=${path("codes.csv")}`);
+    codes = parse(await readFile(path("codes.csv")), { columns: true });
+    for (const { serial, code } of codes) await writeFile(path(serial), `${code}\n`);
+  });
+
+  it("enrols one key with a code, and another only with a new code", async () => {
+    expect((await readProvisioning(shared())).validators).to.include(lasting());
+    await writeFile(path("mistyped"), codes[1]?.code.replace(/\../, ".u") ?? "");
+    expect((await tried("lamp", ...init("mistyped"))).stderr).to.include("incomplete or mistyped");
+    for (const name of ["lamp", "other"]) await done(name, ...init("SN-1"));
+    const { stdout } = await done("lamp", "device", "run", "--once", `--out=${path("tls")}`);
+    expect(stdout).to.include(`device ${codes[1]?.index} is certified`);
+    expect(await readdir(path("lamp"))).not.to.include("code.sealed");
+    expect((await tried("other", "device", "enroll")).stderr).to.include("code-used");
+    await done("registrar", "fleet", "code", "lamps", "--device=SN-1", `--out=${path("new")}`);
+    await done("other", ...init("new"));
+    await done("other", "device", "enroll");
+  });
+
+  it("enrols in 1970, and renews with a clock that is days ahead", async () => {
+    await done("early", ...init("SN-0"));
+    for (const [operation, ahead] of [
+      ["enrol", -Date.now()],
+      ["renew", 3 * 86_400_000],
+    ] as const) {
+      const store = await openDeviceStore(path("early"));
+      const keystore = await openSealedKeystore(store.folder, PASSPHRASE);
+      const clock = { ...systemClock, now: () => Date.now() + ahead };
+      const agent = await createAgent({ store, keystore, clock, transport: tlsTransport, checks: await loadChecks() });
+      const { expires } = await agent[operation]().finally(() => agent.close());
+      expect(expires - Date.now() / 1000).to.be.within(0, 660);
+    }
+  });
+
+  withTool("curl", "a stock EST client", () => {
+    it("enrols any key once, and only in a batch that has opted in", async () => {
+      await writeFile(path("root.pem"), pem("CERTIFICATE", mesh.mesh.rootCertificate));
+      const enrol = async (user: string, key: string): Promise<string> => {
+        const url = `https://127.0.0.1:${mesh.validator(1).place.estPort}/.well-known/est/simpleenroll`;
+        const options = [
+          "-sS",
+          "--cacert",
+          path("root.pem"),
+          "-w",
+          " %{http_code}",
+          "-H",
+          "content-type: application/pkcs10",
+        ];
+        const body = Buffer.from(await plainRequest(p256Holder(key))).toString("base64");
+        const { stdout, stderr } = await run("curl", [...options, "-u", user, "--data-binary", body, url]);
+        return stdout + stderr;
+      };
+      const { index, code } = codes[3] as (typeof codes)[number];
+      expect(await enrol(`SN-3:${code}`, "a")).to.include("wrong-code");
+      expect(await enrol(`${index}:${proofOfCode(mesh.mesh.meshId, code).ticket}`, "a")).to.include("wrong-key");
+
+      expect(await register("meters", "est", ["M-1"])).to.include("could enrol its own key");
+      const { stdout, stderr } = await done("registrar", "--json", "fleet", "code", "meters", "--device=M-1");
+      expect(stderr).to.include("could enrol its own key");
+      const user = `M-1:${(JSON.parse(stdout) as { code: string }).code}`;
+      expect(await enrol(user, "a")).to.match(/ 200$/);
+      expect(await enrol(user, "b")).to.include("code-used");
+    });
+  });
+
+  withTool("softhsm2-util", "a device's key in a token", () => {
+    // In processes of their own: SoftHSM reads its configuration once.
+    it("enrols and renews with a key in a token, and writes no key to a file", async () => {
+      const env = { SOFTHSM2_CONF: path("softhsm2.conf"), SWARMKEEP_PIN: "2468" };
+      await mkdir(path("tokens"));
+      await writeFile(env.SOFTHSM2_CONF, `directories.tokendir = ${path("tokens")}\nlog.level = ERROR\n`);
+      const token = ["--init-token", "--free", "--label", "lamp", "--pin", "2468", "--so-pin", "13579"];
+      await run("env", [`SOFTHSM2_CONF=${env.SOFTHSM2_CONF}`, "softhsm2-util", ...token]);
+      const data = `--data=${path("token")}`;
+      await succeed([data, ...init("SN-2"), `--pkcs11=${MODULES.find(existsSync)}`, "--token=lamp"], env);
+      await succeed([data, "device", "run", "--once", `--out=${path("token-tls")}`], env);
+      await succeed([data, "device", "renew"], env);
+      expect(await readdir(path("token-tls"))).to.have.members(["tls.crt", "ca.crt", "crl.pem"]);
+      expect((await readdir(path("token"), { recursive: true })).join()).not.to.include(".sealed");
+      const { x = "" } = new X509Certificate(await readFile(path("token-tls", "tls.crt"))).publicKey.export({
+        format: "jwk",
+      });
+      expect(await readFile(path("token", "key-token.json"), "utf8")).to.include(
+        Buffer.from(x, "base64url").toString("hex"),
+      );
+      const refused = await command([data, "device", "renew"], { ...env, SWARMKEEP_PIN: "1111" }).ended;
+      expect(refused.stderr).to.include("wrong-pin");
+      expect((await tried("token", "device", "renew", "--new-key=p256")).stderr).to.include("key-in-token");
+    });
+  });
+});

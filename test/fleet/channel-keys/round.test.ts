@@ -1,0 +1,272 @@
+import { cp, rename, rm, writeFile } from "node:fs/promises";
+
+import { expect } from "chai";
+import { Wallet, getBytes } from "ethers";
+
+import type { ClientRequest } from "../../../src/base/net/client.js";
+import { FleetMetrics } from "../../../src/fleet/answers/fleet-metrics.js";
+import { channelKeysPath } from "../../../src/fleet/batch-folder.js";
+import { release, withhold } from "../../../src/fleet/channel-keys/keyed-batch.js";
+import type { KeyMember } from "../../../src/fleet/channel-keys/members.js";
+import { shortagesOf } from "../../../src/fleet/channel-keys/report.js";
+import { BATCHES_IN_A_ROUND } from "../../../src/fleet/channel-keys/round.js";
+import { missingOf, surveyKeys } from "../../../src/fleet/channel-keys/survey.js";
+import { MAXIMUM_DELIVERIES } from "../../../src/fleet/factory.js";
+import { decodePreSharedKeys, encodeKeyCounts, encodePreSharedKeys } from "../../../src/ca/core/messages.js";
+import { transferFleet } from "../../base/ledger/support/events.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { codeOf } from "../../errors.js";
+import { NOW } from "../../ca/core/fixtures.js";
+import { type KeyWorld, type StoringMember, keyWorld } from "./key-world.js";
+
+const account = (number: number): string => `0x${`a${number}`.repeat(20)}`;
+const postsTo = ({ requests }: StoringMember): ClientRequest[] => requests.filter(({ method }) => method === "POST");
+const answering = (member: KeyMember, method: string, answer: () => Uint8Array): KeyMember => ({
+  ...member,
+  request: async (request) => (request.method === method ? { body: answer() } : member.request(request)),
+});
+const COMMAND = { suppliesOutdated: true };
+const lost = (): never => {
+  throw new Error("connection lost");
+};
+
+describe("a round of channel keys", () => {
+  let world: KeyWorld;
+  let members: StoringMember[];
+  let first: StoringMember;
+  const refused = (some: readonly KeyMember[] = members): Promise<number[]> => Promise.all(some.map(world.refusedBy));
+
+  beforeEach(async () => {
+    world = await keyWorld();
+    members = await Promise.all([1, 2, 3, 4].map((number) => world.member(account(number))));
+    first = members[0]!;
+  });
+  after(removeScratchFolders);
+
+  it("supplies members that the factory did not know, and then only asks, without opening a secret", async () => {
+    await world.addBatch({ count: 257, accounts: [first.account] });
+    await world.round(members);
+    await world.addBatch();
+    await world.round(members);
+    expect(await refused()).to.deep.equal([0, 0, 0, 0]);
+    expect(postsTo(first)).to.have.length(2);
+    const restarted = await world.member(first.account);
+    expect((await world.round([restarted], { sealer: undefined as never })).map(missingOf)).to.deep.equal([0, 0]);
+    expect(restarted.requests).to.have.length(1);
+  });
+
+  for (const isOutdated of [false, true]) {
+    it(`sends ${isOutdated ? "an outdated" : "a"} member what a restore or the loss of its folder took`, async () => {
+      const [backup, attempts] = [await scratchFolder(), new Map()];
+      const member = await world.member(first.account, { isOutdated });
+      await world.addBatch();
+      await world.round([member], COMMAND);
+      await cp(member.folder, backup, { recursive: true });
+      await world.addBatch();
+      for (const [folder, messages] of [
+        [member.folder, 1],
+        [backup, 1],
+        [await scratchFolder(), 2],
+      ] as const) {
+        const again = await world.member(first.account, { folder, isOutdated });
+        for (let i = 0; i < 2; i++) {
+          const reported = (await world.round([again], { attempts })).filter((one) => missingOf(one) > 0);
+          if (isOutdated) await world.round([again], { ...COMMAND, batches: reported.map(({ keyed }) => keyed) });
+        }
+        expect([await world.refusedBy(again), postsTo(again).length]).to.deep.equal([0, messages]);
+      }
+    });
+  }
+
+  it("reports lost requests and invalid answers as missing keys, until a later round succeeds", async () => {
+    await world.addBatch();
+    const faulty = [
+      answering(first, "POST", lost),
+      answering(members[1]!, "GET", lost),
+      answering(members[2]!, "GET", () => Uint8Array.of(0xff)),
+      members[3]!,
+    ];
+    const [shortage] = shortagesOf(await world.round(faulty), 3);
+    expect(shortage).to.deep.include({ members: [1, 2, 3].map(account), keys: 6, blocksEnrolment: false });
+    expect(shortage?.message).to.contain(`${first.account} lacks 2 (connection lost)`);
+    const gauges = new FleetMetrics();
+    const measure = async (): Promise<string[] | null> => {
+      const holdings = await surveyKeys({ registrar: world.wallet.address, batches: world.batches, members });
+      gauges.readKeys({ holdings, shortages: shortagesOf(holdings, 3), unread: [] });
+      return (await gauges.metrics.text()).match(/(keys|batches)_count\{.*/g);
+    };
+    expect(await measure()).to.deep.equal(['keys_count{fleet="1"} 6', 'batches_count{fleet="1"} 1']);
+    await world.round(members);
+    expect(await measure()).to.deep.equal(['keys_count{fleet="1"} 0', 'batches_count{fleet="1"} 0']);
+  });
+
+  it("limits the work for a member that always claims to have nothing, and leaves out no batch", async () => {
+    for (let i = 0; i <= BATCHES_IN_A_ROUND; i++) await world.addBatch({ count: 1 });
+    const [liar, attempts] = [answering(first, "GET", () => encodeKeyCounts([])), new Map()];
+    await world.round([liar], { attempts });
+    expect(postsTo(first)).to.have.length(BATCHES_IN_A_ROUND);
+    await world.round([liar], { attempts });
+    expect(await world.refusedBy(first)).to.equal(0);
+    for (let i = 0; i < 18; i++) await world.round([liar], { attempts });
+    expect(postsTo(first)).to.have.length(6 * world.batches.length);
+  });
+
+  it("lets no member pass its message on to another", async () => {
+    await world.addBatch();
+    await world.round([first]);
+    const [post, other] = [postsTo(first)[0]!, members[1]!];
+    expect(await codeOf(other.request(post))).to.equal("wrong-member");
+    for (const recipient of [undefined, getBytes(other.account)]) {
+      const body = encodePreSharedKeys({ ...decodePreSharedKeys(post.body as Uint8Array), recipient });
+      expect(await codeOf(other.request({ ...post, body }))).to.equal("not-registrar");
+    }
+  });
+
+  it("keeps or restores a member's own keys against a later message without a recipient", async () => {
+    await world.addBatch();
+    const [outdated, liar] = [
+      await world.member(account(5), { isOutdated: true }),
+      await world.member(account(6), { isOutdated: true }),
+    ];
+    await world.round([first, outdated], COMMAND);
+    await world.round([liar], COMMAND);
+    const others = [first, members[1]!, outdated];
+    for (const other of others) await other.request(postsTo(liar)[0]!);
+    expect(await refused(others)).to.deep.equal([0, 2, 2]);
+    await world.round(others, COMMAND);
+    expect(await refused([...others, await world.member(account(2))])).to.deep.equal([0, 0, 0, 0]);
+  });
+
+  it("sends a former registrar's keys only once the new one has released them, whatever f members say", async () => {
+    const { batch, fleetId } = await world.addBatch();
+    await world.round(members);
+    const wallet = Wallet.createRandom();
+    transferFleet(world.projection, fleetId, wallet.address);
+    const liar = answering(first, "GET", () => encodeKeyCounts([{ base: batch.facts.base, all: 2, addressed: 2 }]));
+    const [shortage] = shortagesOf(await world.round(members.with(0, liar as StoringMember), { wallet }), 3);
+    expect(shortage?.remedy).to.contain("--withhold");
+    expect(await refused()).to.deep.equal([2, 2, 2, 2]);
+    await release(batch, wallet.address);
+    await world.round(members, { wallet });
+    expect(await refused()).to.deep.equal([0, 0, 0, 0]);
+  });
+
+  it("continues with a batch that an earlier version has sent to more than f members", async () => {
+    const { batch } = await world.addBatch();
+    const outdated = await Promise.all([1, 2].map((number) => world.member(account(number), { isOutdated: true })));
+    await world.round(outdated, COMMAND);
+    await rm(batch.file("psk", `released-by-${world.wallet.address.toLowerCase()}`));
+    const mixed = [outdated[0]!, await world.member(account(2)), ...members.slice(2)];
+    await world.round(mixed);
+    expect(await refused(mixed)).to.deep.equal([0, 0, 0, 0]);
+  });
+
+  it("needs the deliveries' own passphrase once for each new member", async () => {
+    await world.addBatch({ devicePassphrase: "of the devices", accounts: [1, 2, 3].map(account) });
+    expect(shortagesOf(await world.round(members), 3)[0]?.remedy).to.contain("--device-passphrase-file");
+    expect(await refused()).to.deep.equal([0, 0, 0, 2]);
+    await world.round(members, { passphrases: ["another", "of the devices"] });
+    const emptied = await world.member(account(4), { folder: await scratchFolder() });
+    await world.round([emptied]);
+    expect(await refused([members[3]!, emptied])).to.deep.equal([0, 0]);
+  });
+
+  it("sends the rest once if a delivery was erased, and its key when it is back", async () => {
+    const { batch } = await world.addBatch({ count: 3 });
+    await writeFile(batch.file(...channelKeysPath(account(2))), "damaged");
+    await rename(batch.file("devices", "0"), batch.file("away"));
+    await world.round(members);
+    expect(shortagesOf(await world.round(members), 3)[0]?.remedy).to.contain("Restore the deliveries");
+    expect([await refused(), postsTo(first).length]).to.deep.equal([[1, 1, 1, 1], 1]);
+    await rename(batch.file("away"), batch.file("devices", "0"));
+    await world.round(members);
+    expect(await refused()).to.deep.equal([0, 0, 0, 0]);
+  });
+
+  it("signs no message without a recipient unasked, and names the command that does", async () => {
+    await world.addBatch();
+    const outdated = await world.member(account(5), { isOutdated: true });
+    expect(shortagesOf(await world.round([outdated]), 1)[0]?.remedy).to.contain("Run `swarmkeep fleet keys batch-1`");
+    expect(postsTo(outdated)).to.deep.equal([]);
+  });
+
+  it("repairs on command the keys of an outdated member that the probe does not try", async () => {
+    const { batch } = await world.addBatch({ count: 3 });
+    const outdated = await world.member(account(5), { isOutdated: true });
+    const liar = await world.member(account(6), { isOutdated: true });
+    await world.round([outdated], COMMAND);
+    for (const position of ["0", "2"]) await rm(batch.file("devices", position), { recursive: true });
+    await world.round([liar], COMMAND);
+    await outdated.request(postsTo(liar)[0]!);
+    expect(await world.refusedBy(outdated)).to.equal(1);
+    await world.round([outdated], COMMAND);
+    expect(await world.refusedBy(outdated)).to.equal(0);
+  });
+
+  it("names damaged deliveries, sends the other keys, and does not call the batch blocked", async () => {
+    const { batch } = await world.addBatch({ count: 5 });
+    for (const position of ["1", "3"]) await writeFile(batch.file("devices", position, "psk.sealed"), "");
+    const [shortage] = shortagesOf(await world.round(members), 3);
+    expect(await refused()).to.deep.equal([2, 2, 2, 2]);
+    expect(shortage?.message).to.contain("devices/1, devices/3");
+    expect(shortage?.blocksEnrolment).to.equal(false);
+  });
+
+  it("sends a partial list, and asks for the passphrase that the rest needs", async () => {
+    const { batch } = await world.addBatch({ devicePassphrase: "of the devices" });
+    await rename(batch.file("devices", "0"), batch.file("away"));
+    await world.round([first], { passphrases: ["of the devices"] });
+    await rename(batch.file("away"), batch.file("devices", "0"));
+    const emptied = await world.member(first.account, { folder: await scratchFolder() });
+    expect(shortagesOf(await world.round([emptied]), 1)[0]?.remedy).to.contain("--device-passphrase-file");
+    expect(await world.refusedBy(emptied)).to.equal(1);
+  });
+
+  it("reports the earlier keys of an updated member as unconfirmed, not as blocking", async () => {
+    await world.addBatch();
+    await world.round([await world.member(first.account, { isOutdated: true })], COMMAND);
+    const [shortage] = shortagesOf(await world.round([answering(await world.member(first.account), "POST", lost)]), 1);
+    expect(shortage?.blocksEnrolment).to.equal(false);
+    expect(shortage?.message).to.contain("has 2 unconfirmed");
+  });
+
+  it("sends no withheld keys, although most members have them", async () => {
+    const { batch } = await world.addBatch();
+    await world.round(members.slice(1));
+    await withhold(batch);
+    await world.round(members, COMMAND);
+    expect(postsTo(first)).to.deep.equal([]);
+  });
+
+  it("ends the turn of a slow member", async () => {
+    for (let i = 0; i < 2; i++) await world.addBatch();
+    await world.round([first], { nowSeconds: () => NOW + 19 * postsTo(first).length });
+    expect(postsTo(first)).to.have.length(1);
+  });
+
+  it("has metrics for the other batches if one is unread, and keeps those of an unread fleet", async () => {
+    await world.addBatch();
+    const [gauges, unread] = [new FleetMetrics(), [new Error("damaged")]];
+    const holdings = await world.round([answering(first, "POST", lost)]);
+    gauges.readKeys({ holdings, shortages: shortagesOf(holdings, 1), unread });
+    gauges.readKeys({ holdings: [], shortages: [], unread });
+    expect(await gauges.metrics.text())
+      .to.contain('keys_count{fleet="1"} 2')
+      .and.to.contain("errors_count 1");
+  });
+
+  it("has room for the largest batch in one message", () => {
+    const keys = Array.from({ length: MAXIMUM_DELIVERIES }, (_, i) => ({
+      index: 2 ** 39 + i,
+      key: new Uint8Array(32),
+    }));
+    const body = encodePreSharedKeys({
+      fleetId: 1,
+      expiry: 1,
+      keys,
+      signature: new Uint8Array(65),
+      recipient: new Uint8Array(20),
+    });
+    expect(decodePreSharedKeys(body).keys).to.have.length(MAXIMUM_DELIVERIES);
+  });
+});

@@ -1,0 +1,60 @@
+/** An inventory for a batch that Swarmkeep 0.2.0 stored. */
+import { existsSync } from "node:fs";
+import { readFile, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+import { expect } from "chai";
+
+import { openDeviceFinder } from "../../../src/fleet/answers/device-finder.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { codeOf } from "../../errors.js";
+import { run } from "../../tools.js";
+
+const ARCHIVE = fileURLToPath(new URL("../../../../shared/compat/meshes-566d5392.tar.xz", import.meta.url));
+
+describe("a batch that Swarmkeep 0.2.0 stored", () => {
+  let folder: string;
+
+  before(async function () {
+    if (!existsSync(ARCHIVE)) {
+      console.log(`      skipped: there is no ${ARCHIVE}`);
+      this.skip();
+    }
+    folder = await scratchFolder();
+    const members = ["up/registrar", "up/passphrase"];
+    const { code, stderr } = await run("tar", ["-xJf", ARCHIVE, "-C", folder, ...members], "", 300);
+    expect(code, stderr).to.equal(0);
+  });
+  after(removeScratchFolders);
+
+  it("gets an inventory by its keys, and keeps the files of the release", async () => {
+    const [registrar, list] = [join(folder, "up", "registrar"), join(folder, "list.csv")];
+    const file = (name: string): string => join(registrar, "batches", "lamps", name);
+    const stored = () => Promise.all([readFile(file("devices.bin")), readFile(file("batch.json"))]);
+    const find = async (text: string) => (await openDeviceFinder(registrar, async () => undefined)).find(text);
+    const before = await stored();
+    expect(await find("002")).to.include({ index: 2, by: "index" });
+
+    // A record has 67 bytes, and its P-256 key from the third on.
+    const keyOf = (position: number): string => before[0].toString("hex", 67 * position + 2, 67 * position + 35);
+    await writeFile(list, `serial,name,key\nSN-7,porch,${keyOf(2)}\n002,gate,${keyOf(0)}\n`);
+    const { code, stdout, stderr } = await swarmkeepInProcess(
+      ["fleet", "inventory", "lamps", list, "--data", registrar, "--json"],
+      { SWARMKEEP_PASSPHRASE: (await readFile(join(folder, "up", "passphrase"), "utf8")).trim() },
+    );
+    expect(code, stderr).to.equal(0);
+    expect(JSON.parse(stdout)).to.include({ matchedBy: "key", base: 0, count: 3 });
+
+    const found = await Promise.all(["002", "porch", "1"].map(find));
+    expect(found.map(({ index, device }) => [index, device?.fleetId, device?.serial])).to.deep.equal([
+      [0, 1, "002"],
+      [2, 1, "SN-7"],
+      [1, 1, undefined],
+    ]);
+    expect(await codeOf(find("001"))).to.equal("ambiguous-device");
+    expect(await stored()).to.deep.equal(before);
+    expect((await stat(file("inventory.bin"))).mode & 0o777).to.equal(0o600);
+  });
+});

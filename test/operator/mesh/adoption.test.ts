@@ -1,0 +1,253 @@
+/** Copies the records of a mesh to the contracts to which it moves, like `mesh migrate`. */
+import { expect } from "chai";
+
+import { TransactionSender } from "../../../src/base/ledger/sender.js";
+import { type MeshLedger, assertNotMoving, openMeshLedger } from "../../../src/committee/client/ledger.js";
+import { type Adoption, adoptAll, adoptLate, adoptionOf } from "../../../src/operator/mesh/adoption.js";
+import { expectEnoughMembers, migrateMesh } from "../../../src/operator/mesh/migration.js";
+import type { OperatorFolder } from "../../../src/operator/mesh/operator-folder.js";
+import { CANCELLATION } from "../../../src/operator/proposals/kinds/cancellation.js";
+import { REKEY } from "../../../src/operator/proposals/kinds/rekey.js";
+import { DAY, FAR, ROOT_SECRET, SCOPES, type Mesh, officeOf, passProbation, word } from "../../contracts/mesh.js";
+import {
+  FIRST_BATCH,
+  deploySuccessor,
+  install,
+  nameSuccessor,
+  register,
+  reportTwoHeads,
+  revoke,
+} from "../../contracts/move-fixture.js";
+import { type Deployer, release1, release2 } from "../../contracts/releases.js";
+import { HOLDERS, POLICY, mapOf } from "../../contracts/shard-map-fixture.js";
+import { type MovingMesh, movingMesh, walletOf } from "../../base/ledger/support/moving-mesh.js";
+import { RECENT_BLOCKS } from "../../../src/base/ledger/node-history.js";
+
+let moving: MovingMesh;
+let from: Mesh;
+let next: Mesh;
+let ledger: MeshLedger;
+let adoption: Adoption;
+let said: string[];
+
+/** Gives each test of the suite the mesh right after the naming, and an account without a role to copy with. */
+function withMove(former: Deployer, successor?: Deployer): void {
+  before(async () => {
+    moving = await movingMesh(former, successor);
+    ({ from, next } = moving);
+  });
+  after(() => moving.close());
+  beforeEach(async () => {
+    await moving.reset();
+    ledger = await openMeshLedger(moving.file);
+    const addresses = ledger.places.next?.addresses;
+    if (addresses === undefined) throw new Error("the ledger names no successor");
+    const sender = new TransactionSender({ endpoint: ledger.endpoint, wallet: walletOf(10), pollMs: 20 });
+    said = [];
+    adoption = adoptionOf(ledger, addresses, sender, (text) => void said.push(text));
+  });
+  afterEach(() => {
+    adoption.sender.close();
+    ledger.close();
+  });
+}
+
+async function takeOver(): Promise<void> {
+  for (let i = 0; i < 3; i++) await register(next, i);
+  await next.groupKeys.takeOver();
+}
+
+/** Runs the command as the account that deployed the next contracts; their naming needs no validators any more. */
+function migrate(): ReturnType<typeof migrateMesh> {
+  const operator = { wallet: walletOf(0), meshFile: async () => moving.file } as unknown as OperatorFolder;
+  return migrateMesh(operator, { proposalPath: "", waitSeconds: 1, say: adoption.say });
+}
+
+describe("the records of a mesh that moves", () => {
+  withMove(release1);
+
+  it("are copied by any account until the contracts have all, and not twice", async () => {
+    expect(() => assertNotMoving(ledger))
+      .to.throw(/is moving to other contracts/)
+      .with.property("code", "mesh-moving");
+    await adoptAll(adoption);
+    expect([...(await next.registry.candidates())]).to.deep.equal([...(await from.registry.candidates())]);
+    expect(await next.fleets.nextIndex()).to.equal(await from.fleets.nextIndex());
+    expect([...(await next.revocations.effectiveRange(0, 4))]).to.deep.equal([6n, 0n, 1n, 0n]);
+    expect((await next.shards.mapOf(1, 0, 3)).terms.version).to.equal(3n);
+    const copied = ["candidates", "grants", "batches", "revocations", "shard"];
+    expect(said.map((line) => line.split(" ")[0])).to.deep.equal(copied);
+    await adoptAll(adoption);
+    expect(said).to.have.length(copied.length);
+  });
+
+  it("are copied again if they have changed, also the revocation of a device that is held", async () => {
+    await adoptAll(adoption);
+    await revoke(from, [0, 3], [1n << 2n, 1n]);
+    await from.shards.connect(from.registrar).replaceHolders(1, 0, 3, "0x80");
+    await reportTwoHeads(from, 5, 2n);
+    await adoptAll(adoption);
+    expect([await next.revocations.revoked(0), await next.revocations.revoked(3)]).to.deep.equal([6n, 1n]);
+    expect(await next.shards.mapOf(1, 0, 3)).to.deep.equal(await from.shards.mapOf(1, 0, 3));
+    expect((await next.registry.validator(walletOf(5))).jailedUntil).not.to.equal(0n);
+    expect((await adoption.late.differences()).calls).to.deep.equal([]);
+  });
+
+  it("are copied and compared without the events of old blocks", async () => {
+    const age = () => from.on.networkHelpers.mine(RECENT_BLOCKS + 1, { interval: 0 });
+    await age();
+    await adoptAll(adoption);
+    expect((await next.shards.mapOf(1, 0, 3)).terms.version).to.equal(3n);
+    await revoke(from, [3], [1n]);
+    await reportTwoHeads(from, 5, 2n);
+    await age();
+    await adoptAll(adoption);
+    expect(await next.revocations.revoked(3)).to.equal(1n);
+    expect((await next.registry.validator(walletOf(5))).jailedUntil).not.to.equal(0n);
+  });
+
+  it("do not include a fleet that was registered late: its shard map stops nothing, and its devices are revoked", async () => {
+    await adoptAll(adoption);
+    await from.fleets.connect(from.registrar).registerFleet(1, SCOPES, POLICY, word(14), 1_024, 300);
+    const validFrom = BigInt(await from.on.networkHelpers.time.latest());
+    await from.shards.connect(from.registrar).rotate(3, mapOf({ validFrom, validUntil: validFrom + DAY }), HOLDERS);
+    await adoptAll(adoption);
+    await takeOver();
+    expect([await next.revocations.isRevoked(1_323), await next.revocations.isRevoked(1_324)]).to.deep.equal([
+      true,
+      false,
+    ]);
+  });
+
+  it("are copied after the move if they restrict, once, and as long as the group keys are the same", async () => {
+    await adoptAll(adoption);
+    await takeOver();
+    expect(await adoptLate(adoption)).to.deep.equal({ words: 0, lost: [] });
+    await revoke(from, [0], [1n << 9n]);
+    await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [1], [1n]);
+    await from.shards.connect(from.registrar).invalidate(1, 0, 3);
+    expect(await adoptLate(adoption)).to.deep.equal({ words: 2, lost: [] });
+    expect([await next.revocations.isRevoked(9), await next.revocations.isRevoked(256)]).to.deep.equal([true, true]);
+    expect((await next.shards.mapOf(1, 0, 3)).invalidated).to.equal(true);
+
+    await next.revocations.connect(next.registrar).release(FIRST_BATCH, [1], [1n]);
+    expect((await adoption.late.differences()).calls).to.deep.equal([]);
+    await install(next, officeOf(next, 3n, 2n, ROOT_SECRET));
+    await revoke(from, [0], [1n << 10n]);
+    expect((await adoption.late.differences()).calls).to.deep.equal([]);
+  });
+});
+
+describe("the records of a mesh that moved to contracts of release 2", () => {
+  withMove(release1, release2);
+
+  it("are reported if those contracts cannot copy them, until the registrar has repeated them", async () => {
+    await adoptAll(adoption);
+    await revoke(from, [0], [1n << 4n]);
+    await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [0b11n << 5n]);
+    await from.shards.connect(from.registrar).invalidate(1, 0, 3);
+    await from.fleets.connect(from.registrar).appendBatch(1, word(13), 1_024, 7);
+    await takeOver();
+    // Copied, and then released: not lost.
+    await next.revocations.connect(next.registrar).release(FIRST_BATCH, [0], [1n << 2n]);
+
+    const { words, lost } = await adoptLate(adoption);
+    expect([words, await next.revocations.isRevoked(4)]).to.deep.equal([1, true]);
+    expect(lost).to.have.length(3);
+    expect(said.filter((line) => line.startsWith("lost")).join("\n"))
+      .to.contain("devices 1024 to 1030 were registered too late")
+      .and.to.contain("`revoke --hold --device 5 6`")
+      .and.to.contain("the invalidation of version 3 of the shard map of fleet 1");
+
+    await next.revocations.connect(next.registrar).hold(FIRST_BATCH, [0], [0b11n << 5n]);
+    await next.shards.connect(next.registrar).invalidate(1, 0, 3);
+    const again = adoptionOf(ledger, ledger.places.next?.addresses ?? ledger.addresses, adoption.sender, adoption.say);
+    expect((await adoptLate(again)).lost).to.deep.equal(lost.slice(0, 1));
+  });
+
+  it("are reported also after the group keys were replaced", async () => {
+    await adoptAll(adoption);
+    await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
+    await takeOver();
+    await install(next, officeOf(next, 3n, 2n, ROOT_SECRET));
+    // Whoever has the former keys can sign this: it is not copied, and hides no hold.
+    await revoke(from, [0], [0b11n << 5n]);
+    const { words, lost } = await adoptLate(adoption);
+    expect(words).to.equal(0);
+    expect(lost.join()).to.contain("`revoke --hold --device 5`");
+  });
+
+  it("are complete for a move once a handover has replaced the members that exit", async () => {
+    for (const i of [0, 1]) await from.registry.connect(from.members[i]).exit();
+    await adoptAll(adoption);
+    for (const i of [2, 3, 4, 5]) await register(next, i);
+    expect(await migrate().catch((error: unknown) => error)).to.have.property("code", "migration-waits");
+    const committee = from.members.slice(2, 6).map(({ address }) => address);
+    await from.ceremony.install({ ...officeOf(from, 2n), committee });
+    await passProbation(from);
+    expect((await migrate()).to.release).to.equal(2);
+  });
+});
+
+describe("mesh migrate", () => {
+  withMove(release2);
+
+  it("moves a mesh of release 2 with members that exit, and copies late records when it is repeated", async () => {
+    for (const i of [0, 1]) await from.registry.connect(from.members[i]).exit();
+    await adoptAll(adoption);
+    for (const i of [0, 1, 2, 3]) await register(next, i);
+    await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
+    const moved = await migrate();
+    expect([moved.from.release, moved.to.release, moved.late, moved.unregistered]).to.deep.equal([2, 4, 0, []]);
+    const blockTag = (await next.groupKeys.move()).blockNumber;
+    expect(await next.revocations.isRevoked(5, { blockTag })).to.equal(true);
+
+    await from.shards.connect(from.registrar).invalidate(1, 0, 3);
+    expect(await migrate().catch((error: unknown) => error)).to.have.property("code", "nothing-to-migrate");
+    expect((await next.shards.mapOf(1, 0, 3)).invalidated).to.equal(true);
+  });
+
+  it("revokes a large batch that was registered too late only after the move, so that it delays nothing", async () => {
+    await adoptAll(adoption);
+    await from.fleets.connect(from.registrar).appendBatch(1, word(13), 1_024, 70 * 256);
+    for (const i of [0, 1, 2, 3]) await register(next, i);
+    await migrate();
+    const blockTag = (await next.groupKeys.move()).blockNumber;
+    const last = 1_024 + 70 * 256 - 1;
+    expect(await next.revocations.isRevoked(last, { blockTag })).to.equal(false);
+    expect(await next.revocations.isRevoked(last)).to.equal(true);
+  });
+
+  it("has no successor named while too few members would count there", async () => {
+    await from.registry.connect(from.members[0]).exit();
+    await reportTwoHeads(from, 1, 2n);
+    await expectEnoughMembers(ledger);
+    await reportTwoHeads(from, 2, 2n);
+    const error = await expectEnoughMembers(ledger).catch((cause: unknown) => cause);
+    expect(error).to.have.property("code", "committee-cannot-move");
+    expect(String(error))
+      .to.contain("requires 3 of the 4")
+      .and.to.contain(`${walletOf(2).address} is jailed`);
+  });
+
+  it("does not stand in the way of a re-key, or of the cancellation of a recovery", async () => {
+    const common = { meshId: word(1), chainId: from.chainId, ...ledger.addresses };
+    const { sender } = adoption;
+    const validators = undefined as never;
+    // Proposals for another mesh are refused by the next check, before any validator is asked.
+    for (const submit of [
+      () => REKEY.submit(ledger, validators, sender, { ...common, generation: 2n, ceremony: 0n, expiry: FAR }),
+      () => CANCELLATION.submit(ledger, validators, sender, { ...common, number: 1n }),
+    ]) {
+      expect(await submit().catch((error: unknown) => error)).to.have.property("code", "wrong-mesh");
+    }
+  });
+
+  it("stops no registration by a successor without a genesis", async () => {
+    await nameSuccessor(from, await deploySuccessor(from));
+    const now = await openMeshLedger(moving.file);
+    now.close();
+    expect(now.places.next).not.to.equal(undefined);
+    expect(() => assertNotMoving(now)).not.to.throw();
+  });
+});

@@ -1,0 +1,14 @@
+import { expect } from "chai";
+
+import { describeCeremony } from "../../../src/operator/mesh/mesh-status.js";
+
+describe("the ceremony in a mesh's status", () => {
+  const line = (number: number, moves: number): string =>
+    describeCeremony({ moves, ceremony: { number, attempt: 1, phase: "active", accepted: 4, deadline: 0 } });
+
+  it("explains the jump of its number after a move, and only then", () => {
+    expect(line(10_003, 1)).to.equal("number 10003 (a move skips 10000 numbers), attempt 1, active");
+    expect(line(10_003, 0)).to.equal("number 10003, attempt 1, active");
+    expect(line(3, 1)).to.equal("number 3, attempt 1, active");
+  });
+});
