@@ -16,7 +16,7 @@ import {
 } from "./tls/tls-folder.js";
 import type { PartialTlsMaterial } from "./tls/tls-material.js";
 
-export interface OnceOptions extends TlsFolderOptions {
+export interface RunOptions extends TlsFolderOptions {
   readonly onCertified?: (certificate: Certificate) => void;
 }
 
@@ -24,7 +24,7 @@ export interface OnceOptions extends TlsFolderOptions {
  * Renews if that is due, writes the files, and runs the hook. A failed renewal is only a warning while the files are valid.
  * @throws SwarmkeepError `tls-files-invalid`, `revoked`, and those of an enrolment, `writeTlsFolder` and `runHook`
  */
-export async function runOnce(options: OnceOptions, signal: AbortSignal): Promise<void> {
+export async function runOnce(options: RunOptions, signal: AbortSignal): Promise<void> {
   const { agent, folder, hook, onWarning = () => undefined } = options;
   warnOfUnkeptCrl(options);
   const restored = await restoreTlsFolder(options);
@@ -50,7 +50,7 @@ export async function runOnce(options: OnceOptions, signal: AbortSignal): Promis
   });
 }
 
-async function problemOfKeys({ agent }: OnceOptions): Promise<string | undefined> {
+async function problemOfKeys({ agent }: RunOptions): Promise<string | undefined> {
   const [{ trust }, current] = [agent, await agent.certificate()];
   if (trust === undefined || current === undefined || current.generation >= trust.generation) return undefined;
   const isAccepted = trust.former?.generation === current.generation && isHandover(trust.former, agent.now());

@@ -7,12 +7,13 @@ import { expect } from "chai";
 import type { ClientAnswer } from "../../src/base/net/client.js";
 import { decodeError, encodeError } from "../../src/base/net/error-body.js";
 import { tooManyRequests } from "../../src/base/net/server-errors.js";
-import type { Clock } from "../../src/base/runtime/clock.js";
+import { type Clock, FakeClock } from "../../src/base/runtime/clock.js";
 import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
 import { MeshClock } from "../../src/device/mesh/mesh-clock.js";
 import type { Transport } from "../../src/device/mesh/transport.js";
 import type { MeshTrust } from "../../src/ca/core/bundle.js";
 import { type Agent, createAgent } from "../../src/device/agent.js";
+import { keepRunning } from "../../src/device/keep-running.js";
 import { runOnce } from "../../src/device/run-once.js";
 import { dueTime } from "../../src/device/schedule.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
@@ -103,6 +104,31 @@ describe("an unattended device", () => {
     }
     expect(warnings).to.include("too-few-validators");
   });
+
+  for (const isRenewed of [true, false]) {
+    const outcome = isRenewed ? "a new certificate first" : "its files after 30 s if the renewal hangs";
+    it(`starts as a service after two days, and writes ${outcome}`, async () => {
+      await once();
+      const expired = await text("tls.crt");
+      await rm(folder, { recursive: true });
+      later(48 * HOUR);
+      const [agent, stop, clock] = [await started(), new AbortController(), new FakeClock()];
+      // Writing the files begins with the choice of the issuer.
+      let hasBegun = false;
+      agent.defaultIssuer = async () => ((hasBegun = true), "ed25519");
+      agent.keepCertified = async (_, onEvent) => {
+        await clock.advance(29_000);
+        expect(hasBegun).to.equal(false);
+        if (isRenewed) onEvent?.({ event: "certified", certificate: await agent.enrol() });
+        else await clock.advance(1_000);
+      };
+      await keepRunning(
+        { ...device, agent, folder, clock, intervalSeconds: 30, onEvent: () => stop.abort() },
+        stop.signal,
+      );
+      expect((await text("tls.crt")) !== expired).to.equal(isRenewed);
+    });
+  }
 
   it("keeps owner, group and mode of its files, but not of one that any account could have planted", async () => {
     await once();

@@ -192,7 +192,7 @@ function scenario(storedBy: "0.2.0" | "0.3.0"): void {
 
   it("certifies its device of the P-256 issuer under the stored root", async () => {
     const chain = mesh.file("tls", "meter", "tls.crt");
-    await certify("meter");
+    // The stored certificate has expired. The first files that the agent writes must already have the new one.
     await writeTlsFiles("meter", "p256", mesh.file("tls", "meter"));
     const words = ["verify", "-CAfile", sample("meter-tls/root.pem"), "-untrusted", chain, chain];
     expect(await run("openssl", words)).to.include({ code: 0, stderr: "" });

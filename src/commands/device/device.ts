@@ -5,6 +5,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { decodeCertificate, type Certificate } from "../../ca/core/certificate.js";
+import { keepRunning } from "../../device/keep-running.js";
 import { runOnce } from "../../device/run-once.js";
 import { decodeCommitteeList } from "../../ca/core/committee-list.js";
 import { enrolmentAttribute, makeCertificateRequest } from "../../ca/core/x509/csr-proofs.js";
@@ -19,7 +20,7 @@ import { keyTypeName } from "../../ca/client/provisioning/provisioning.js";
 import { EXCLUSION_FILE, recordedExclusion } from "../../device/shards/shard-exclusion.js";
 import { currentRoot } from "../../ca/client/roots/device-roots.js";
 import { readDeviceFiles } from "../../device/store.js";
-import { type TlsFolderEvent, keepTlsFolder } from "../../device/tls/tls-folder.js";
+import type { TlsFolderEvent } from "../../device/tls/tls-folder.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -392,13 +393,7 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
     if (isNew) report(context, await agent.enrol({ signal }));
     try {
       await besideNeighbours(agent, () =>
-        Promise.all([
-          keepTlsFolder({ ...common, onEvent }, signal),
-          agent.keepCertified(signal, (event) => {
-            if (event.event === "certified") report(context, event.certificate);
-            else failed(event.error);
-          }),
-        ]),
+        keepRunning({ ...common, onEvent, onCertified: (issued) => report(context, issued) }, signal),
       );
     } catch (error) {
       // An interruption is the normal end.

@@ -1,0 +1,27 @@
+/** `swarmkeep device run` as a service: renews the certificate and updates the TLS files side by side. */
+import { pause } from "../base/runtime/clock.js";
+import type { RunOptions } from "./run-once.js";
+import { keepTlsFolder } from "./tls/tls-folder.js";
+
+/** Longest wait for the renewal of an expired certificate. Without a quorum it takes minutes, and must not delay the CRL. */
+const RENEWAL_MILLISECONDS = 30_000;
+
+/** Runs until the signal is aborted. @throws the signal's reason */
+export async function keepRunning(options: RunOptions, signal: AbortSignal): Promise<void> {
+  const { agent, clock, onCertified, onEvent } = options;
+  const isExpired = ((await agent.certificate())?.expires ?? 0) < agent.now();
+  const attempted = new AbortController();
+  async function keepFiles(): Promise<void> {
+    // The hook would otherwise start programs with the expired certificate while its renewal is under way.
+    if (isExpired) await pause(RENEWAL_MILLISECONDS, AbortSignal.any([signal, attempted.signal]), clock);
+    await keepTlsFolder(options, signal);
+  }
+  await Promise.all([
+    keepFiles(),
+    agent.keepCertified(signal, (event) => {
+      attempted.abort();
+      if (event.event === "certified") onCertified?.(event.certificate);
+      else onEvent?.({ event: "failed", error: event.error });
+    }),
+  ]);
+}
