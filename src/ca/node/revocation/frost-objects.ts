@@ -9,6 +9,7 @@ import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { checkSignedBySwarm, signedBySwarm } from "../../core/x509/x509-authority.js";
 import { MAXIMUM_CRL_LENGTH, readCrlFrame } from "../../core/x509/x509-crl.js";
 import { overloaded } from "../../../base/net/server-errors.js";
+import { pause } from "../../../base/runtime/clock.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { CA_PATH } from "../../core/paths.js";
@@ -46,6 +47,9 @@ const FILE: Readonly<Partial<Record<ResultKind, FileName>>> = {
   [FROST_KIND.firstAuthority]: "firstAuthority",
 };
 
+/** Minimum time between two attempts to complete a head. */
+const RETRY_MILLISECONDS = 10_000;
+
 export interface FrostObjectsOptions extends Omit<FrostSigning, "topics"> {
   readonly signingStatus: SigningStatus;
   readonly heads: HeadStore;
@@ -72,6 +76,8 @@ export class FrostObjects {
   readonly agreement: ListAgreement;
   /** The last head for which this member had to collect a signature. Its further objects wait for no turn. */
   #leading: number | undefined;
+  /** The number of running calls of `sign` and `complete`. */
+  #running = 0;
   readonly #downloads = new WorkQueue(1, () => overloaded(1));
 
   constructor(options: FrostObjectsOptions) {
@@ -98,7 +104,33 @@ export class FrostObjects {
   }
 
   /** Signs the objects of a head that has its BLS signature. */
-  async sign(head: DrlHead, signal: AbortSignal): Promise<void> {
+  sign(head: DrlHead, signal: AbortSignal): Promise<void> {
+    this.#running++;
+    return this.#sign(head, signal).finally(() => this.#running--);
+  }
+
+  /**
+   * Tries again if the newest head lacks its Ed25519 signature or its CRL, as after a restart or a short loss of the
+   * quorum. TLS software would otherwise not learn of a revocation before the next head. Never rejects.
+   */
+  async complete(head: DrlHead, signal: AbortSignal): Promise<void> {
+    const { heads, files, signingStatus, committee, clock, log } = this.#options;
+    const isCertified = knownAuthority(signingStatus.projection, committee.generation) !== undefined;
+    // The first heads of a mesh have no delta CRL, so only an outdated one counts.
+    const oldest = Math.min(files.get("crl")?.number ?? 0, files.get("deltaCrl")?.number ?? Infinity);
+    const lacksCrl = isCertified && oldest < head.number;
+    if (this.#running > 0 || !(lacksCrl || heads.newest?.ed25519 === null)) return;
+    this.#running++;
+    // Wait for the turn again, since all members may be retrying.
+    this.#leading = undefined;
+    await this.#sign(head, signal).catch((error: unknown) => {
+      if (!signal.aborted) log.warn({ head: head.number, error }, "a head has no Ed25519 signature");
+    });
+    await pause(RETRY_MILLISECONDS, signal, clock);
+    this.#running--;
+  }
+
+  async #sign(head: DrlHead, signal: AbortSignal): Promise<void> {
     const { heads, log, committee } = this.#options;
     const { number } = head;
     const isNewer = (): boolean => heads.newest?.head.number !== number;

@@ -79,7 +79,9 @@ export class HeadMaker {
   readonly #stop = new AbortController();
   /** The last processed tick. */
   #done = 0;
-  #deciding: AbortController | undefined;
+  #deciding = new AbortController();
+  /** Aborted when a newer head is due, or the validator stops. */
+  #signal = AbortSignal.any([this.#deciding.signal, this.#stop.signal]);
   /** Objects signed with the Ed25519 group key. */
   readonly frost: FrostObjects;
 
@@ -130,16 +132,17 @@ export class HeadMaker {
     const changed = (from: number, to: number): boolean =>
       projection.listDiffers(from, to) || projection.officeAt(from) !== projection.officeAt(to);
     const due = await this.#ticks.newestDueHead(this.#done, finalised, changed);
-    if (due === undefined) return;
+    if (due === undefined) return this.#completeNewest(finalised);
     // Fetch the block's hash before casting any vote, so that the votes of a tick are cast together and share one disk
     // write and one request.
     const { hash } = await source.knownBlock(due.blockNumber);
     this.#done = due.number;
     // Abandon a head that still lacks a quorum of votes once a newer one is due, since members that return after an
     // outage vote only on the newest.
-    this.#deciding?.abort(new Error(`head ${due.number} is due`));
+    this.#deciding.abort(new Error(`head ${due.number} is due`));
     this.#deciding = new AbortController();
     const signal = AbortSignal.any([this.#deciding.signal, this.#stop.signal]);
+    this.#signal = signal;
     this.#make(due, hash, signal).catch((error: unknown) => {
       if (!signal.aborted) log.warn({ head: due.number, error }, "a head was not signed");
     });
@@ -147,6 +150,19 @@ export class HeadMaker {
 
   close(): void {
     this.#stop.abort(new Error("the validator stops"));
+  }
+
+  /** Retries the Ed25519 signatures of the newest head, unless it is superseded, expired or another committee's. */
+  #completeNewest({ timestamp }: FinalisedBlock): void {
+    const head = this.#options.heads.newest?.head;
+    if (head?.number !== this.#done || head.expires <= timestamp || !this.#wasInOffice(head.blockNumber)) return;
+    void this.frost.complete(head, this.#signal);
+  }
+
+  #wasInOffice(blockNumber: number): boolean {
+    const { projection, committee } = this.#options;
+    const office = projection.officeAt(blockNumber);
+    return Number(office?.generation) === committee.generation && Number(office?.epoch) === committee.epoch;
   }
 
   async #make(due: DueHead, blockHash: string, signal: AbortSignal): Promise<void> {
@@ -273,8 +289,7 @@ export class HeadMaker {
   async #makeList(tick: number, blockNumber: number, signal: AbortSignal): Promise<void> {
     const { voting, context, projection, committee, listPath, log } = this.#options;
     const { generation, epoch } = committee;
-    const office = projection.officeAt(blockNumber);
-    if (Number(office?.generation) !== generation || Number(office?.epoch) !== epoch) return;
+    if (!this.#wasInOffice(blockNumber)) return;
     const members = listedMembers(projection, committee, blockNumber);
     const { issued } = headTimes(this.#ticks.parameters, tick);
     const payload = committeeListPayload({ generation, epoch, tick, issued, members });

@@ -19,6 +19,7 @@ import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
 import { FROST_KIND, decodeFrostResult } from "../../../../src/committee/core/member-messages.js";
 import { signByCommittee } from "../../../../src/committee/node/published.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
+import { eventually } from "../../../e2e/waiting.js";
 import { codeOf } from "../../../errors.js";
 import { NOW, meshId, p256Holder } from "../../core/fixtures.js";
 import { issuerKey, madeTwins } from "../../core/issuer/made-twins.js";
@@ -152,6 +153,23 @@ describe("the lists of a head with a dishonest member", () => {
     turns = 0;
     await signWithoutFourth();
     expect(LISTS.map((name) => at(1).files.get(name)?.number)).to.deep.equal([head.number, head.number]);
+    expect(turns).to.equal(1);
+  });
+
+  it("are signed in one further attempt when the quorum has returned, and not again", async () => {
+    const { frost, files } = at(1);
+    const stop = new AbortController();
+    at(3).member.isAway = at(4).member.isAway = true;
+    await frost.sign(head as never, NEVER);
+    expect(files.get("crl")).to.equal(undefined);
+    at(3).member.isAway = false;
+    turns = 0;
+    const attempts = [1, 2].map(() => frost.complete(head as never, stop.signal));
+    const isSigned = (one: Member) => [...LISTS, "authority" as const].every((name) => one.files.get(name));
+    await eventually("all have the lists", async () => honest().every(isSigned) || undefined);
+    stop.abort();
+    await Promise.all(attempts);
+    await frost.complete(head as never, NEVER);
     expect(turns).to.equal(1);
   });
 
