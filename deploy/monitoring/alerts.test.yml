@@ -9,6 +9,7 @@ tests:
       - { series: 'swarmkeep_member_state_info{instance="c", state="waits", cause="no-seat"}', values: "1x10" }
       - { series: 'swarmkeep_health_warning_info{instance="a", field="recordsWarning"}', values: "1x10" }
       - { series: 'swarmkeep_health_warning_info{instance="a", field="copyWarning"}', values: "1x10" }
+      - { series: 'swarmkeep_health_warning_info{instance="b", field="crlWarning"}', values: "1x10" }
       - { series: 'swarmkeep_health_warning_info{instance="b", field="recordsWarning"}', values: "0x10" }
       - { series: 'swarmkeep_ledger_endpoints_count{instance="a", state="slow"}', values: "1x10" }
       - { series: 'swarmkeep_ledger_endpoints_count{instance="b", state="ok"}', values: "4x10" }
@@ -20,6 +21,7 @@ tests:
           - { labels: '{alertname="SwarmkeepNotSigning", instance="a"}', value: 1 }
           - { labels: '{alertname="SwarmkeepRecordsIncomplete", instance="a"}', value: 1 }
           - { labels: '{alertname="SwarmkeepHealthWarning", instance="a"}', value: 1 }
+          - { labels: '{alertname="SwarmkeepHealthWarning", instance="b"}', value: 1 }
           - { labels: '{alertname="SwarmkeepEndpointSetAside", instance="a"}', value: 1 }
   - interval: 1m
     input_series:

@@ -35,7 +35,7 @@ groups:
           summary: Validator {{ $labels.instance }} may lack codes, rules and revoked certificates
           description: Start the members of the current and the previous committee, if they still exist.
       - alert: SwarmkeepHealthWarning
-        expr: swarmkeep_health_warning_info{field=~"(copy|entry|finality|reach)Warning"} == 1
+        expr: swarmkeep_health_warning_info{field=~"(copy|crl|entry|finality|reach)Warning"} == 1
         for: 5m
         labels: { severity: warning }
         annotations:

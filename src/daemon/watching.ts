@@ -7,6 +7,7 @@ import { rm, writeFile } from "node:fs/promises";
 import { PRIVATE_FILE } from "../base/runtime/atomic-file.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../base/runtime/errors.js";
+import { knownAuthority } from "../ca/node/issuing/authority.js";
 import { END_OF_INDEXES } from "../ca/record/entries.js";
 import { describeCondition } from "../committee/core/condition.js";
 import { MemberWatch, type MemberWatchOptions } from "../committee/node/health/member-watch.js";
@@ -67,7 +68,13 @@ export function watchMember(parts: Parts, { folder, signal, onBroken, ...common 
     missingRecords: () =>
       parts.replication.isPending ? "it is reading the codes and rules of the other members" : undefined,
     head: () => stores.heads.newest?.head,
-    crlExpiry: () => stores.files.get("crl")?.until,
+    crlExpiry() {
+      const [{ projection, committee }, head] = [status, stores.heads.newest?.head];
+      // A new member gets its first CRL with its committee's first head, once the root has certified the group keys.
+      const hasOwnHead = head !== undefined && projection.officeAt(head.blockNumber) === projection.office;
+      const isDue = hasOwnHead && knownAuthority(projection, committee?.generation ?? 0) !== undefined;
+      return stores.files.get("crl")?.until ?? (isDue ? 0 : undefined);
+    },
     calls: () => reach.calls,
     elapsed: runningTime(),
   });

@@ -10,6 +10,7 @@ import { HEALTH_MILLISECONDS, eventually } from "./waiting.js";
 export interface Health {
   readonly spendingWarning: string | null;
   readonly ok: boolean;
+  readonly reason: string | null;
   readonly silence: string | null;
   readonly finalisedBlock: number | null;
   readonly generation: number | null;

@@ -145,6 +145,7 @@ describe("swarmkeep doctor", () => {
     expect([budget(50_000, 15_000), budget(99_000, 15_000)]).to.deep.equal(["warning", "ok"]);
     const health = healthFindings({ silence: "no quorum", copyWarning: "a copy", reachWarning: null });
     expect(health.map(({ level, check }) => `${level} ${check}`)).to.deep.equal(["problem signing", "warning process"]);
+    expect(told(healthFindings({ crlWarning: "a CRL is overdue" }), "signing")).to.match(/^warning: a CRL is overdue/);
     const member = { state: "active", seat: 2, endpoint: "a:1", answers: false, problem: "refused" };
     expect(told(standingOf(member as Parameters<typeof standingOf>[0]), "reachability")).to.match(
       /^problem: .* a:1: refused/,

@@ -70,7 +70,7 @@ export async function openIssuer(host: DaemonHost<IssuerHost>): Promise<IssuerMo
   );
   return {
     twins,
-    health: () => ({ ...health.fields(), deadlines: deadlines.report() }),
+    health: () => ({ ...health.fields(), deadlines: deadlines.report(), crlWarning: twins.crlWarning() }),
     routes: [...withRootHeaders(documents.routes, stores.roots), ...keys.routes, ...twins.routes],
     openRoutes: [
       ...documents.routes.filter(({ method, path }) => method === "GET" && path === CHAIN_PATH.chain),

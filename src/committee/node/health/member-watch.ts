@@ -57,7 +57,10 @@ export interface MemberWatchOptions {
   /** Returns the reason why this validator cannot use its records yet, if any. */
   readonly missingRecords: () => string | undefined;
   readonly head: () => { readonly number: number; readonly issued: number; readonly expires: number } | undefined;
-  /** Returns the expiry of the CRL that this validator serves, in seconds since 1970; undefined if it has none. */
+  /**
+   * Returns the expiry of the CRL that this validator serves, in seconds since 1970: 0 if the CRL is missing, and
+   * undefined if none can exist yet.
+   */
   readonly crlExpiry: () => number | undefined;
   /** Returns the number of requests that other validators have sent to this one. */
   readonly calls: () => number;
@@ -252,7 +255,7 @@ export class MemberWatch {
       return conditionOf("head", `revocation head ${signed} ${problem}, and no later one is signed`);
     }
     if (withoutCrl <= MILLISECONDS.head) return undefined;
-    return conditionOf("head", `its CRL has expired, and it has none for revocation head ${signed}`);
+    return conditionOf("head", `it has no valid CRL, although revocation head ${signed} is signed`);
   }
 
   /** Returns the milliseconds for which this validator has served an expired CRL although a new one was expected. */

@@ -50,6 +50,8 @@ export interface TwinsPart {
   presentOn(server: Pick<RunningServer, "renew">): void;
   /** Starts the signatures that are due. Returns immediately. */
   advance(): void;
+  /** Returns a sentence if an issuer's CRL is overdue. */
+  crlWarning(): string | null;
 }
 
 export async function openTwins(host: DaemonHost, member: IssuingHost, parts: TwinsOptions): Promise<TwinsPart> {
@@ -100,6 +102,7 @@ export async function openTwins(host: DaemonHost, member: IssuingHost, parts: Tw
     presentOn(server) {
       own = new OwnTwins({ ...common, leaves, folder, onShown: (credentials) => server.renew(credentials) });
     },
+    crlWarning: () => lists.warning(),
     advance() {
       lists.advance();
       void own?.advance();

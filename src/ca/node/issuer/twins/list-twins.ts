@@ -4,7 +4,7 @@
  */
 import { expectToken } from "../../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../../base/net/token-buckets.js";
-import { type Clock, pause } from "../../../../base/runtime/clock.js";
+import { type Clock, pause, steadySeconds } from "../../../../base/runtime/clock.js";
 import type { Logger } from "../../../../base/runtime/log.js";
 import { refused } from "../../../../base/statements/errors.js";
 import { FROST_KIND, type FrostResult } from "../../../../committee/core/member-messages.js";
@@ -35,6 +35,8 @@ import { Refusal } from "../../../../base/encoding/refusal.js";
 
 /** Milliseconds between the turns of two members, and after a failure. */
 const TURN_MILLISECONDS = 3_000;
+/** Seconds without a new twin, while one is due, after which the operator is warned. */
+const OVERDUE_SECONDS = 30;
 /**
  * Rate limit of one member's requests and results, each of which makes this member hash a CRL. A revocation head needs
  * up to four twins.
@@ -63,6 +65,8 @@ export class ListTwins {
   readonly #limit: TokenBuckets;
   /** Lists for which this member awaits its turn or a signature. */
   readonly #pending = new Set<string>();
+  /** For each issuer whose complete CRL lacks its twin: the last twin's number, and when the wait for the next began. */
+  #waiting = new Map<number, { readonly last: number; readonly since: number }>();
   /**
    * The last CRL download from each member, for complete and delta CRLs. It limits a member to causing one download for
    * each revocation head; a failed download can be repeated after `TURN_MILLISECONDS`.
@@ -84,6 +88,7 @@ export class ListTwins {
    */
   advance(): void {
     const { signing, originals, twins, nowSeconds, clock, log, signal } = this.#options;
+    this.#noteWaiting();
     for (const { number: issuer } of signing.usable()) {
       for (const isDelta of [false, true]) {
         const { number = 0, until = 0 } = originals.get(originalName(isDelta)) ?? {};
@@ -98,6 +103,28 @@ export class ListTwins {
           })
           .finally(() => this.#pending.delete(name));
       }
+    }
+  }
+
+  /** Returns a sentence if an issuer's CRL is overdue. */
+  warning(): string | null {
+    this.#noteWaiting();
+    for (const [issuer, { since }] of this.#waiting) {
+      const waited = Math.floor(steadySeconds(this.#options.clock) - since);
+      if (waited >= OVERDUE_SECONDS) return `the CRL of P-256 issuer ${issuer} is ${waited} s overdue`;
+    }
+    return null;
+  }
+
+  #noteWaiting(): void {
+    const { signing, originals, twins, clock } = this.#options;
+    const before = this.#waiting;
+    this.#waiting = new Map();
+    for (const { number: issuer } of signing.usable()) {
+      const last = twins.numberOf({ issuer, isDelta: false });
+      if (last >= (originals.get("crl")?.number ?? 0)) continue;
+      const known = before.get(issuer);
+      this.#waiting.set(issuer, known?.last === last ? known : { last, since: steadySeconds(clock) });
     }
   }
 

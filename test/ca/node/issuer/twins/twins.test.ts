@@ -277,6 +277,24 @@ describe("twins in validators", () => {
       await everywhere(7, ["1.crl"], [2, 3, 4]);
     });
 
+    it("are reported after 30 s without a new one, although the original is replaced, and until one is signed", async () => {
+      const { part } = world.member(2);
+      world.chain = { ...made.chain, issuers: [older] };
+      world.away.add(1).add(4);
+      await publish(made.list({ number: 6 }), "crl", [2, 3]);
+      await world.clock.advance(15_000);
+      await publish(made.list(), "crl", [2, 3]);
+      await world.clock.advance(14_000);
+      expect(part.crlWarning()).to.equal(null);
+      await world.clock.advance(1_000);
+      expect(part.crlWarning()).to.equal("the CRL of P-256 issuer 1 is 30 s overdue");
+      world.away.delete(4);
+      part.advance();
+      await world.clock.advance(3_000);
+      await everywhere(7, ["1.crl"], [2, 3, 4]);
+      expect(part.crlWarning()).to.equal(null);
+    });
+
     it("are not signed of an older, expired, unknown or forged list, nor stored with a wrong signature", async () => {
       world.hasShares = false;
       const [previous, list] = [made.list({ number: 6 }), made.list()];
