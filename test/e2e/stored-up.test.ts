@@ -22,6 +22,8 @@ import { StoredMesh } from "./stored-mesh.js";
 import { eventually } from "./waiting.js";
 
 const NAMES = ["10.20.0.0/16", "example.test"];
+/** End of the retention that 0.3.0 stored with the device's keys (docs/sealing.md). */
+const RETAINED_UNTIL = Date.parse("2027-03-29T08:29:09Z");
 
 /** JSON of `keys show`. */
 interface ShownKey extends Pick<KeyLine, "customer" | "kind" | "version" | "threshold" | "publicKey"> {
@@ -75,8 +77,13 @@ function scenario(storedBy: "0.2.0" | "0.3.0"): void {
   });
 
   it("opens a file that a device sealed", async () => {
-    const words = ["device", "open", sample("message.sealed"), "--out", "-"];
-    expect(await mesh.succeed("devices/lamp", ...words)).to.equal(message);
+    const words = ["open", sample("message.sealed"), "--out", "-"];
+    if (storedBy === "0.2.0" || Date.now() < RETAINED_UNTIL) {
+      expect(await mesh.succeed("devices/lamp", "device", ...words)).to.equal(message);
+    } else {
+      expect((await mesh.command("devices/lamp", "device", ...words).ended).stderr).to.contain("(not-retained)");
+      expect(await mesh.succeed("registrar", "shards", ...words)).to.equal(message);
+    }
   });
 
   it("permits own names, and grants them to its registrar", async () => {
