@@ -2,7 +2,7 @@
 import { dataLength } from "ethers";
 
 import { enforceCall } from "../src/attestation/ledger/attestation-holds.js";
-import { INTERFACES } from "../src/base/ledger/contracts.js";
+import { INTERFACES } from "../src/ledger/contracts.js";
 import { DeadlineTable } from "../src/attestation/core/attestation-deadlines.js";
 
 /** Signature, nonce, fees and addresses of a transaction of type 2, rounded up. */

@@ -7,6 +7,7 @@ import { expect } from "chai";
 /** The folders of `src`, lowest layer first. A folder imports only itself and folders of lower layers. */
 const LAYERS = [
   ["base"],
+  ["ledger"],
   ["committee"],
   ["ca"],
   ["est", "acme"],

@@ -26,7 +26,7 @@ const pages = ["README.md", "CONTRIBUTING.md", "SECURITY.md", ...docs.map((name)
 /** Returns all paths and tables of paths in the cores of the parts and of snapshots: constants named `PATH` or `..._PATH`. */
 function pathsOfRoutes(): string[] {
   return readdirSync(join(project, "src"), { recursive: true, encoding: "utf8" })
-    .filter((name) => /^\w+[\\/]core[\\/].*\.ts$/.test(name) || name === join("base", "ledger", "snapshot.ts"))
+    .filter((name) => /^\w+[\\/]core[\\/].*\.ts$/.test(name) || name === join("ledger", "snapshot.ts"))
     .flatMap((name) => [
       ...read(join("src", name)).matchAll(/^export const (?:\w+_)?PATH( = ".*?"| = \{.*?\} as const)/gms),
     ])

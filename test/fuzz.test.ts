@@ -19,7 +19,7 @@ import { type FuzzTarget, errorsWithoutStacks } from "./fuzz-target.js";
 import { protocolTargets } from "./committee/core/fuzz-targets.js";
 import { recordTargets } from "./ca/record/fuzz-targets.js";
 import { shardTargets } from "./shards/keys/fuzz-targets.js";
-import { snapshotTargets } from "./base/ledger/support/fuzz-targets.js";
+import { snapshotTargets } from "./ledger/support/fuzz-targets.js";
 import { textTargets } from "./text-targets.js";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");

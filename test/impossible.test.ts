@@ -71,7 +71,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     "e2e/cheats.test.ts": [
       "the honest members complete the first attempt without dealings of the others, and certify devices",
     ],
-    "base/ledger/hostile-members.test.ts": [
+    "ledger/hostile-members.test.ts": [
       "a dealing in a call without padding after the last argument is read as by the contract",
       "an endpoint that is not valid UTF-8 is read as empty",
     ],
@@ -245,7 +245,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     "base/runtime/sealed-file.test.ts": ["never contain the secret, and cannot be read once the sealing key is erased"],
     "ca/client/provisioning/keystore.test.ts": ["contains no unencrypted key"],
     "base/runtime/log.test.ts": ["contain no field with the name of a secret, at any depth"],
-    "base/ledger/endpoint.test.ts": ["sends user and password in a header, and contains them in no error"],
+    "ledger/endpoint.test.ts": ["sends user and password in a header, and contains them in no error"],
   },
   "a verifier crash, hang or acceptance on malformed CBOR, DER, points, proofs or JSON": {
     "fuzz.test.ts": [

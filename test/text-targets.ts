@@ -2,7 +2,7 @@
 import { decodeProvisioning, encodeProvisioning } from "../src/ca/client/provisioning/provisioning.js";
 import { SERVER_LIMIT_RANGES } from "../src/base/net/server-limits.js";
 import { parseLimits } from "../src/base/net/limit-settings.js";
-import { parseAddress } from "../src/base/ledger/address.js";
+import { parseAddress } from "../src/ledger/address.js";
 import { parseBase64Body, parseBasicCredentials } from "../src/base/net/est-body.js";
 import { decodeError, encodeError } from "../src/base/net/error-body.js";
 import { formatEndpoint, parseEndpoint, parseListen } from "../src/base/net/endpoint.js";

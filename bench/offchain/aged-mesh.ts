@@ -9,22 +9,22 @@ import { getBytes, toBeHex, toQuantity } from "ethers";
 import { network } from "hardhat";
 
 import { AttestationLogState } from "../../src/attestation/ledger/attestation-log-state.js";
-import { hashHeader } from "../../src/base/ledger/block-header.js";
-import { Endpoint } from "../../src/base/ledger/endpoint.js";
-import { placesOf } from "../../src/base/ledger/places.js";
-import { MeshRecords } from "../../src/base/ledger/mesh-records.js";
-import { Projection } from "../../src/base/ledger/projection.js";
-import { beginSnapshot } from "../../src/base/ledger/snapshot-making.js";
+import { hashHeader } from "../../src/ledger/block-header.js";
+import { Endpoint } from "../../src/ledger/endpoint.js";
+import { placesOf } from "../../src/ledger/places.js";
+import { MeshRecords } from "../../src/ledger/mesh-records.js";
+import { Projection } from "../../src/ledger/projection.js";
+import { beginSnapshot } from "../../src/ledger/snapshot-making.js";
 import {
   type EncodedSnapshot,
   SNAPSHOT_BLOCKS,
   SNAPSHOT_PATH,
   encodeSnapshotHeader,
   statementOf,
-} from "../../src/base/ledger/snapshot.js";
-import { LedgerSource } from "../../src/base/ledger/source.js";
-import { readState } from "../../src/base/ledger/state-follower.js";
-import { OFFICE_SLOTS, REVOCATION_SLOTS } from "../../src/base/ledger/storage-layout.js";
+} from "../../src/ledger/snapshot.js";
+import { LedgerSource } from "../../src/ledger/source.js";
+import { readState } from "../../src/ledger/state-follower.js";
+import { OFFICE_SLOTS, REVOCATION_SLOTS } from "../../src/ledger/storage-layout.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { type Route, startServer } from "../../src/base/net/server.js";
 import { type TlsIdentity, tlsIdentity } from "../../src/base/net/tls-identity.js";
@@ -32,8 +32,8 @@ import { blstBls } from "../../src/base/runtime/blst.js";
 import { silentLogger } from "../../src/base/runtime/log.js";
 import type { MeshFile } from "../../src/base/runtime/mesh-file.js";
 import { ShardMapState } from "../../src/shards/ledger/shard-map-state.js";
-import { BLOCK_SECONDS, DAY_BLOCKS, applyMadeUp, madeUpDay } from "../../test/base/ledger/support/made-up-history.js";
-import { serve } from "../../test/base/ledger/support/serve.js";
+import { BLOCK_SECONDS, DAY_BLOCKS, applyMadeUp, madeUpDay } from "../../test/ledger/support/made-up-history.js";
+import { serve } from "../../test/ledger/support/serve.js";
 import { TEST_MESH } from "../../test/base/runtime/test-mesh-file.js";
 import * as fixture from "../../test/contracts/mesh.js";
 import { POLICY } from "../../test/contracts/shard-map-fixture.js";

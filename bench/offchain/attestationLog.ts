@@ -9,12 +9,12 @@ import {
 } from "../../src/ca/core/attestation-record.js";
 import { toBytes } from "../../src/base/crypto/bytes.js";
 import { type LogLocation, readBatches } from "../../src/attestation/ledger/attestation-log.js";
-import { INTERFACES } from "../../src/base/ledger/contracts.js";
-import { Endpoint } from "../../src/base/ledger/endpoint.js";
-import { LedgerSource } from "../../src/base/ledger/source.js";
-import type { VerifiedHeader } from "../../src/base/ledger/state-proof.js";
+import { INTERFACES } from "../../src/ledger/contracts.js";
+import { Endpoint } from "../../src/ledger/endpoint.js";
+import { LedgerSource } from "../../src/ledger/source.js";
+import type { VerifiedHeader } from "../../src/ledger/state-proof.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
-import { serve } from "../../test/base/ledger/support/serve.js";
+import { serve } from "../../test/ledger/support/serve.js";
 import type { OffchainFigure } from "../figure.js";
 
 export const attestationRecordBytes: OffchainFigure = {

@@ -5,8 +5,8 @@
  */
 import { type Chain, type ChainBlock, blockOf } from "../../src/explorer/chain.js";
 import type { IndexerOptions } from "../../src/explorer/indexer.js";
-import { sendAll } from "../../src/base/ledger/batch.js";
-import { hexNumber } from "../../src/base/ledger/source.js";
+import { sendAll } from "../../src/ledger/batch.js";
+import { hexNumber } from "../../src/ledger/source.js";
 import type { OffchainFigure } from "../figure.js";
 import { timeRatio } from "../ratio.js";
 import { withIndexedChain } from "./indexing.js";

@@ -15,8 +15,8 @@ import { type EnrolRequest, REQUEST_KIND, requestedCertificate, signRequest } fr
 import { bytesToNumberBE } from "../../src/base/crypto/bytes.js";
 import { encodeScalar, g1 } from "../../src/base/crypto/group.js";
 import { lagrangeAtZero } from "../../src/base/crypto/lagrange.js";
-import type { MeshReader } from "../../src/base/ledger/mesh-reader.js";
-import { type Parameters, Projection } from "../../src/base/ledger/projection.js";
+import type { MeshReader } from "../../src/ledger/mesh-reader.js";
+import { type Parameters, Projection } from "../../src/ledger/projection.js";
 import { TokenBuckets } from "../../src/base/net/token-buckets.js";
 import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js";
 import { blstBls } from "../../src/base/runtime/blst.js";

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { retry } from "../../src/base/runtime/retry.js";
-import { SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/base/ledger/snapshot.js";
+import { SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/ledger/snapshot.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { IssuedStore } from "../../src/ca/node/issuing/issued-store.js";
 import { FLEET_POLICY } from "../../src/demo/fleet-story.js";

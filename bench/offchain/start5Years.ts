@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-import { SNAPSHOT_BLOCKS, SNAPSHOT_FILE, writeSnapshotFile } from "../../src/base/ledger/snapshot.js";
+import { SNAPSHOT_BLOCKS, SNAPSHOT_FILE, writeSnapshotFile } from "../../src/ledger/snapshot.js";
 import { writeMeshFile } from "../../src/base/runtime/mesh-file.js";
 import type { OffchainFigure } from "../figure.js";
 import type { AgedMesh } from "./aged-mesh.js";

@@ -7,12 +7,12 @@ import { join } from "node:path";
 
 import "../../src/daemon/daemon.js";
 import { AttestationLogState } from "../../src/attestation/ledger/attestation-log-state.js";
-import { blockTime } from "../../src/base/ledger/block-time.js";
-import { MeshRecords } from "../../src/base/ledger/mesh-records.js";
-import { Projection } from "../../src/base/ledger/projection.js";
-import { type EncodedSnapshot, SNAPSHOT_FILE } from "../../src/base/ledger/snapshot.js";
-import { StateFollower } from "../../src/base/ledger/state-follower.js";
-import { TickClock } from "../../src/base/ledger/ticks.js";
+import { blockTime } from "../../src/ledger/block-time.js";
+import { MeshRecords } from "../../src/ledger/mesh-records.js";
+import { Projection } from "../../src/ledger/projection.js";
+import { type EncodedSnapshot, SNAPSHOT_FILE } from "../../src/ledger/snapshot.js";
+import { StateFollower } from "../../src/ledger/state-follower.js";
+import { TickClock } from "../../src/ledger/ticks.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { silentLogger as log } from "../../src/base/runtime/log.js";
 import { collectGarbage, limitHeapGrowth, limitYoungGeneration } from "../../src/base/runtime/memory.js";
@@ -20,7 +20,7 @@ import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
 import { HistoryMark } from "../../src/committee/node/chain/history-mark.js";
 import { openFollowedMesh } from "../../src/committee/node/chain/mesh-source.js";
 import { ShardMapState } from "../../src/shards/ledger/shard-map-state.js";
-import { openEndpoints, sameAddress } from "../../src/base/ledger/endpoints/group.js";
+import { openEndpoints, sameAddress } from "../../src/ledger/endpoints/group.js";
 
 limitYoungGeneration();
 limitHeapGrowth();

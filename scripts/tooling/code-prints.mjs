@@ -1,4 +1,4 @@
-// Generates `src/base/ledger/moves/code-prints.ts` from the creation code of every release of the contracts: the earlier
+// Generates `src/ledger/moves/code-prints.ts` from the creation code of every release of the contracts: the earlier
 // ones of `deploy/released`, and that of the sources.
 import { createHash } from "node:crypto";
 import { readFileSync, readdirSync } from "node:fs";
@@ -8,7 +8,7 @@ import { format, resolveConfig } from "prettier";
 
 import { inCheckout } from "./checkout-files.mjs";
 
-export const PRINTS = "src/base/ledger/moves/code-prints.ts";
+export const PRINTS = "src/ledger/moves/code-prints.ts";
 
 /** For each deployed contract: its name in programs, then those of the contracts that its constructor creates. */
 const NAMES = {

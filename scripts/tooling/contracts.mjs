@@ -1,5 +1,5 @@
 // Generates the files that programs need from the contracts: `deploy/compiled`, with the contracts of a mesh,
-// `src/base/ledger/error-notices.ts`, with the notices of their errors, and `src/base/ledger/moves/code-prints.ts`, with the
+// `src/ledger/error-notices.ts`, with the notices of their errors, and `src/ledger/moves/code-prints.ts`, with the
 // fingerprints of their code. All are in the repository: this pins the deployed
 // code, and programs are built without the Solidity compiler, which takes minutes.
 //

@@ -1,9 +1,9 @@
-// Generates `src/base/ledger/error-notices.ts` from the NatSpec notices of the contracts' custom errors.
+// Generates `src/ledger/error-notices.ts` from the NatSpec notices of the contracts' custom errors.
 import { format, resolveConfig } from "prettier";
 
 import { deployedTexts } from "./contract-sources.mjs";
 
-export const NOTICES = "src/base/ledger/error-notices.ts";
+export const NOTICES = "src/ledger/error-notices.ts";
 
 /** Returns the text of the module. */
 export async function errorNotices() {

@@ -17,7 +17,7 @@ export {
   addressesAt,
   allAddresses,
   contractsAt,
-} from "../base/ledger/contracts.js";
+} from "../ledger/contracts.js";
 export {
   type OneTimeSigner,
   type SignerOptions,
@@ -34,7 +34,7 @@ export {
   addressesOf,
   followSuccessors,
   placesOf,
-} from "../base/ledger/places.js";
+} from "../ledger/places.js";
 export {
   type CertificateArgument,
   type MessageArgument,
@@ -42,7 +42,7 @@ export {
   contractAudience,
   messageArgument,
 } from "../ca/client/contract-arguments.js";
-export { blsPublicKey } from "../base/ledger/points.js";
+export { blsPublicKey } from "../ledger/points.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
 
 // Types and constants that the exports above refer to. test/api.test.ts finds missing ones.

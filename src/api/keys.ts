@@ -19,14 +19,14 @@ export {
   type UserOperation,
   deployCustodyAccount,
 } from "../custody/ethereum/account-signer.js";
-export { type DigestKey, DigestSigner } from "../base/ledger/digest-signer.js";
+export { type DigestKey, DigestSigner } from "../ledger/digest-signer.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
 
 // Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
 export type { CurveName } from "../base/crypto/ecdsa/types.js";
 export type { GroupKeys, VerificationKey } from "../base/crypto/outcome.js";
 export type { DeviceSignatures, SignatureScheme } from "../base/encoding/signatures.js";
-export type { RemoteAccount } from "../base/ledger/account.js";
+export type { RemoteAccount } from "../ledger/account.js";
 export type { Client, ClientAnswer, ClientOptions, ClientRequest } from "../base/net/client.js";
 export type {
   ClientCredentials,

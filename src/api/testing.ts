@@ -24,7 +24,7 @@ export type { ShardMap } from "../../typechain-types/ShardMap.js";
 export type { TrustAnchor } from "../../typechain-types/TrustAnchor.js";
 export type { ValidatorRegistry } from "../../typechain-types/ValidatorRegistry.js";
 export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
-export type { ContractName, MeshAddresses, MeshContracts } from "../base/ledger/contracts.js";
+export type { ContractName, MeshAddresses, MeshContracts } from "../ledger/contracts.js";
 export { REVOCATION_REASON } from "../base/statements/cose.js";
 export type { RevocationReasonName } from "../base/statements/revocation-reason.js";
 export type { CertificateArgument, MessageArgument } from "../ca/client/contract-arguments.js";

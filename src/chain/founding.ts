@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 
 import * as v from "../base/encoding/schema.js";
-import { openCommandEndpoints } from "../base/ledger/endpoints/group.js";
+import { openCommandEndpoints } from "../ledger/endpoints/group.js";
 import { seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { silentLogger } from "../base/runtime/log.js";

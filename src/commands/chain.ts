@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 
 import * as v from "../base/encoding/schema.js";
-import { parseAddress } from "../base/ledger/address.js";
+import { parseAddress } from "../ledger/address.js";
 import { createLogger } from "../base/runtime/log.js";
 import { limitYoungGeneration } from "../base/runtime/memory.js";
 import { parseCount } from "../base/runtime/option-values.js";

@@ -6,9 +6,9 @@ import { startExplorer } from "../explorer/explorer.js";
 import { operatorLabels, readLabels } from "../explorer/labels.js";
 import { expectLoopback } from "../explorer/server.js";
 import type { IndexStatus } from "../explorer/status.js";
-import { parseAddress } from "../base/ledger/address.js";
-import { type MoveEvidence, addressesOf } from "../base/ledger/places.js";
-import { Endpoint } from "../base/ledger/endpoint.js";
+import { parseAddress } from "../ledger/address.js";
+import { type MoveEvidence, addressesOf } from "../ledger/places.js";
+import { Endpoint } from "../ledger/endpoint.js";
 import { parseEndpoint } from "../base/net/endpoint.js";
 import { type DataFolder, openDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
@@ -20,7 +20,7 @@ import { checkedRpc } from "./shared/options.js";
 import { withRegistrar } from "./shared/sessions.js";
 import { USUAL_RETAINED } from "../explorer/retention.js";
 import { parseCount } from "../base/runtime/option-values.js";
-import type { Trust } from "../base/ledger/endpoints/group.js";
+import type { Trust } from "../ledger/endpoints/group.js";
 
 interface ExplorerCommandOptions {
   readonly rpc?: string;

@@ -3,7 +3,7 @@ import { fromHex0x } from "../base/encoding/hex.js";
 import { countForAddress } from "../base/net/request-rate.js";
 import { ManifestNodes } from "../ca/core/manifest-nodes.js";
 import type { X509Trust } from "../ca/core/x509/x509-leaf.js";
-import { MeshReader } from "../base/ledger/mesh-reader.js";
+import { MeshReader } from "../ledger/mesh-reader.js";
 import { MemberServers } from "../ca/client/member-servers.js";
 import type { ServerCredentials } from "../base/net/server.js";
 import { TokenBuckets } from "../base/net/token-buckets.js";

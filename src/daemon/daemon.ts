@@ -5,16 +5,16 @@
  */
 import type { Bls } from "../base/crypto/bls.js";
 import { toHex0x } from "../base/encoding/hex.js";
-import { contractsAt } from "../base/ledger/contracts.js";
-import type { Endpoint } from "../base/ledger/endpoint.js";
-import type { FollowerHealth } from "../base/ledger/follower.js";
-import type { Place, Places } from "../base/ledger/places.js";
-import { Projection } from "../base/ledger/projection.js";
-import { TransactionSender } from "../base/ledger/sender.js";
-import { SNAPSHOT_FILE } from "../base/ledger/snapshot.js";
-import type { LedgerSource } from "../base/ledger/source.js";
-import { Allowance } from "../base/ledger/spending/allowance.js";
-import { StateFollower } from "../base/ledger/state-follower.js";
+import { contractsAt } from "../ledger/contracts.js";
+import type { Endpoint } from "../ledger/endpoint.js";
+import type { FollowerHealth } from "../ledger/follower.js";
+import type { Place, Places } from "../ledger/places.js";
+import { Projection } from "../ledger/projection.js";
+import { TransactionSender } from "../ledger/sender.js";
+import { SNAPSHOT_FILE } from "../ledger/snapshot.js";
+import type { LedgerSource } from "../ledger/source.js";
+import { Allowance } from "../ledger/spending/allowance.js";
+import { StateFollower } from "../ledger/state-follower.js";
 import type { ServerLimits } from "../base/net/server.js";
 import { type Health, startSideServer } from "../base/net/side-server.js";
 import { blstBls } from "../base/runtime/blst.js";
@@ -45,7 +45,7 @@ import type { HeadStore } from "../ca/node/revocation/head-store.js";
 import type { ValidatorSettings } from "./settings.js";
 import type { ValidatorKeys } from "../committee/node/validator-keys.js";
 import { type FinalisedBlock, SigningStatus } from "../committee/node/signing-status.js";
-import { type EndpointGroup, openEndpoints, sameAddress } from "../base/ledger/endpoints/group.js";
+import { type EndpointGroup, openEndpoints, sameAddress } from "../ledger/endpoints/group.js";
 import { RememberedMesh } from "../committee/node/chain/remembered-mesh.js";
 import { reachMesh } from "./reaching.js";
 

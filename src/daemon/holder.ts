@@ -6,10 +6,10 @@
 import { equalBytes } from "../base/crypto/bytes.js";
 import { g1FromEip2537, packG1 } from "../base/crypto/points.js";
 import { fromHex0x } from "../base/encoding/hex.js";
-import { MeshReader } from "../base/ledger/mesh-reader.js";
-import { Projection } from "../base/ledger/projection.js";
-import { SNAPSHOT_FILE } from "../base/ledger/snapshot.js";
-import { StateFollower } from "../base/ledger/state-follower.js";
+import { MeshReader } from "../ledger/mesh-reader.js";
+import { Projection } from "../ledger/projection.js";
+import { SNAPSHOT_FILE } from "../ledger/snapshot.js";
+import { StateFollower } from "../ledger/state-follower.js";
 import { parseListen } from "../base/net/endpoint.js";
 import { type RunningServer, startServer } from "../base/net/server.js";
 import { openWitnessedTime } from "../base/runtime/witnessed-time.js";
@@ -30,7 +30,7 @@ import { callerOf } from "../ca/node/callers.js";
 import type { FinalisedBlock } from "../committee/node/signing-status.js";
 import type { OpenedHolder } from "./holder-folder.js";
 import { openHolderShards } from "../shards/node/index.js";
-import { openEndpoints, sameAddress } from "../base/ledger/endpoints/group.js";
+import { openEndpoints, sameAddress } from "../ledger/endpoints/group.js";
 import { guardedRoutes, type GuardOptions, deviceAt } from "../committee/node/network/access.js";
 
 export interface HolderOptions extends OpenedHolder {

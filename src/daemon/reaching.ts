@@ -1,8 +1,8 @@
 /** Connects a starting validator to the ledger, or lets it start from its folder and connects it later. */
-import type { MeshAddresses } from "../base/ledger/contracts.js";
-import type { Endpoint } from "../base/ledger/endpoint.js";
-import { Places } from "../base/ledger/places.js";
-import { LedgerSource } from "../base/ledger/source.js";
+import type { MeshAddresses } from "../ledger/contracts.js";
+import type { Endpoint } from "../ledger/endpoint.js";
+import { Places } from "../ledger/places.js";
+import { LedgerSource } from "../ledger/source.js";
 import { pause, untilAborted } from "../base/runtime/clock.js";
 import type { MeshFile } from "../base/runtime/mesh-file.js";
 import type { HistoryMark } from "../committee/node/chain/history-mark.js";

@@ -4,7 +4,7 @@
  * with the unchanged group key that it has pinned.
  */
 import { toHex0x } from "../base/encoding/hex.js";
-import { newestCeremony } from "../base/ledger/newest-ceremony.js";
+import { newestCeremony } from "../ledger/newest-ceremony.js";
 import type { Progress } from "../terminal/progress.js";
 import type { Fleet } from "./fleet-story.js";
 import { type LocalMesh, until } from "../local/local-mesh.js";

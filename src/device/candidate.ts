@@ -1,8 +1,8 @@
 /** Submits the swarm's admission of a gateway as a candidate, from the gateway's account. */
 import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
 import type { Agent } from "./agent.js";
-import { signatureStruct } from "../base/ledger/points.js";
-import type { Receipt, TransactionSender } from "../base/ledger/sender.js";
+import { signatureStruct } from "../ledger/points.js";
+import type { Receipt, TransactionSender } from "../ledger/sender.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { batchOfDevice } from "../fleet/registrar.js";

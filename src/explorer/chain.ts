@@ -2,12 +2,12 @@
 import { ZeroHash } from "ethers";
 
 import * as v from "../base/encoding/schema.js";
-import { readAnswer } from "../base/ledger/answers.js";
-import { sendAll } from "../base/ledger/batch.js";
-import type { Endpoint } from "../base/ledger/endpoint.js";
-import { LedgerError } from "../base/ledger/errors.js";
-import { LedgerSource, type LedgerLog, hexNumber } from "../base/ledger/source.js";
-import { expectNotPruned } from "../base/ledger/node-history.js";
+import { readAnswer } from "../ledger/answers.js";
+import { sendAll } from "../ledger/batch.js";
+import type { Endpoint } from "../ledger/endpoint.js";
+import { LedgerError } from "../ledger/errors.js";
+import { LedgerSource, type LedgerLog, hexNumber } from "../ledger/source.js";
+import { expectNotPruned } from "../ledger/node-history.js";
 
 export interface ChainTransaction {
   readonly hash: string;

@@ -6,8 +6,8 @@ import { fileURLToPath } from "node:url";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import type { Endpoint } from "../base/ledger/endpoint.js";
-import type { MoveEvidence } from "../base/ledger/places.js";
+import type { Endpoint } from "../ledger/endpoint.js";
+import type { MoveEvidence } from "../ledger/places.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
 import { type CompanionAddresses, companionsOf } from "../base/runtime/mesh-file.js";
 import type { AlertSettings } from "./alerts/file.js";
@@ -26,7 +26,7 @@ import { contextOf, startExplorerServer } from "./server.js";
 import { readStaticFiles } from "./static-files.js";
 import type { IndexStatus } from "./status.js";
 import { loadViews } from "./views/index.js";
-import { type Trust, openCommandEndpoints, sameAddress } from "../base/ledger/endpoints/group.js";
+import { type Trust, openCommandEndpoints, sameAddress } from "../ledger/endpoints/group.js";
 
 export interface ExplorerOptions extends CompanionAddresses, Trust {
   /** `http(s)://` or `ws(s)://` of a node, or of several, of which a quorum has to agree. */

@@ -6,13 +6,13 @@
 import { isDeepStrictEqual } from "node:util";
 
 import * as v from "../base/encoding/schema.js";
-import { MESH_ADDRESSES } from "../base/ledger/address-schema.js";
-import type { MeshAddresses } from "../base/ledger/contracts.js";
-import type { Endpoint } from "../base/ledger/endpoint.js";
-import { LedgerError, isTransientLedgerError } from "../base/ledger/errors.js";
-import { HeadSignal } from "../base/ledger/heads.js";
-import { type Places, type MoveEvidence, placesOf } from "../base/ledger/places.js";
-import { type Release, releaseOf } from "../base/ledger/release.js";
+import { MESH_ADDRESSES } from "../ledger/address-schema.js";
+import type { MeshAddresses } from "../ledger/contracts.js";
+import type { Endpoint } from "../ledger/endpoint.js";
+import { LedgerError, isTransientLedgerError } from "../ledger/errors.js";
+import { HeadSignal } from "../ledger/heads.js";
+import { type Places, type MoveEvidence, placesOf } from "../ledger/places.js";
+import { type Release, releaseOf } from "../ledger/release.js";
 import { pause } from "../base/runtime/clock.js";
 import { Chain } from "./chain.js";
 import type { CompanionAddresses } from "../base/runtime/mesh-file.js";
@@ -25,7 +25,7 @@ import { CORE_TABLES, INDEX_FORMAT, NAMED_SUCCESSOR, readMeta, writeMeta, events
 import type { IndexStatus, Phase } from "./status.js";
 import { storedJson } from "./stored-json.js";
 import type { IndexedEvent, ViewServer } from "./view.js";
-import { isHistoryMissing } from "../base/ledger/pruning.js";
+import { isHistoryMissing } from "../ledger/pruning.js";
 import { type DatedSnapshot, type SnapshotOptions, newestSnapshot } from "../committee/client/mesh-snapshot.js";
 import { startOf } from "./snapshot-start.js";
 

@@ -2,7 +2,7 @@
  * Reads the balances of validators from the node. They cannot be derived from indexed events, because ether transfers
  * emit none.
  */
-import type { Endpoint } from "../base/ledger/endpoint.js";
+import type { Endpoint } from "../ledger/endpoint.js";
 import { pause } from "../base/runtime/clock.js";
 import { inParallel } from "../base/runtime/in-parallel.js";
 import { balanceOf, gasPriceOf } from "../committee/client/running-costs.js";

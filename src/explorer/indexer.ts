@@ -5,8 +5,8 @@
  *
  * All data of a block is written in one transaction, so the process may stop at any moment.
  */
-import { BlockRanges, type Part } from "../base/ledger/block-ranges.js";
-import type { LedgerLog } from "../base/ledger/source.js";
+import { BlockRanges, type Part } from "../ledger/block-ranges.js";
+import type { LedgerLog } from "../ledger/source.js";
 import { loadWasmKeccak } from "../base/runtime/wasm-keccak.js";
 import type { Chain, ChainBlock, ChainTransaction, Receipt } from "./chain.js";
 import type { Database } from "./database.js";

@@ -1,5 +1,5 @@
 /** Assigns each call of the mesh's contracts to a gas spending category, by contract and function. */
-import type { AnyContractName } from "../base/ledger/contracts.js";
+import type { AnyContractName } from "../ledger/contracts.js";
 
 const BY_METHOD: Readonly<Record<string, string>> = {
   submitGenesis: "founding",

@@ -3,7 +3,7 @@
  * node. The index is the explorer's SQLite database of the mesh's blocks, transactions and events.
  */
 import { TrustAnchor__factory } from "../../typechain-types/factories/TrustAnchor__factory.js";
-import type { Endpoint } from "../base/ledger/endpoint.js";
+import type { Endpoint } from "../ledger/endpoint.js";
 
 /** Metadata key for the root CA's public key. */
 export const ROOT_KEY = "root key";

@@ -6,11 +6,11 @@
 import { type ParamType, ZeroAddress, ZeroHash, toBeHex } from "ethers";
 
 import { AttestationLogState } from "../attestation/ledger/attestation-log-state.js";
-import { INTERFACES } from "../base/ledger/contracts.js";
-import type { LedgerEvent } from "../base/ledger/events.js";
-import { MeshRecords } from "../base/ledger/mesh-records.js";
-import type { Projection } from "../base/ledger/projection.js";
-import type { LedgerLog } from "../base/ledger/source.js";
+import { INTERFACES } from "../ledger/contracts.js";
+import type { LedgerEvent } from "../ledger/events.js";
+import { MeshRecords } from "../ledger/mesh-records.js";
+import type { Projection } from "../ledger/projection.js";
+import type { LedgerLog } from "../ledger/source.js";
 import { WORD_BITS } from "../ca/core/drl.js";
 import { ShardMapState } from "../shards/ledger/shard-map-state.js";
 import type { MeshContracts } from "./decoding.js";

@@ -2,8 +2,8 @@
  * Builds an index's initial state from a snapshot, for a node that has pruned the mesh's history. The index is the
  * explorer's SQLite database of the mesh's blocks, transactions and events.
  */
-import { Projection } from "../base/ledger/projection.js";
-import { restoreSnapshot } from "../base/ledger/snapshot-making.js";
+import { Projection } from "../ledger/projection.js";
+import { restoreSnapshot } from "../ledger/snapshot-making.js";
 import type { MeshContracts } from "./decoding.js";
 import type { IndexStart } from "./indexer.js";
 import { SHOWN_PARTS, logsOfState } from "./snapshot-events.js";

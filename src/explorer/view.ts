@@ -2,9 +2,9 @@
  * A view: one subject of the explorer, in one folder under `views/`: `view.ts` (name, position in the menu and types of
  * its answers), `server.ts` (tables and routes) and `page.tsx`. It is hidden if the mesh lacks its contracts.
  */
-import type { Endpoint } from "../base/ledger/endpoint.js";
-import type { Release } from "../base/ledger/release.js";
-import type { AnyContractName, MeshAddresses } from "../base/ledger/contracts.js";
+import type { Endpoint } from "../ledger/endpoint.js";
+import type { Release } from "../ledger/release.js";
+import type { AnyContractName, MeshAddresses } from "../ledger/contracts.js";
 import type { Database } from "./database.js";
 import type { Decoder, MeshContracts } from "./decoding.js";
 import type { FundsReader } from "./funds-reader.js";

@@ -4,8 +4,8 @@ import { randomBytes } from "node:crypto";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import type { Randomness } from "../base/crypto/bytes.js";
-import type { Account } from "../base/ledger/account.js";
-import { blsPublicKey } from "../base/ledger/points.js";
+import type { Account } from "../ledger/account.js";
+import { blsPublicKey } from "../ledger/points.js";
 import { CREDENTIAL_FORM, bind, encapsulate, encodeAcmeKeyId, publicKeyOf } from "../acme/core/credential.js";
 import { type EnrolmentCode, encodeCodeList, encodeEnrolmentCodes } from "../ca/core/enrolment-codes.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";

@@ -5,7 +5,7 @@
 import { join } from "node:path";
 
 import { toHex0x } from "../base/encoding/hex.js";
-import type { Batch, Projection } from "../base/ledger/projection.js";
+import type { Batch, Projection } from "../ledger/projection.js";
 import { JOIN_METHOD } from "../base/statements/cose.js";
 import { type BatchFacts, batchNames, openBatchFolder } from "./batch-folder.js";
 

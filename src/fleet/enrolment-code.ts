@@ -10,7 +10,7 @@ import type { CertifiedKey } from "../base/encoding/certified-key.js";
 import { firstBootCode, firstBootKeyHash } from "../ca/core/first-boot.js";
 import { proofOfCode } from "../ca/client/provisioning/code-proof.js";
 import { toHex0x } from "../base/encoding/hex.js";
-import type { Account } from "../base/ledger/account.js";
+import type { Account } from "../ledger/account.js";
 import { CA_PATH } from "../ca/core/paths.js";
 import {
   type EnrolmentCode,

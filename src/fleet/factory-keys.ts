@@ -4,7 +4,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { encodeCbor } from "../base/encoding/cbor.js";
 import type { CertifiedKey } from "../base/encoding/certified-key.js";
 import { parsePem } from "../base/encoding/pem.js";
-import type { Account } from "../base/ledger/account.js";
+import type { Account } from "../ledger/account.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { JOIN_METHOD } from "../base/statements/cose.js";
 import { quotedText } from "../base/statements/text.js";

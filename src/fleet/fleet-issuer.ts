@@ -5,7 +5,7 @@
 import { recoverAddress } from "ethers";
 
 import { toHex0x } from "../base/encoding/hex.js";
-import { type Account, signAsAccount } from "../base/ledger/account.js";
+import { type Account, signAsAccount } from "../ledger/account.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import type { Validators } from "../ca/client/swarm-signature.js";

@@ -5,7 +5,7 @@
 import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { toHex0x } from "../base/encoding/hex.js";
-import type { Account } from "../base/ledger/account.js";
+import type { Account } from "../ledger/account.js";
 import { RemoteError } from "../base/net/error-body.js";
 import { type Clock, pause, seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";

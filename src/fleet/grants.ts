@@ -4,10 +4,10 @@
  */
 import { ZeroAddress } from "ethers";
 
-import { INTERFACES } from "../base/ledger/contracts.js";
-import type { Fleet, Grant, Projection } from "../base/ledger/projection.js";
-import { GRANT_COUNTING, RELEASES } from "../base/ledger/release.js";
-import type { Receipt, TransactionSender } from "../base/ledger/sender.js";
+import { INTERFACES } from "../ledger/contracts.js";
+import type { Fleet, Grant, Projection } from "../ledger/projection.js";
+import { GRANT_COUNTING, RELEASES } from "../ledger/release.js";
+import type { Receipt, TransactionSender } from "../ledger/sender.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { parseCount } from "../base/runtime/option-values.js";
 import { DEADLINES, renewalSeconds } from "../base/statements/deadlines.js";

@@ -6,7 +6,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { recoverAddress } from "ethers";
 
 import { toHex0x } from "../base/encoding/hex.js";
-import type { Account } from "../base/ledger/account.js";
+import type { Account } from "../ledger/account.js";
 import { CA_PATH } from "../ca/core/paths.js";
 import {
   type HostNameRule,

@@ -21,8 +21,8 @@ import { join } from "node:path";
 
 import { Wallet } from "ethers";
 
-import type { Account } from "../base/ledger/account.js";
-import { DigestSigner } from "../base/ledger/digest-signer.js";
+import type { Account } from "../ledger/account.js";
+import { DigestSigner } from "../ledger/digest-signer.js";
 import { readAccountKeystore, writeAccountKeystore } from "../base/runtime/account-keystore.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import { type DataFolder, hasDataFolder, openDataFolder, openSharedFolder } from "../base/runtime/data-folder.js";

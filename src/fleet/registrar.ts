@@ -5,14 +5,14 @@
 import { ZeroAddress } from "ethers";
 
 import { toHex0x } from "../base/encoding/hex.js";
-import { type Account, signAsAccount } from "../base/ledger/account.js";
-import { LedgerError } from "../base/ledger/errors.js";
-import type { Receipt, TransactionSender } from "../base/ledger/sender.js";
+import { type Account, signAsAccount } from "../ledger/account.js";
+import { LedgerError } from "../ledger/errors.js";
+import type { Receipt, TransactionSender } from "../ledger/sender.js";
 import { seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { Sealer } from "../base/runtime/sealed-file.js";
 import { type StatementName, type StatementValues, statementDigest } from "../base/statements/eip712.js";
-import type { ContractName } from "../base/ledger/contracts.js";
+import type { ContractName } from "../ledger/contracts.js";
 import type { BatchFolder } from "./batch-folder.js";
 import { placeIn } from "./batch-places.js";
 import { keyedPositions, release } from "./channel-keys/keyed-batch.js";
@@ -21,7 +21,7 @@ import { deliverKeys } from "./channel-keys/round.js";
 import { expectRoom, grantOf } from "./grants.js";
 import { type MeshLedger, assertNotMoving } from "../committee/client/ledger.js";
 import type { Validators } from "../ca/client/swarm-signature.js";
-import type { Batch as AppendedBatch } from "../base/ledger/projection.js";
+import type { Batch as AppendedBatch } from "../ledger/projection.js";
 import { readMeshState } from "../committee/client/mesh-state.js";
 
 /** Batches begin at multiples of this number, so that no two share a word of the revocation list. */

@@ -5,13 +5,13 @@
 import { solidityPackedKeccak256, toBigInt } from "ethers";
 
 import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
-import type { Account } from "../base/ledger/account.js";
+import type { Account } from "../ledger/account.js";
 import { MAXIMUM_REVOKED_AT_ONCE, encodeRevokeRequest } from "../ca/core/messages.js";
 import { decodePartialAnswer } from "../committee/core/api.js";
 import { CA_PATH } from "../ca/core/paths.js";
 import { revocationDigest, revocationEntries, revocationParts } from "../ca/core/revocation.js";
-import { signatureStruct } from "../base/ledger/points.js";
-import type { Receipt, TransactionSender } from "../base/ledger/sender.js";
+import { signatureStruct } from "../ledger/points.js";
+import type { Receipt, TransactionSender } from "../ledger/sender.js";
 import { type MeshLedger, assertNotMoving } from "../committee/client/ledger.js";
 import { batchesOfDevices, expectRegistrar, signByAccount } from "./registrar.js";
 import { type Validators, askPatiently, gatherSwarmSignature } from "../ca/client/swarm-signature.js";

@@ -5,11 +5,11 @@
 import { toQuantity } from "ethers";
 
 import * as v from "../base/encoding/schema.js";
-import { readAnswer } from "../base/ledger/answers.js";
-import { expectDevelopmentChain } from "../base/ledger/development-chain.js";
-import { Endpoint } from "../base/ledger/endpoint.js";
-import { LedgerError, isTransientLedgerError } from "../base/ledger/errors.js";
-import type { LocalNode } from "../base/ledger/local-node.js";
+import { readAnswer } from "../ledger/answers.js";
+import { expectDevelopmentChain } from "../ledger/development-chain.js";
+import { Endpoint } from "../ledger/endpoint.js";
+import { LedgerError, isTransientLedgerError } from "../ledger/errors.js";
+import type { LocalNode } from "../ledger/local-node.js";
 import { pause, seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { retry } from "../base/runtime/retry.js";

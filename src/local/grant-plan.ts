@@ -1,7 +1,7 @@
 /** Decides which grant the local mesh gives to its registrar without being asked. */
 import { ZeroAddress } from "ethers";
 
-import type { Grant } from "../base/ledger/projection.js";
+import type { Grant } from "../ledger/projection.js";
 import { DEADLINES, renewalSeconds } from "../base/statements/deadlines.js";
 import { nameSpaceOfScope } from "../ca/core/names/name-grants.js";
 

@@ -18,10 +18,10 @@ import { type OperatorFolder, createOperatorFolder, openOperatorFolder } from ".
 import { LOCAL_PARAMETERS, type MeshParameters } from "../committee/client/parameters.js";
 import { type Validators, openValidators } from "../ca/client/swarm-signature.js";
 import type { DeployModule } from "../committee/client/module-deployer.js";
-import { expectAnvil } from "../base/ledger/anvil-program.js";
-import { Endpoint } from "../base/ledger/endpoint.js";
-import { startLocalNode } from "../base/ledger/local-node.js";
-import { newestCeremony } from "../base/ledger/newest-ceremony.js";
+import { expectAnvil } from "../ledger/anvil-program.js";
+import { Endpoint } from "../ledger/endpoint.js";
+import { startLocalNode } from "../ledger/local-node.js";
+import { newestCeremony } from "../ledger/newest-ceremony.js";
 import { makeFolder, readIfPresent } from "../base/runtime/atomic-file.js";
 import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";

@@ -3,9 +3,9 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import * as v from "../base/encoding/schema.js";
-import type { Endpoint } from "../base/ledger/endpoint.js";
-import { LedgerError } from "../base/ledger/errors.js";
-import { LedgerSource } from "../base/ledger/source.js";
+import type { Endpoint } from "../ledger/endpoint.js";
+import { LedgerError } from "../ledger/errors.js";
+import { LedgerSource } from "../ledger/source.js";
 import { httpRequest } from "../base/net/http-request.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { LossReport } from "../ca/node/revocation/lost-revocations.js";

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import * as v from "../base/encoding/schema.js";
-import { expectAnvil } from "../base/ledger/anvil-program.js";
+import { expectAnvil } from "../ledger/anvil-program.js";
 import { areFree, freePorts } from "../base/net/free-ports.js";
 import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import { type DataFolder, openDataFolder, setAside as setFolderAside } from "../base/runtime/data-folder.js";

@@ -2,9 +2,9 @@
 import { BrowserProvider, JsonRpcSigner, parseEther, toQuantity } from "ethers";
 
 import * as v from "../base/encoding/schema.js";
-import { QUANTITY, readAnswer } from "../base/ledger/answers.js";
-import { expectDevelopmentChain } from "../base/ledger/development-chain.js";
-import { missingPrecompiles } from "../base/ledger/precompiles.js";
+import { QUANTITY, readAnswer } from "../ledger/answers.js";
+import { expectDevelopmentChain } from "../ledger/development-chain.js";
+import { missingPrecompiles } from "../ledger/precompiles.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 
 /** An EIP-1193 provider, such as the `provider` of a Hardhat network connection. */

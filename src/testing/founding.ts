@@ -11,8 +11,8 @@ import { type Signer, ZeroHash, getAddress, id } from "ethers";
 
 import { nobleBls } from "../base/crypto/bls.js";
 import { toHex0x } from "../base/encoding/hex.js";
-import { type MeshAddresses, type MeshContracts, contractsAt } from "../base/ledger/contracts.js";
-import { publicKeyStruct } from "../base/ledger/points.js";
+import { type MeshAddresses, type MeshContracts, contractsAt } from "../ledger/contracts.js";
+import { publicKeyStruct } from "../ledger/points.js";
 import { WorkQueue } from "../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import { genesisDigest, genesisStruct } from "../operator/mesh/genesis.js";

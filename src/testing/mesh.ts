@@ -1,5 +1,5 @@
 /** The fixture for contract developers: a mesh and its first device. */
-import type { MeshAddresses, MeshContracts } from "../base/ledger/contracts.js";
+import type { MeshAddresses, MeshContracts } from "../ledger/contracts.js";
 import { foundTestMesh } from "./founding.js";
 import { TestChain, type TestProvider } from "./chain.js";
 import { type TestDevice, type TestDeviceOptions, enrolDevice, profileOf } from "./device.js";

@@ -3,8 +3,8 @@ import { randomBytes } from "@noble/hashes/utils.js";
 import { AbiCoder, type Signer, keccak256, toBigInt } from "ethers";
 
 import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
-import { type Batch, batchHash } from "../base/ledger/fleet-hashes.js";
-import { signatureStruct } from "../base/ledger/points.js";
+import { type Batch, batchHash } from "../ledger/fleet-hashes.js";
+import { signatureStruct } from "../ledger/points.js";
 import { JOIN_METHOD } from "../base/statements/cose.js";
 import { statementDigest } from "../base/statements/eip712.js";
 import { SwarmkeepError } from "../base/statements/errors.js";

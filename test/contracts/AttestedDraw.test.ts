@@ -3,8 +3,8 @@ import { expect } from "chai";
 import { AbiCoder, Wallet, getBytes, id, keccak256 } from "ethers";
 
 import { confirmCall, enforceCall } from "../../src/attestation/ledger/attestation-holds.js";
-import { eventDecoder } from "../../src/base/ledger/events.js";
-import { Projection } from "../../src/base/ledger/projection.js";
+import { eventDecoder } from "../../src/ledger/events.js";
+import { Projection } from "../../src/ledger/projection.js";
 import { DeadlineTable, type DeadlineWord } from "../../src/attestation/core/attestation-deadlines.js";
 import { dueConfirmation } from "../../src/attestation/node/confirmations.js";
 import { staleRanks } from "../../src/committee/node/office/rotation.js";

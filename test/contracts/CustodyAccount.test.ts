@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { TypedDataEncoder, ZeroAddress, getBytes, hashMessage, hexlify } from "ethers";
 
 import { g2ForLedger } from "../../src/base/crypto/points.js";
-import { publicKeyStruct } from "../../src/base/ledger/points.js";
+import { publicKeyStruct } from "../../src/ledger/points.js";
 import {
   type AccountOwner,
   CustodyAccountSigner,

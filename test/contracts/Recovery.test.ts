@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { AbiCoder, concat, getBytes, id, keccak256, toUtf8Bytes } from "ethers";
 
 import { recoveryDigest } from "../../src/operator/mesh/recovery.js";
-import { RECOVERY_SLOTS, stolenGeneration } from "../../src/base/ledger/storage-layout.js";
+import { RECOVERY_SLOTS, stolenGeneration } from "../../src/ledger/storage-layout.js";
 import { domainSeparator } from "../../src/base/statements/eip712.js";
 import { Generations__factory, Recovery__factory } from "../../typechain-types/index.js";
 import { Phase, STAKE, present, register, type CeremonyMesh, type Member } from "./ceremony-fixture.js";

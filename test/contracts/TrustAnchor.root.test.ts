@@ -2,7 +2,7 @@
 import { expect } from "chai";
 import { ZeroAddress, concat, getBytes, hexlify, keccak256 } from "ethers";
 
-import { rootKeyOf } from "../../src/base/ledger/moves/root-signature.js";
+import { rootKeyOf } from "../../src/ledger/moves/root-signature.js";
 import { recoveryDigest } from "../../src/operator/mesh/recovery.js";
 import {
   FAR,

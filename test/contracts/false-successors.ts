@@ -1,7 +1,7 @@
 /** Contracts that imitate the successor of a mesh. */
 import { type Addressable, concat, dataLength, toBeHex } from "ethers";
 
-import { ANCHOR_SLOTS, OFFICE_SLOTS } from "../../src/base/ledger/storage-layout.js";
+import { ANCHOR_SLOTS, OFFICE_SLOTS } from "../../src/ledger/storage-layout.js";
 import { type Mesh, genesisOf, word } from "./mesh.js";
 import { deploySuccessor } from "./move-fixture.js";
 import type { Deployer } from "./releases.js";

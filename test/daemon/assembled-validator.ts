@@ -1,7 +1,7 @@
 /** A validator with all its parts and ports in this process. It follows no chain: tests apply the events. */
 import { ZeroAddress } from "ethers";
 
-import { Projection } from "../../src/base/ledger/projection.js";
+import { Projection } from "../../src/ledger/projection.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { FakeClock } from "../../src/base/runtime/clock.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";

@@ -8,7 +8,7 @@ import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../src/base/ne
 import { deviceOperator } from "../../src/base/statements/device-operator.js";
 import { meshAuthority } from "../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign, memberCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
-import { applierTo } from "../base/ledger/support/events.js";
+import { applierTo } from "../ledger/support/events.js";
 import { NOW, certificateFields, memberFields, meshId, seed, signX509, trust } from "../ca/core/fixtures.js";
 import type { AssembledValidator } from "./assembled-validator.js";
 

@@ -28,8 +28,8 @@ import { type RunningHolder, startHolder } from "../../src/daemon/holder.js";
 import { initialiseHolder, openHolder } from "../../src/daemon/holder-folder.js";
 import { type Mesh } from "../contracts/mesh.js";
 import { BATCH, withFleet } from "../contracts/shard-map-fixture.js";
-import { Proxy } from "../base/ledger/support/proxy.js";
-import { type Served, serve } from "../base/ledger/support/serve.js";
+import { Proxy } from "../ledger/support/proxy.js";
+import { type Served, serve } from "../ledger/support/serve.js";
 import { keysClient, newKey, startCustodians } from "../custody/client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 

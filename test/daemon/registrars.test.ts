@@ -23,7 +23,7 @@ import { encodeRecordQuery } from "../../src/ca/record/pages.js";
 import { encodeTrialRequest } from "../../src/attestation/core/policy-trial.js";
 import { ROUTE_TABLE } from "../../src/committee/node/network/route-table.js";
 import { contentHash, deliveryContent, encodeSignedContent, sampleContent } from "../../src/shards/core/messages.js";
-import { registerFleet, transferFleet } from "../base/ledger/support/events.js";
+import { registerFleet, transferFleet } from "../ledger/support/events.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { NOW } from "../ca/core/fixtures.js";
 import { codeOf } from "../errors.js";

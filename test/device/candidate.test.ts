@@ -4,12 +4,12 @@ import { getBytes } from "ethers";
 
 import type { SignedAdmission } from "../../src/device/certificates/candidacy.js";
 import type { Provisioning } from "../../src/ca/client/provisioning/provisioning.js";
-import type { TransactionSender } from "../../src/base/ledger/sender.js";
+import type { TransactionSender } from "../../src/ledger/sender.js";
 import { applyAsCandidate } from "../../src/device/candidate.js";
 import { nobleBls } from "../../src/base/crypto/bls.js";
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import { deviceOperator } from "../../src/base/statements/device-operator.js";
-import { serve } from "../base/ledger/support/serve.js";
+import { serve } from "../ledger/support/serve.js";
 import { openLedger } from "../committee/client/mesh-ledger.js";
 import { FAR, GROUP_SECRET, type Mesh, SCOPES, connection, opened, word } from "../contracts/mesh.js";
 

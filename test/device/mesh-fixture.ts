@@ -65,8 +65,8 @@ import { SwarmkeepError } from "../../src/base/runtime/errors.js";
 import { COSE_ALG, type GroupAlgorithm, JOIN_METHOD } from "../../src/base/statements/cose.js";
 import { sharedKeys } from "../custody/core/shared-key-fixture.js";
 import * as certificates from "../ca/core/fixtures.js";
-import { type TestFleet, ledgerEvent, registerFleet } from "../base/ledger/support/events.js";
-import type { LedgerEvent } from "../../src/base/ledger/events.js";
+import { type TestFleet, ledgerEvent, registerFleet } from "../ledger/support/events.js";
+import type { LedgerEvent } from "../../src/ledger/events.js";
 import { decodeX509Certificate } from "../../src/base/encoding/x509/x509.js";
 import { createCrossCertificate } from "../../src/base/encoding/x509/x509-root.js";
 import {
@@ -76,8 +76,8 @@ import {
   historyToSign,
 } from "../../src/ca/core/roots/root-history.js";
 import { toHex0x } from "../../src/base/encoding/hex.js";
-import { publicKeyStruct } from "../../src/base/ledger/points.js";
-import { Projection } from "../../src/base/ledger/projection.js";
+import { publicKeyStruct } from "../../src/ledger/points.js";
+import { Projection } from "../../src/ledger/projection.js";
 import { issuanceLedger } from "../../src/ca/node/issuing/issuing.js";
 
 const { NOW, anchor, chainId, externalAad, facts, meshId, registry, revocations, seed } = certificates;

@@ -4,7 +4,7 @@
 import { expect } from "chai";
 
 import { encodeDealing } from "../../src/base/crypto/dealing.js";
-import { newestCeremony } from "../../src/base/ledger/newest-ceremony.js";
+import { newestCeremony } from "../../src/ledger/newest-ceremony.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { type Cheat, type RunningCheat, startCheat, withBadShare } from "./cheating-member.js";
 import { OfflineVerifier, makeFleet, openFrom } from "./devices.js";

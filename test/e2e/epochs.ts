@@ -5,7 +5,7 @@
  */
 import { toBeHex, toQuantity } from "ethers";
 
-import { OFFICE_SLOTS } from "../../src/base/ledger/storage-layout.js";
+import { OFFICE_SLOTS } from "../../src/ledger/storage-layout.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import type { ScenarioMesh } from "./harness.js";
 import { eventually } from "./waiting.js";

@@ -30,7 +30,7 @@ import {
   startBrowser,
   until,
 } from "../explorer/browser.js";
-import { Proxy } from "../base/ledger/support/proxy.js";
+import { Proxy } from "../ledger/support/proxy.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { type Device, type Fleet, makeFleet, openFrom } from "./devices.js";
 import { repeated } from "./explorer-beside.js";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { timedBlock } from "../../src/base/ledger/finality.js";
+import { timedBlock } from "../../src/ledger/finality.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";

@@ -6,7 +6,7 @@ import { expect } from "chai";
 import { Wallet } from "ethers";
 
 import { openDevice } from "../../src/device/open.js";
-import { newestCeremony } from "../../src/base/ledger/newest-ceremony.js";
+import { newestCeremony } from "../../src/ledger/newest-ceremony.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { quorumOf } from "../../src/base/statements/quorum.js";

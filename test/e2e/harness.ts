@@ -8,14 +8,9 @@ import { join } from "node:path";
 
 import { Wallet } from "ethers";
 
-import { Endpoint } from "../../src/base/ledger/endpoint.js";
-import { timedBlock } from "../../src/base/ledger/finality.js";
-import {
-  LOCAL_CHAIN_ID,
-  type LocalNode,
-  type LocalNodeOptions,
-  startLocalNode,
-} from "../../src/base/ledger/local-node.js";
+import { Endpoint } from "../../src/ledger/endpoint.js";
+import { timedBlock } from "../../src/ledger/finality.js";
+import { LOCAL_CHAIN_ID, type LocalNode, type LocalNodeOptions, startLocalNode } from "../../src/ledger/local-node.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { type MeshLedger, blockTime, openMeshLedger, withSender } from "../../src/committee/client/ledger.js";

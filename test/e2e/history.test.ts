@@ -3,14 +3,14 @@ import { readFile } from "node:fs/promises";
 
 import { expect } from "chai";
 
-import { SNAPSHOT_BLOCKS, SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/base/ledger/snapshot.js";
+import { SNAPSHOT_BLOCKS, SNAPSHOT_PATH, decodeSnapshotHeader } from "../../src/ledger/snapshot.js";
 import { createClient } from "../../src/base/net/client.js";
 import { parseEndpoint } from "../../src/base/net/endpoint.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { holdDevices } from "../../src/fleet/revocation.js";
 import { blockTime, withSender, withLedger } from "../../src/committee/client/ledger.js";
-import { Proxy } from "../base/ledger/support/proxy.js";
-import { refuseBefore } from "../base/ledger/support/pruning.js";
+import { Proxy } from "../ledger/support/proxy.js";
+import { refuseBefore } from "../ledger/support/pruning.js";
 import { codeOf } from "../errors.js";
 import { type Fleet, askOne, makeFleet, openFrom, provisioningOf } from "./devices.js";
 import { ON_DEMAND, rotateUntil } from "./epochs.js";

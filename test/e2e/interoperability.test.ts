@@ -21,7 +21,7 @@ import { MAXIMUM_CRL_LENGTH, decodeCrl } from "../../src/ca/core/x509/x509-crl.j
 import { decodeDeviceCertificate, decodeMemberCertificate } from "../../src/ca/core/x509/x509-leaf.js";
 import { tlsMaterial } from "../../src/device/tls/tls.js";
 import { derOfPem } from "../../src/device/certificates/x509-files.js";
-import { tlsKeyStruct } from "../../src/base/ledger/points.js";
+import { tlsKeyStruct } from "../../src/ledger/points.js";
 import { createClient } from "../../src/base/net/client.js";
 import { openConnection } from "../../src/base/net/connection.js";
 import { formatEndpoint, parseEndpoint } from "../../src/base/net/endpoint.js";

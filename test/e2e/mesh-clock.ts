@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { Endpoint } from "../../src/base/ledger/endpoint.js";
+import type { Endpoint } from "../../src/ledger/endpoint.js";
 
 const SKEWED_CLOCK = new URL("./skewed-clock.mjs", import.meta.url).href;
 

@@ -18,7 +18,7 @@ import { CA_PATH } from "../../src/ca/core/paths.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { SwarmkeepError } from "../../src/base/runtime/errors.js";
 import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
-import { type Lie, Proxy } from "../base/ledger/support/proxy.js";
+import { type Lie, Proxy } from "../ledger/support/proxy.js";
 import {
   type Device,
   type Fleet,

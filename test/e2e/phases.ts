@@ -1,7 +1,7 @@
 /** Phases of key ceremonies that would last until their deadline, because a member does not act. */
 import { ZeroAddress } from "ethers";
 
-import { newestCeremony } from "../../src/base/ledger/newest-ceremony.js";
+import { newestCeremony } from "../../src/ledger/newest-ceremony.js";
 import type { ScenarioMesh } from "./harness.js";
 
 /** `Phase` and `Kind` of contracts/interfaces/IKeyCeremony.sol. */

@@ -2,8 +2,8 @@
  * Mines a block soon after each one with transactions, which makes that one final. Validators act on final blocks only, so
  * each step of a ceremony would wait for the next second; a shorter interval would keep idle validators busy instead.
  */
-import { Endpoint } from "../../src/base/ledger/endpoint.js";
-import { LOCAL_CHAIN_ID, type LocalNode } from "../../src/base/ledger/local-node.js";
+import { Endpoint } from "../../src/ledger/endpoint.js";
+import { LOCAL_CHAIN_ID, type LocalNode } from "../../src/ledger/local-node.js";
 
 /** Time for the other members' transactions of the same step, whose blocks make the earlier ones final. */
 const DELAY_MILLISECONDS = 150;

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { LOCAL_CHAIN_ID, type LocalNode } from "../../src/base/ledger/local-node.js";
+import { LOCAL_CHAIN_ID, type LocalNode } from "../../src/ledger/local-node.js";
 import { areFree } from "../../src/base/net/free-ports.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { openMeshLedger } from "../../src/committee/client/ledger.js";

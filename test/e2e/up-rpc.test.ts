@@ -5,7 +5,7 @@ import { expect } from "chai";
 
 import { openLocalMesh } from "../../src/api/local.js";
 import { openDevice } from "../../src/device/open.js";
-import { type TestChain, startChain } from "../base/ledger/support/chain.js";
+import { type TestChain, startChain } from "../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { codeOf } from "../errors.js";
 import { command } from "./processes.js";

@@ -8,7 +8,7 @@ import { expect } from "chai";
 import { Interface, type JsonRpcProvider } from "ethers";
 import { artifacts } from "hardhat";
 
-import { CONTRACT_NAMES, CREATED_NAMES } from "../../src/base/ledger/contracts.js";
+import { CONTRACT_NAMES, CREATED_NAMES } from "../../src/ledger/contracts.js";
 import { sharedMesh } from "./harness.js";
 
 type LinkReferences = Readonly<Record<string, Readonly<Record<string, readonly { start: number; length: number }[]>>>>;

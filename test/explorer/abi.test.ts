@@ -4,7 +4,7 @@ import { type ParamType, type Result, AbiCoder, EventFragment, FunctionFragment 
 
 import { type Shown, callReader, logReader } from "../../src/explorer/abi.js";
 import { type Mention, Decoder, fieldsOf } from "../../src/explorer/decoding.js";
-import { type AnyContractName, INTERFACES } from "../../src/base/ledger/contracts.js";
+import { type AnyContractName, INTERFACES } from "../../src/ledger/contracts.js";
 import { ADDRESSES } from "./large-chain.js";
 
 /** Deterministic numbers below `limit` (Numerical Recipes' generator). */

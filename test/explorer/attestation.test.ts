@@ -28,7 +28,7 @@ import { createMetrics } from "../../src/base/runtime/metrics.js";
 import { enforce, logDeadlines } from "../contracts/attestation-log-fixture.js";
 import { BATCH } from "../contracts/shard-map-fixture.js";
 import { eventually } from "../e2e/waiting.js";
-import { Proxy } from "../base/ledger/support/proxy.js";
+import { Proxy } from "../ledger/support/proxy.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { LogWorld } from "../attestation/node/log-world.js";
 import { getFrom, untilIndexed } from "./api.js";

@@ -4,7 +4,7 @@ import { AbiCoder, type TransactionReceipt, concat, parseEther, toQuantity } fro
 import { network } from "hardhat";
 import type { Browser } from "playwright-core";
 
-import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../../src/base/ledger/local-node.js";
+import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../../src/ledger/local-node.js";
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
 import type { RecentTransactions } from "../../src/explorer/views/addresses/view.js";
 import { type Mesh, openMesh } from "../contracts/mesh.js";

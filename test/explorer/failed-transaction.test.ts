@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import { AbiCoder, ErrorFragment, ZeroHash } from "ethers";
 
-import { LedgerError } from "../../src/base/ledger/errors.js";
+import { LedgerError } from "../../src/ledger/errors.js";
 import { view } from "../../src/explorer/views/transactions/server.js";
 
 /** Returns the explorer's reason if the node refuses to repeat the call with these details. */

@@ -4,7 +4,7 @@ import { expect } from "chai";
 import { Decoder, shownText } from "../../src/explorer/decoding.js";
 import { bitsOf, entriesOf, runsOf } from "../../src/explorer/entries.js";
 import { callInWords, devices, eventInWords } from "../../src/explorer/words.js";
-import { INTERFACES } from "../../src/base/ledger/contracts.js";
+import { INTERFACES } from "../../src/ledger/contracts.js";
 import { ADDRESSES, accountOf } from "./large-chain.js";
 
 const registered = (endpoint: string) =>

@@ -29,9 +29,9 @@ import {
 } from "../contracts/mesh.js";
 import { contractsOf, hold, member } from "../contracts/measurement-fixture.js";
 import { awaitTick } from "../contracts/ticks.js";
-import { serve, type Served } from "../base/ledger/support/serve.js";
+import { serve, type Served } from "../ledger/support/serve.js";
 import { getFrom, untilIndexed } from "./api.js";
-import { Proxy } from "../base/ledger/support/proxy.js";
+import { Proxy } from "../ledger/support/proxy.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
 import { eventually } from "../e2e/waiting.js";
 
@@ -349,7 +349,7 @@ describe("explorer", () => {
   it("keeps its index after a restart, and rebuilds it if it belongs to another mesh", async () => {
     const { Database } = await import("../../src/explorer/database.js");
     const { Follower } = await import("../../src/explorer/follower.js");
-    const { Endpoint } = await import("../../src/base/ledger/endpoint.js");
+    const { Endpoint } = await import("../../src/ledger/endpoint.js");
     const { loadViews } = await import("../../src/explorer/views/index.js");
     const database = await Database.open(":memory:");
     const views = await loadViews();

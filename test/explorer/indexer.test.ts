@@ -11,7 +11,7 @@ import { Follower } from "../../src/explorer/follower.js";
 import { Indexer } from "../../src/explorer/indexer.js";
 import { CORE_TABLES, writeMeta } from "../../src/explorer/schema.js";
 import { loadViews } from "../../src/explorer/views/index.js";
-import { endpointOf, startChain } from "../base/ledger/support/chain.js";
+import { endpointOf, startChain } from "../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { ADDRESSES } from "./large-chain.js";
 import { StagedMesh } from "./staged.js";

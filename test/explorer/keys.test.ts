@@ -14,8 +14,8 @@ import type { KeyLine, KeyTotals } from "../../src/explorer/views/keys/view.js";
 import { post, updateOf, withDirectory } from "../contracts/key-directory-fixture.js";
 import { PARAMETERS, type Mesh, registrationOf, secretOf } from "../contracts/mesh.js";
 import { inventedRecord } from "../custody/core/directory-fixture.js";
-import { Proxy } from "../base/ledger/support/proxy.js";
-import { type Served, serve } from "../base/ledger/support/serve.js";
+import { Proxy } from "../ledger/support/proxy.js";
+import { type Served, serve } from "../ledger/support/serve.js";
 import { getFrom, untilIndexed } from "./api.js";
 
 describe("the explorer's keys in custody", () => {

@@ -9,8 +9,8 @@ import { type ParamType, ZeroAddress, getBytes, toBeHex, zeroPadValue } from "et
 import { encodeHolders } from "../../src/shards/core/shard-map.js";
 import type { ChainBlock, Receipt } from "../../src/explorer/chain.js";
 import type { IndexerOptions } from "../../src/explorer/indexer.js";
-import { type ContractName, INTERFACES, type MeshAddresses, CONTRACT_NAMES } from "../../src/base/ledger/contracts.js";
-import type { LedgerLog } from "../../src/base/ledger/source.js";
+import { type ContractName, INTERFACES, type MeshAddresses, CONTRACT_NAMES } from "../../src/ledger/contracts.js";
+import type { LedgerLog } from "../../src/ledger/source.js";
 import { type EventEncoder, eventEncoder } from "./quick-logs.js";
 
 export interface Sizes {

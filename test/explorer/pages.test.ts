@@ -26,8 +26,8 @@ import {
   secretOf,
 } from "../contracts/mesh.js";
 import { eventually } from "../e2e/waiting.js";
-import { Proxy } from "../base/ledger/support/proxy.js";
-import { serve, type Served } from "../base/ledger/support/serve.js";
+import { Proxy } from "../ledger/support/proxy.js";
+import { serve, type Served } from "../ledger/support/serve.js";
 import { EPOCH_SHOWN, skipWithoutBrowser, openPage, overflow, settled, startBrowser, until } from "./browser.js";
 
 const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));

@@ -2,8 +2,8 @@
 import { expect } from "chai";
 import { network } from "hardhat";
 
-import { knownCode } from "../../src/base/ledger/moves/known-code.js";
-import type { AnyContractName } from "../../src/base/ledger/contracts.js";
+import { knownCode } from "../../src/ledger/moves/known-code.js";
+import type { AnyContractName } from "../../src/ledger/contracts.js";
 import { deployMesh } from "../contracts/mesh.js";
 import { ALL_RELEASES } from "../contracts/releases.js";
 

@@ -21,8 +21,8 @@ import { holdersOf } from "../../src/shards/keys/placement.js";
 import { PARAMETERS, type Mesh, registrationOf, secretOf, word } from "../contracts/mesh.js";
 import { BATCH, mapHash, mapOf, withFleet } from "../contracts/shard-map-fixture.js";
 import { getFrom, untilIndexed } from "./api.js";
-import { Proxy } from "../base/ledger/support/proxy.js";
-import { serve, type Served } from "../base/ledger/support/serve.js";
+import { Proxy } from "../ledger/support/proxy.js";
+import { serve, type Served } from "../ledger/support/serve.js";
 
 const STATUS = ["none", "pending", "active", "grace", "ended", "invalidated"];
 const OFFERED = new Uint8Array(32).fill(0xee);

@@ -4,9 +4,9 @@ import { network } from "hardhat";
 import type { BatchFolder } from "../../src/fleet/batch-folder.js";
 import { appendBatch, nextBase, registerFleet } from "../../src/fleet/registrar.js";
 import { type MeshLedger, withSender } from "../../src/committee/client/ledger.js";
-import type { TransactionSender } from "../../src/base/ledger/sender.js";
+import type { TransactionSender } from "../../src/ledger/sender.js";
 import { SCOPES, openMesh } from "../contracts/mesh.js";
-import { type Served, serve } from "../base/ledger/support/serve.js";
+import { type Served, serve } from "../ledger/support/serve.js";
 import { REGISTRAR, openLedger } from "../committee/client/mesh-ledger.js";
 
 const POLICY = { scopes: SCOPES, maximumLifetime: 3_600, quota: 4, joinMethods: 1, graceSeconds: 600 };

@@ -14,7 +14,7 @@ import { revocationDigest, revocationEntries } from "../../src/ca/core/revocatio
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import { GROUP_SECRET, SCOPES, type Mesh, openMesh } from "../contracts/mesh.js";
-import { type Served, serve } from "../base/ledger/support/serve.js";
+import { type Served, serve } from "../ledger/support/serve.js";
 import { REGISTRAR, openLedger } from "../committee/client/mesh-ledger.js";
 
 const policy = { scopes: SCOPES, maximumLifetime: 86_400, quota: 1, joinMethods: 1, graceSeconds: 0 };

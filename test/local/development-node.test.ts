@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { network } from "hardhat";
 
-import { startLocalNode } from "../../src/base/ledger/local-node.js";
+import { startLocalNode } from "../../src/ledger/local-node.js";
 import { attachNode, checkedNodeUrl, markNode } from "../../src/local/development-node.js";
 import { openWorkspace } from "../../src/local/workspace.js";
-import { endpointOf } from "../base/ledger/support/chain.js";
+import { endpointOf } from "../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { eventually } from "../e2e/waiting.js";
 import { codeOf, codeOfCall, errorOf } from "../errors.js";

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { ZeroAddress } from "ethers";
 
-import type { Grant } from "../../src/base/ledger/projection.js";
+import type { Grant } from "../../src/ledger/projection.js";
 import { scopeOfNameSpace } from "../../src/ca/core/names/name-grants.js";
 import { BUDGET, planGrant } from "../../src/local/grant-plan.js";
 

@@ -175,7 +175,7 @@ function placesOfTable(source: string, table: string): Place[] {
 
 const TABLES: readonly (readonly [file: string, table: string])[] = [
   ["base/encoding/refusal.ts", "ADVICE"],
-  ["base/ledger/errors.ts", "CODES"],
+  ["ledger/errors.ts", "CODES"],
   ["shards/core/errors.ts", "ADVICE"],
   ["attestation/evidence/errors.ts", "ADVICE"],
 ];

@@ -17,7 +17,7 @@ import { type Commitments, decodeCommitments, judgeDealing } from "../../../src/
 import { combineShares, deriveGroupKeys, qualifiedHash, verificationRoot } from "../../../src/base/crypto/outcome.js";
 import type { SharePair } from "../../../src/base/crypto/sealing.js";
 import { combinePartials } from "../../../src/base/crypto/threshold-bls.js";
-import { allAddresses } from "../../../src/base/ledger/contracts.js";
+import { allAddresses } from "../../../src/ledger/contracts.js";
 import { evidenceDigest } from "../../../src/committee/core/evidence.js";
 import { COSE_ALG, type GroupAlgorithm, KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { domainSeparator } from "../../../src/base/statements/eip712.js";

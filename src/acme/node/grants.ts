@@ -6,7 +6,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";

@@ -11,20 +11,20 @@ import { attestationLeaf, batchRoot } from "../core/attestation-chain.js";
 import type { AttestationRecord } from "../../ca/core/attestation-record.js";
 import { chunks, equalBytes } from "../../base/crypto/bytes.js";
 import { type LogBatch, type LogLocation, readBatches } from "../ledger/attestation-log.js";
-import { INTERFACES } from "../../base/ledger/contracts.js";
-import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
-import { LedgerSource } from "../../base/ledger/source.js";
-import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
-import { TickClock, tickAt, tickTime } from "../../base/ledger/ticks.js";
+import { INTERFACES } from "../../ledger/contracts.js";
+import type { Receipt, TransactionSender } from "../../ledger/sender.js";
+import { LedgerSource } from "../../ledger/source.js";
+import type { VerifiedHeader } from "../../ledger/state-proof.js";
+import { TickClock, tickAt, tickTime } from "../../ledger/ticks.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
 import { refused } from "../../base/statements/errors.js";
 import { type MeshLedger, attestationLogOf, withLedger } from "../../committee/client/ledger.js";
-import { isHistoryMissing } from "../../base/ledger/pruning.js";
+import { isHistoryMissing } from "../../ledger/pruning.js";
 import { AttestationLogState } from "../ledger/attestation-log-state.js";
 import { type StateOptions, readMeshState } from "../../committee/client/mesh-state.js";
-import { openEndpoints } from "../../base/ledger/endpoints/group.js";
+import { openEndpoints } from "../../ledger/endpoints/group.js";
 
 export interface OpenLog extends LogLocation {
   readonly ledger: MeshLedger;

@@ -2,10 +2,10 @@
 import { AnonymousCredentials__factory } from "../../../typechain-types/factories/AnonymousCredentials__factory.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { thirds } from "../core/anonymous/credential.js";
-import { publicKeyStruct, signatureStruct } from "../../base/ledger/points.js";
-import type { LedgerSource } from "../../base/ledger/source.js";
-import { type VerifiedHeader, wordHex } from "../../base/ledger/state-proof.js";
-import { bitsOf } from "../../base/ledger/storage-layout.js";
+import { publicKeyStruct, signatureStruct } from "../../ledger/points.js";
+import type { LedgerSource } from "../../ledger/source.js";
+import { type VerifiedHeader, wordHex } from "../../ledger/state-proof.js";
+import { bitsOf } from "../../ledger/storage-layout.js";
 
 /**
  * The storage slots of `IAnonymousCredentials.Newest`. They start at 1, because slot 0 is the mapping of used

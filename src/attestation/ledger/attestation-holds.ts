@@ -4,8 +4,8 @@
  */
 import { bytesToNumberBE, chunks } from "../../base/crypto/bytes.js";
 import { type DeadlineTable, type DeadlineWord, passedIn } from "../core/attestation-deadlines.js";
-import { INTERFACES } from "../../base/ledger/contracts.js";
-import { LedgerError } from "../../base/ledger/errors.js";
+import { INTERFACES } from "../../ledger/contracts.js";
+import { LedgerError } from "../../ledger/errors.js";
 
 /** Maximum number of words per transaction, which keeps it within 3 million gas. */
 export const ENFORCED_AT_ONCE = 32;

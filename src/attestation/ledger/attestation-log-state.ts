@@ -6,9 +6,9 @@
  */
 import { sha256 } from "ethers";
 
-import type { LedgerEvent, LedgerEventNamed } from "../../base/ledger/events.js";
-import { History } from "../../base/ledger/history.js";
-import type { PartState } from "../../base/ledger/projection.js";
+import type { LedgerEvent, LedgerEventNamed } from "../../ledger/events.js";
+import { History } from "../../ledger/history.js";
+import type { PartState } from "../../ledger/projection.js";
 
 export type LoggedBatch = LedgerEventNamed<"RecordsAppended">["args"] & { readonly blockNumber: number };
 export type ChangedPolicy = LedgerEventNamed<"PolicyChanged">["args"];

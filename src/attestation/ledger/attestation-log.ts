@@ -8,14 +8,14 @@ import { sha256 } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { headAfter } from "../core/attestation-chain.js";
-import { BlockRanges } from "../../base/ledger/block-ranges.js";
-import { INTERFACES } from "../../base/ledger/contracts.js";
-import { LedgerError } from "../../base/ledger/errors.js";
-import type { LedgerLog, LedgerSource } from "../../base/ledger/source.js";
-import { type VerifiedHeader, wordHex } from "../../base/ledger/state-proof.js";
-import { ATTESTATION_SLOTS } from "../../base/ledger/attestation-slots.js";
-import { bitsOf } from "../../base/ledger/storage-layout.js";
-import { isHistoryMissing } from "../../base/ledger/pruning.js";
+import { BlockRanges } from "../../ledger/block-ranges.js";
+import { INTERFACES } from "../../ledger/contracts.js";
+import { LedgerError } from "../../ledger/errors.js";
+import type { LedgerLog, LedgerSource } from "../../ledger/source.js";
+import { type VerifiedHeader, wordHex } from "../../ledger/state-proof.js";
+import { ATTESTATION_SLOTS } from "../../ledger/attestation-slots.js";
+import { bitsOf } from "../../ledger/storage-layout.js";
+import { isHistoryMissing } from "../../ledger/pruning.js";
 
 const APPENDED = INTERFACES.attestations.getEvent("RecordsAppended")?.topicHash;
 

@@ -3,7 +3,7 @@
  * apply it in addition to the draw. The draw excludes a validator that missed its attestation deadline only once its
  * device is on hold, and in older contracts not at all.
  */
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import type { DeadlineTable } from "../core/attestation-deadlines.js";
 import { deviceOfOperator } from "../../base/statements/device-operator.js";
 

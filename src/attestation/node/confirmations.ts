@@ -4,7 +4,7 @@
  */
 import { WORD_BITS } from "../../ca/core/drl.js";
 import { confirmCall } from "../ledger/attestation-holds.js";
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import type { DeadlineTable } from "../core/attestation-deadlines.js";
 import { deviceOfOperator } from "../../base/statements/device-operator.js";
 import { isAttestedValidator } from "../ledger/attested-validators.js";

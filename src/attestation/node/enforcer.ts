@@ -6,7 +6,7 @@
  */
 import { WORD_BITS } from "../../ca/core/drl.js";
 import { ENFORCED_AT_ONCE, dueWords, enforceCall, isRefusedWith } from "../ledger/attestation-holds.js";
-import type { TransactionSender } from "../../base/ledger/sender.js";
+import type { TransactionSender } from "../../ledger/sender.js";
 import type { DeadlineTable } from "../core/attestation-deadlines.js";
 import { placeInTurn } from "../../committee/core/turns.js";
 import type { Logger } from "../../base/runtime/log.js";

@@ -3,7 +3,7 @@
  * section 22.4): equally among registrars, and a registrar's part equally among its fleets, so that registering more
  * fleets gains nothing.
  */
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 
 export interface Tenant {
   readonly registrar: string;

@@ -3,7 +3,7 @@
  * 22.7).
  */
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import type { Heartbeat } from "../core/attestation-deadlines.js";
 import { summaryOf } from "./record-summary.js";
 import { AttestationLogState } from "../ledger/attestation-log-state.js";

@@ -15,11 +15,11 @@ import { malformed } from "../../base/encoding/refusal.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { Bls } from "../../base/crypto/bls.js";
 import { AttestationLogState, type LoggedBatch } from "../ledger/attestation-log-state.js";
-import { INTERFACES } from "../../base/ledger/contracts.js";
-import { signatureStruct } from "../../base/ledger/points.js";
-import type { Office } from "../../base/ledger/projection.js";
-import type { TransactionSender } from "../../base/ledger/sender.js";
-import type { LedgerSource } from "../../base/ledger/source.js";
+import { INTERFACES } from "../../ledger/contracts.js";
+import { signatureStruct } from "../../ledger/points.js";
+import type { Office } from "../../ledger/projection.js";
+import type { TransactionSender } from "../../ledger/sender.js";
+import type { LedgerSource } from "../../ledger/source.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
 import {
   BATCH_BYTES,

@@ -1,5 +1,5 @@
 /** Opens the records of attestations in a validator's data folder, and their log. */
-import type { Office } from "../../base/ledger/projection.js";
+import type { Office } from "../../ledger/projection.js";
 import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { openJournal } from "../../base/runtime/journal.js";
 import { BatchFiles } from "./batch-files.js";

@@ -3,7 +3,7 @@
  * ones it discards (docs/protocol/attestation.md, section 22.4).
  */
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import { inFairOrder } from "./fair-order.js";
 import type { PendingRecords } from "./pending-records.js";
 import { leafOf, summaryOf } from "./record-summary.js";

@@ -5,7 +5,7 @@
  */
 import { ZeroAddress } from "ethers";
 
-import type { Office, Projection } from "../../base/ledger/projection.js";
+import type { Office, Projection } from "../../ledger/projection.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
 import { PENDING_PAGE_BYTES, decodePendingPage } from "../core/attestation-batches.js";
 import type { Clock } from "../../base/runtime/clock.js";

@@ -4,7 +4,7 @@ import { getAddress, toBeHex } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import { malformed } from "../../base/encoding/refusal.js";
-import { signatureStruct } from "../../base/ledger/points.js";
+import { signatureStruct } from "../../ledger/points.js";
 import { COSE_ALG, KEY_TYPE } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { decodeCertificate } from "../core/certificate.js";

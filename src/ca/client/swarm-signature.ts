@@ -25,7 +25,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";
 import { type Quorum, quorumOf } from "../../base/statements/quorum.js";
 import { type MeshLedger, rootNumber } from "../../committee/client/ledger.js";
-import { blsPublicKey } from "../../base/ledger/points.js";
+import { blsPublicKey } from "../../ledger/points.js";
 
 const MAXIMUM_BUNDLE_BYTES = 100_000;
 /**

@@ -19,7 +19,7 @@ import {
   trusted,
 } from "../core/x509/x509-leaf.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import type { Member } from "../../base/ledger/members.js";
+import type { Member } from "../../ledger/members.js";
 import type { Peer } from "../../base/net/server.js";
 import { deviceOnHold } from "../core/issuance-rules.js";
 import { isTwin, originalOf } from "../core/issuer/twin.js";

@@ -7,7 +7,7 @@ import { ZeroAddress, getAddress } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import { verifyCandidacy } from "../core/candidacy.js";
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import type { PartialAnswer } from "../../committee/core/api.js";
 import { deviceOfOperator, deviceOperator } from "../../base/statements/device-operator.js";
 import { statementDigest } from "../../base/statements/eip712.js";

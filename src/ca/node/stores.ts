@@ -1,5 +1,5 @@
 /** Persistent state of the CA in a validator: the records of its certificates, and copies of signed objects. */
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import type { DataFolder } from "../../base/runtime/data-folder.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
 import type { Logger } from "../../base/runtime/log.js";

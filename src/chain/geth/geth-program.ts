@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { HDNodeWallet, toQuantity } from "ethers";
 
 import * as v from "../../base/encoding/schema.js";
-import { LOCAL_CHAIN_ID, LOCAL_MNEMONIC } from "../../base/ledger/local-node.js";
+import { LOCAL_CHAIN_ID, LOCAL_MNEMONIC } from "../../ledger/local-node.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 
 export const GETH = "geth";

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { createInterface } from "node:readline";
 
 import * as v from "../../base/encoding/schema.js";
-import { LedgerError } from "../../base/ledger/errors.js";
+import { LedgerError } from "../../ledger/errors.js";
 
 export interface GethSocket {
   /**

@@ -7,7 +7,7 @@ import { ed25519 } from "@noble/curves/ed25519.js";
 import { hexToBytes } from "@noble/hashes/utils.js";
 
 import * as v from "../../base/encoding/schema.js";
-import { type NodeProcess, startNodeProcess } from "../../base/ledger/node-process.js";
+import { type NodeProcess, startNodeProcess } from "../../ledger/node-process.js";
 import { httpRequest } from "../../base/net/http-request.js";
 import { makeFolder, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

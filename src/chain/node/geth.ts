@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { type NodeProcess, startNodeProcess } from "../../base/ledger/node-process.js";
+import { type NodeProcess, startNodeProcess } from "../../ledger/node-process.js";
 import { formatEndpoint } from "../../base/net/endpoint.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { GETH, GETH_STORAGE, gethEnvironment, osakaRules } from "../geth/geth-program.js";

@@ -7,7 +7,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import * as v from "../../base/encoding/schema.js";
-import type { NodeProcess } from "../../base/ledger/node-process.js";
+import type { NodeProcess } from "../../ledger/node-process.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { systemClock, untilAborted } from "../../base/runtime/clock.js";
 import type { Logger } from "../../base/runtime/log.js";

@@ -1,7 +1,7 @@
 /** `swarmkeep revoke`: a registrar revokes, holds or releases devices of its fleets. */
 import type { Command } from "commander";
 
-import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
+import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { type MeshLedger, withSender, withLedger } from "../../committee/client/ledger.js";
 import {
   type Revoked,

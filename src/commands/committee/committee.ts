@@ -6,7 +6,7 @@ import { type Explanation, explainDraw } from "../../committee/core/draw-explana
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount } from "../../base/runtime/option-values.js";
 import { withLedger } from "../../committee/client/ledger.js";
-import { parseAddress } from "../../base/ledger/address.js";
+import { parseAddress } from "../../ledger/address.js";
 import { type CommandContext, type Printable, action } from "../../terminal/command.js";
 import { meshFileOf } from "../shared/sessions.js";
 

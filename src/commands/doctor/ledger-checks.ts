@@ -1,13 +1,13 @@
 /** Checks of a mesh's nodes, and of what its ledger says of the data folders of this machine. */
 import { join } from "node:path";
 
-import { expectAnchor } from "../../base/ledger/anchor-check.js";
-import { Endpoint } from "../../base/ledger/endpoint.js";
-import { quorumRule } from "../../base/ledger/endpoints/group.js";
-import { falseNaming } from "../../base/ledger/false-naming.js";
-import { expectFitNodes } from "../../base/ledger/node-check.js";
-import { NEEDED_BLOCKS, historyOfNode } from "../../base/ledger/node-history.js";
-import { LedgerSource } from "../../base/ledger/source.js";
+import { expectAnchor } from "../../ledger/anchor-check.js";
+import { Endpoint } from "../../ledger/endpoint.js";
+import { quorumRule } from "../../ledger/endpoints/group.js";
+import { falseNaming } from "../../ledger/false-naming.js";
+import { expectFitNodes } from "../../ledger/node-check.js";
+import { NEEDED_BLOCKS, historyOfNode } from "../../ledger/node-history.js";
+import { LedgerSource } from "../../ledger/source.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { issuerStatus } from "../mesh/issuer.js";

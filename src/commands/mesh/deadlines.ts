@@ -1,5 +1,5 @@
 /** The deadlines in `swarmkeep mesh status`. */
-import { LedgerError } from "../../base/ledger/errors.js";
+import { LedgerError } from "../../ledger/errors.js";
 import { type Deadline, describeDeadline, remedyOf, reportOf, stateOf } from "../../base/statements/deadlines.js";
 import { nowSeconds } from "../shared/trust.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";

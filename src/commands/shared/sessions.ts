@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { parseAddress } from "../../base/ledger/address.js";
-import type { TransactionSender } from "../../base/ledger/sender.js";
+import { parseAddress } from "../../ledger/address.js";
+import type { TransactionSender } from "../../ledger/sender.js";
 import {
   type MeshLedger,
   abandonedLedger,

@@ -6,7 +6,7 @@ import { readRotationHistory, readRotationState } from "../../operator/mesh/rota
 import { describeHistory, validatorHistory } from "../../operator/validators/validator-history.js";
 import { formatEther } from "../../base/statements/ether.js";
 import { withLedger } from "../../committee/client/ledger.js";
-import { parseAddress } from "../../base/ledger/address.js";
+import { parseAddress } from "../../ledger/address.js";
 import { action } from "../../terminal/command.js";
 import { FORMER, type MemberOptions, asValidator, meshFileOf } from "../shared/sessions.js";
 

@@ -8,7 +8,7 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import type { CurveName } from "../../base/crypto/ecdsa/types.js";
 import * as v from "../../base/encoding/schema.js";
-import type { DigestKey } from "../../base/ledger/digest-signer.js";
+import type { DigestKey } from "../../ledger/digest-signer.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 

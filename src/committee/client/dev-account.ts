@@ -2,14 +2,14 @@
 import { HDNodeWallet } from "ethers";
 
 import * as v from "../../base/encoding/schema.js";
-import { readAnswer } from "../../base/ledger/answers.js";
-import type { Endpoint } from "../../base/ledger/endpoint.js";
-import { LedgerError } from "../../base/ledger/errors.js";
-import { LOCAL_CHAIN_ID, LOCAL_MNEMONIC } from "../../base/ledger/local-node.js";
+import { readAnswer } from "../../ledger/answers.js";
+import type { Endpoint } from "../../ledger/endpoint.js";
+import { LedgerError } from "../../ledger/errors.js";
+import { LOCAL_CHAIN_ID, LOCAL_MNEMONIC } from "../../ledger/local-node.js";
 import { pause } from "../../base/runtime/clock.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { withSender } from "./ledger.js";
-import { openCommandEndpoints } from "../../base/ledger/endpoints/group.js";
+import { openCommandEndpoints } from "../../ledger/endpoints/group.js";
 
 /** Sends `wei` from the node's first account to each of `accounts`. @throws LedgerError `unsendable` on any other chain. */
 export async function fundFromNode(endpoint: Endpoint, accounts: readonly string[], wei: bigint): Promise<void> {

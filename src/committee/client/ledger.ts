@@ -3,31 +3,31 @@ import { Wallet, toBeHex } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
-import type { Account } from "../../base/ledger/account.js";
-import { expectAnchor } from "../../base/ledger/anchor-check.js";
+import type { Account } from "../../ledger/account.js";
+import { expectAnchor } from "../../ledger/anchor-check.js";
 import {
   type AcceptingName,
   type ContractName,
   type MeshAddresses,
   type MeshContracts,
   contractsAt,
-} from "../../base/ledger/contracts.js";
-import type { Endpoint } from "../../base/ledger/endpoint.js";
-import { LedgerError } from "../../base/ledger/errors.js";
-import { falseNaming } from "../../base/ledger/false-naming.js";
-import { newestState, storedAddresses } from "../../base/ledger/moves/stored-state.js";
-import { checkSuccessor } from "../../base/ledger/moves/successor-check.js";
-import { type Places, placesOf } from "../../base/ledger/places.js";
-import { RELEASES, type Release, releaseOf } from "../../base/ledger/release.js";
-import { TransactionSender } from "../../base/ledger/sender.js";
-import { SharedSender } from "../../base/ledger/shared-sender.js";
-import type { Allowance } from "../../base/ledger/spending/allowance.js";
-import { hexNumber } from "../../base/ledger/source.js";
+} from "../../ledger/contracts.js";
+import type { Endpoint } from "../../ledger/endpoint.js";
+import { LedgerError } from "../../ledger/errors.js";
+import { falseNaming } from "../../ledger/false-naming.js";
+import { newestState, storedAddresses } from "../../ledger/moves/stored-state.js";
+import { checkSuccessor } from "../../ledger/moves/successor-check.js";
+import { type Places, placesOf } from "../../ledger/places.js";
+import { RELEASES, type Release, releaseOf } from "../../ledger/release.js";
+import { TransactionSender } from "../../ledger/sender.js";
+import { SharedSender } from "../../ledger/shared-sender.js";
+import type { Allowance } from "../../ledger/spending/allowance.js";
+import { hexNumber } from "../../ledger/source.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
-import { expectNotPruned } from "../../base/ledger/node-history.js";
-import { openCommandEndpoints } from "../../base/ledger/endpoints/group.js";
+import { expectNotPruned } from "../../ledger/node-history.js";
+import { openCommandEndpoints } from "../../ledger/endpoints/group.js";
 
 export interface MeshLedger {
   readonly mesh: MeshFile;

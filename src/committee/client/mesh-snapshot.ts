@@ -2,13 +2,13 @@
  * Fetches the newest committee-signed snapshot for commands and the explorer. The group key that verifies the snapshot
  * is read from the JSON-RPC endpoints, which these programs trust.
  */
-import { contractsAt } from "../../base/ledger/contracts.js";
-import type { Endpoint } from "../../base/ledger/endpoint.js";
-import { LedgerError } from "../../base/ledger/errors.js";
-import type { Places } from "../../base/ledger/places.js";
-import { type SnapshotFetch, fetchSnapshot } from "../../base/ledger/snapshot-client.js";
-import type { Snapshot } from "../../base/ledger/snapshot.js";
-import { LedgerSource } from "../../base/ledger/source.js";
+import { contractsAt } from "../../ledger/contracts.js";
+import type { Endpoint } from "../../ledger/endpoint.js";
+import { LedgerError } from "../../ledger/errors.js";
+import type { Places } from "../../ledger/places.js";
+import { type SnapshotFetch, fetchSnapshot } from "../../ledger/snapshot-client.js";
+import type { Snapshot } from "../../ledger/snapshot.js";
+import { LedgerSource } from "../../ledger/source.js";
 
 /** A snapshot with the timestamp of its block. */
 export type DatedSnapshot = Snapshot & { readonly time: number };

@@ -4,19 +4,19 @@
  */
 import type { ContractRunner } from "ethers";
 
-import { BlockRanges } from "../../base/ledger/block-ranges.js";
-import { INTERFACES } from "../../base/ledger/contracts.js";
-import type { LedgerEvent } from "../../base/ledger/events.js";
-import { type LogReader, logsOfPlaces, placesDecoder } from "../../base/ledger/mesh-history.js";
-import { MeshRecords } from "../../base/ledger/mesh-records.js";
-import { type Batch, type Grant, type PartState, Projection } from "../../base/ledger/projection.js";
-import { historyMissing, isHistoryMissing } from "../../base/ledger/pruning.js";
-import { logsOf, type LedgerLog } from "../../base/ledger/source.js";
+import { BlockRanges } from "../../ledger/block-ranges.js";
+import { INTERFACES } from "../../ledger/contracts.js";
+import type { LedgerEvent } from "../../ledger/events.js";
+import { type LogReader, logsOfPlaces, placesDecoder } from "../../ledger/mesh-history.js";
+import { MeshRecords } from "../../ledger/mesh-records.js";
+import { type Batch, type Grant, type PartState, Projection } from "../../ledger/projection.js";
+import { historyMissing, isHistoryMissing } from "../../ledger/pruning.js";
+import { logsOf, type LedgerLog } from "../../ledger/source.js";
 import type { MeshLedger } from "./ledger.js";
-import type { Places } from "../../base/ledger/places.js";
-import { RECENT_BLOCKS, expectLogsServed } from "../../base/ledger/node-history.js";
-import { LedgerError } from "../../base/ledger/errors.js";
-import { restoreSnapshot } from "../../base/ledger/snapshot-making.js";
+import type { Places } from "../../ledger/places.js";
+import { RECENT_BLOCKS, expectLogsServed } from "../../ledger/node-history.js";
+import { LedgerError } from "../../ledger/errors.js";
+import { restoreSnapshot } from "../../ledger/snapshot-making.js";
 import { type SnapshotOptions, newestSnapshot } from "./mesh-snapshot.js";
 
 export type StateLedger = Pick<MeshLedger, "endpoint" | "places" | "mesh"> & Pick<SnapshotOptions, "servers">;

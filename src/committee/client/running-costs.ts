@@ -1,6 +1,6 @@
 /** Estimates the gas that a running mesh uses, and how long a validator's balance lasts (docs/costs.md). */
-import { DEVELOPMENT_CHAINS } from "../../base/ledger/development-chain.js";
-import type { Endpoint } from "../../base/ledger/endpoint.js";
+import { DEVELOPMENT_CHAINS } from "../../ledger/development-chain.js";
+import type { Endpoint } from "../../ledger/endpoint.js";
 import { DEADLINES } from "../../base/statements/deadlines.js";
 import { formatEther } from "../../base/statements/ether.js";
 import { chainOf } from "./chains.js";

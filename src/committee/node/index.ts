@@ -18,7 +18,7 @@ import type { TermHooks } from "./office/office.js";
 import { LeaseStore } from "./signing/lease-store.js";
 import { type Journal, openJournal } from "../../base/runtime/journal.js";
 import type { IsEligible } from "../core/eligibility.js";
-import { MeshRecords } from "../../base/ledger/mesh-records.js";
+import { MeshRecords } from "../../ledger/mesh-records.js";
 
 /**
  * Segment size of the vote journal, which is pruned by whole segments. The retained votes fill a fifth of a segment.

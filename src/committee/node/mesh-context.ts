@@ -6,13 +6,8 @@
 import { ZeroAddress } from "ethers";
 
 import { fromHex0x } from "../../base/encoding/hex.js";
-import {
-  type AcceptingName,
-  CONTRACT_NAMES,
-  type ContractName,
-  type MeshAddresses,
-} from "../../base/ledger/contracts.js";
-import { Places } from "../../base/ledger/places.js";
+import { type AcceptingName, CONTRACT_NAMES, type ContractName, type MeshAddresses } from "../../ledger/contracts.js";
+import { Places } from "../../ledger/places.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
 
 export interface MeshContext {

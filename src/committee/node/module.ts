@@ -3,9 +3,9 @@
  * and passes each finalised block in that order.
  */
 import type { Bls } from "../../base/crypto/bls.js";
-import type { Projection } from "../../base/ledger/projection.js";
-import type { TransactionSender } from "../../base/ledger/sender.js";
-import type { LedgerSource } from "../../base/ledger/source.js";
+import type { Projection } from "../../ledger/projection.js";
+import type { TransactionSender } from "../../ledger/sender.js";
+import type { LedgerSource } from "../../ledger/source.js";
 import type { Exchange } from "../../base/net/server.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import type { Clock } from "../../base/runtime/clock.js";

@@ -2,8 +2,8 @@
  * Signing status of this validator: the state of the finalised ledger, whether it is in office, and whether it may
  * sign. The follower of the ledger updates this object, and all other parts read it.
  */
-import type { Office, Projection } from "../../base/ledger/projection.js";
-import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
+import type { Office, Projection } from "../../ledger/projection.js";
+import type { VerifiedHeader } from "../../ledger/state-proof.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type OwnCondition, conditionOf } from "../core/condition.js";
 import type { Committee } from "./office/committee.js";

@@ -4,8 +4,8 @@
  * its custodians has signed a receipt for its shares.
  */
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
-import { INTERFACES } from "../../base/ledger/contracts.js";
-import { Allowance } from "../../base/ledger/spending/allowance.js";
+import { INTERFACES } from "../../ledger/contracts.js";
+import { Allowance } from "../../ledger/spending/allowance.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { retry } from "../../base/runtime/retry.js";
 import { type AuditAnchor, anchorDigest, anchorId, changeOfAnchors, encodeAnchorUpdate } from "../core/audit-anchor.js";
@@ -25,8 +25,8 @@ import { KeyTree } from "../core/key-tree.js";
 import { isEcdsa } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { type CompleteRecord, isWithinMandate } from "../core/succession.js";
-import { LedgerError } from "../../base/ledger/errors.js";
-import { signatureStruct } from "../../base/ledger/points.js";
+import { LedgerError } from "../../ledger/errors.js";
+import { signatureStruct } from "../../ledger/points.js";
 import { type TlsIdentity, compressedKey, signWithTlsKey } from "../../base/net/tls-identity.js";
 import { decodePartialAnswer } from "../../committee/core/api.js";
 import { CUSTODY_PATH } from "../core/paths.js";
@@ -39,7 +39,7 @@ import { DirectoryReader, type DirectoryState } from "./directory-reader.js";
 import type { DirectoryMesh } from "./key-folder.js";
 import { withDigest } from "./listed-records.js";
 import type { DirectoryCopies } from "./directory-copies.js";
-import { openCommandEndpoints } from "../../base/ledger/endpoints/group.js";
+import { openCommandEndpoints } from "../../ledger/endpoints/group.js";
 
 export interface DirectoryOptions {
   readonly mesh: DirectoryMesh;

@@ -21,12 +21,12 @@ import {
 import { type KeyEntry, KeyTree } from "../core/key-tree.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { isWithinMandate } from "../core/succession.js";
-import { INTERFACES } from "../../base/ledger/contracts.js";
-import type { Endpoint } from "../../base/ledger/endpoint.js";
-import { LedgerError, isTransientLedgerError } from "../../base/ledger/errors.js";
-import { expectNoFalseNaming } from "../../base/ledger/false-naming.js";
-import { signatureBytes } from "../../base/ledger/points.js";
-import { hexNumber } from "../../base/ledger/source.js";
+import { INTERFACES } from "../../ledger/contracts.js";
+import type { Endpoint } from "../../ledger/endpoint.js";
+import { LedgerError, isTransientLedgerError } from "../../ledger/errors.js";
+import { expectNoFalseNaming } from "../../ledger/false-naming.js";
+import { signatureBytes } from "../../ledger/points.js";
+import { hexNumber } from "../../ledger/source.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { untilAborted } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -34,9 +34,9 @@ import type { DirectoryMesh } from "./key-folder.js";
 import { ListedRecords, basesOf, withDigest } from "./listed-records.js";
 import { type DirectoryHead, type Update, updatesAfter } from "./directory-updates.js";
 import type { DirectoryCopies } from "./directory-copies.js";
-import { isHistoryMissing } from "../../base/ledger/pruning.js";
-import { expectNotPruned } from "../../base/ledger/node-history.js";
-import { openEndpoints } from "../../base/ledger/endpoints/group.js";
+import { isHistoryMissing } from "../../ledger/pruning.js";
+import { expectNotPruned } from "../../ledger/node-history.js";
+import { openEndpoints } from "../../ledger/endpoints/group.js";
 
 /** A snapshot of one customer's directory. */
 export interface DirectoryState {

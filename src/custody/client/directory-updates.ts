@@ -3,7 +3,7 @@
  */
 import type { KeyDirectory } from "../../../typechain-types/KeyDirectory.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
-import { isHistoryMissing } from "../../base/ledger/pruning.js";
+import { isHistoryMissing } from "../../ledger/pruning.js";
 
 export interface Update {
   readonly version: number;

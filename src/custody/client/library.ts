@@ -6,7 +6,7 @@ import type { KeyObject } from "node:crypto";
 import type { Provider } from "ethers";
 
 import type { CurveName } from "../../base/crypto/ecdsa/types.js";
-import { type DigestKey, DigestSigner } from "../../base/ledger/digest-signer.js";
+import { type DigestKey, DigestSigner } from "../../ledger/digest-signer.js";
 import { authenticationCode, deriveKey } from "../core/derivation.js";
 import type { EcdsaSignature } from "../core/ecdsa-signing.js";
 import type { OperationRequest } from "../core/operation-approval.js";

@@ -24,7 +24,7 @@ import {
 import { type CustodyAccount, CustodyAccount__factory } from "../../../typechain-types/index.js";
 import { g2ForLedger, g2ToEip2537 } from "../../base/crypto/points.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
-import { publicKeyStruct } from "../../base/ledger/points.js";
+import { publicKeyStruct } from "../../ledger/points.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import {

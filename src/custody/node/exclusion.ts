@@ -1,6 +1,6 @@
 /** Decides from ledger state whether a custodian must be replaced. */
 import { toHex0x } from "../../base/encoding/hex.js";
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import { deviceOfOperator } from "../../base/statements/device-operator.js";
 
 /**

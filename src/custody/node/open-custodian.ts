@@ -1,5 +1,5 @@
 /** Starts the custodian in `custodian run`, or in a validator whose operator has configured customers. */
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import type { ErasingOptions } from "../../base/runtime/witnessed-time.js";
 import { ReputationStore } from "../client/reputation-store.js";

@@ -6,7 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { malformed } from "../../base/encoding/refusal.js";
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-time.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { refused } from "../../base/statements/errors.js";

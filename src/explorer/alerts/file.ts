@@ -1,7 +1,7 @@
 /** The operator's file with rules of alerts, and the addresses to which alerts are sent. */
 import { parseEther } from "ethers";
 
-import { withoutCredentials } from "../../base/ledger/endpoint.js";
+import { withoutCredentials } from "../../ledger/endpoint.js";
 import { readLimited } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { isJsonObject, parseJsonObject } from "../../base/statements/json.js";

@@ -3,7 +3,7 @@
  * restart neither loses nor repeats one, except if the process ends between a delivery and its record.
  */
 import * as v from "../../base/encoding/schema.js";
-import { withoutCredentials } from "../../base/ledger/endpoint.js";
+import { withoutCredentials } from "../../ledger/endpoint.js";
 import { JsonPoster } from "../../base/net/json-poster.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { pause } from "../../base/runtime/clock.js";

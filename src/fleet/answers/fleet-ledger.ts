@@ -2,9 +2,9 @@
  * A registrar's fleets on the ledger, up to the newest block. It uses the same `Projection` code as validators, so that
  * it agrees with them on holds, and on the data that a move to new contracts copied.
  */
-import { RevocationBitmap, type ListedBit } from "../../base/ledger/bitmap.js";
-import type { LedgerEvent, LedgerEventNamed } from "../../base/ledger/events.js";
-import type { Fleet, PartState, Projection } from "../../base/ledger/projection.js";
+import { RevocationBitmap, type ListedBit } from "../../ledger/bitmap.js";
+import type { LedgerEvent, LedgerEventNamed } from "../../ledger/events.js";
+import type { Fleet, PartState, Projection } from "../../ledger/projection.js";
 import { REVOCATION_REASON } from "../../base/statements/cose.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import { WORD_BITS } from "../../ca/core/drl.js";

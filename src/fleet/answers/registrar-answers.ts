@@ -2,7 +2,7 @@
  * Answers queries about a registrar's devices from its inventory, the ledger and the validators' record of
  * certificates.
  */
-import type { Batch, Fleet } from "../../base/ledger/projection.js";
+import type { Batch, Fleet } from "../../ledger/projection.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText, visibleText } from "../../base/statements/text.js";
 import type { InventoryBatch, InventoryDevice } from "../inventory/inventory.js";

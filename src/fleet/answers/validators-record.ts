@@ -1,7 +1,7 @@
 /** Reads the certificates and refused requests that validators have recorded for a registrar's fleets, by device. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import type { Account } from "../../base/ledger/account.js";
+import type { Account } from "../../ledger/account.js";
 import { when } from "../../base/statements/time.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
 import { type DeviceRefusal, FleetRecord, type IssuedCertificate, type RecordAnswer } from "../fleet-record.js";

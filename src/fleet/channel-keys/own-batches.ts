@@ -5,7 +5,7 @@
 import { join } from "node:path";
 
 import { toHex0x } from "../../base/encoding/hex.js";
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { type BatchFacts, batchNames, openBatchFolder } from "../batch-folder.js";
 import { placeIn } from "../batch-places.js";

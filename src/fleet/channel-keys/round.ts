@@ -1,6 +1,6 @@
 /** One round of delivery: asks each member which channel keys it has, and sends those that it lacks. */
 import { fromHex0x } from "../../base/encoding/hex.js";
-import { type Account, signAsAccount } from "../../base/ledger/account.js";
+import { type Account, signAsAccount } from "../../ledger/account.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { encodePreSharedKeys, keysHashOf } from "../../ca/core/messages.js";
 import { CA_PATH } from "../../ca/core/paths.js";

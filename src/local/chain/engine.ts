@@ -3,10 +3,10 @@ import { gunzipSync, gzipSync } from "node:zlib";
 
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
-import { readAnswer } from "../../base/ledger/answers.js";
-import { LedgerError } from "../../base/ledger/errors.js";
-import { type LocalNode, type LocalNodeOptions, startLocalNode } from "../../base/ledger/local-node.js";
-import { JsonRpcSocket } from "../../base/ledger/socket.js";
+import { readAnswer } from "../../ledger/answers.js";
+import { LedgerError } from "../../ledger/errors.js";
+import { type LocalNode, type LocalNodeOptions, startLocalNode } from "../../ledger/local-node.js";
+import { JsonRpcSocket } from "../../ledger/socket.js";
 import {
   type KeptBlock,
   type RpcBlock,

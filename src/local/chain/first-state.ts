@@ -1,7 +1,7 @@
 /** Fills an empty store: with a genesis block, or with the chain that earlier versions kept in anvil's own file. */
 import { open } from "node:fs/promises";
 
-import { LedgerError } from "../../base/ledger/errors.js";
+import { LedgerError } from "../../ledger/errors.js";
 import { writeAtomically } from "../../base/runtime/atomic-file.js";
 import { fileError, systemCode } from "../../base/runtime/errors.js";
 import type { SavedState } from "./blocks.js";

@@ -1,8 +1,8 @@
 /** A local chain that survives crashes and losses of power, and stays small over years. README.md has the design. */
 import { join } from "node:path";
 
-import { LedgerError } from "../../base/ledger/errors.js";
-import type { LocalNode } from "../../base/ledger/local-node.js";
+import { LedgerError } from "../../ledger/errors.js";
+import type { LocalNode } from "../../ledger/local-node.js";
 import { makeFolder } from "../../base/runtime/atomic-file.js";
 import { type Clock, pause, seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

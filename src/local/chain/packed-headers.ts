@@ -8,7 +8,7 @@ import { concat, keccak256, toBeHex } from "ethers";
 
 import { fromHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
-import { hashHeader } from "../../base/ledger/block-header.js";
+import { hashHeader } from "../../ledger/block-header.js";
 import { type RpcBlock, type RpcHeader, quantity, RPC_BLOCK } from "./blocks.js";
 
 /** Brotli settings. Qualities above 9 take ten times as long. */

@@ -3,7 +3,7 @@
  * memory, so it is regularly replaced by a new process that starts from a saved state. The new process replays the
  * later blocks before taking over, as after a crash, and so can serve proofs for recent states.
  */
-import { LedgerError } from "../../base/ledger/errors.js";
+import { LedgerError } from "../../ledger/errors.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import type { KeptBlock, SavedState } from "./blocks.js";
 import type { ChainStore } from "./chain-store.js";

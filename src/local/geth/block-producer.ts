@@ -8,7 +8,7 @@ import { ZeroAddress, ZeroHash, sha256, toQuantity } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
-import { LedgerError } from "../../base/ledger/errors.js";
+import { LedgerError } from "../../ledger/errors.js";
 import { type Clock, pause, seconds, systemClock } from "../../base/runtime/clock.js";
 import { type GethSocket, BLOBS_BUNDLE, FORK_CHOICE, PAYLOAD_STATUS, askGeth } from "../../chain/geth/geth-socket.js";
 import { type Block, type RecentBlocks, PAYLOAD } from "./recent-blocks.js";

@@ -6,9 +6,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { LedgerError } from "../../base/ledger/errors.js";
-import { LOCAL_CHAIN_ID, type LocalNode } from "../../base/ledger/local-node.js";
-import { type NodeProcess, startNodeProcess } from "../../base/ledger/node-process.js";
+import { LedgerError } from "../../ledger/errors.js";
+import { LOCAL_CHAIN_ID, type LocalNode } from "../../ledger/local-node.js";
+import { type NodeProcess, startNodeProcess } from "../../ledger/node-process.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { type Clock, pause } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

@@ -3,11 +3,11 @@
  * maps, in parts that fit into a transaction. Skips copied records, so that any account can continue after an
  * interruption.
  */
-import { type MeshAddresses, type MeshContracts, INTERFACES, contractsAt } from "../../base/ledger/contracts.js";
-import { AT_ONCE, type LateCall, LateRecords } from "../../base/ledger/late-records.js";
-import type { TransactionSender } from "../../base/ledger/sender.js";
+import { type MeshAddresses, type MeshContracts, INTERFACES, contractsAt } from "../../ledger/contracts.js";
+import { AT_ONCE, type LateCall, LateRecords } from "../../ledger/late-records.js";
+import type { TransactionSender } from "../../ledger/sender.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
-import type { Batch } from "../../base/ledger/projection.js";
+import type { Batch } from "../../ledger/projection.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
 
 /** Grants or batches in one transaction: a grant costs some 80,000 gas, a batch 110,000 with its fleet. */

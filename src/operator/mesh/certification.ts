@@ -11,8 +11,8 @@ import { type X509Certificate, decodeX509Certificate, isIssuedBy } from "../../b
 import { readOwnNames, readSharedNames } from "../../base/encoding/x509/x509-own-names.js";
 import { type MeshFacts, createCrossCertificate, isCrlUrl, readMeshFacts } from "../../base/encoding/x509/x509-root.js";
 import type { MemberHosts } from "../../base/encoding/x509/x509-root-use.js";
-import { blsPublicKey } from "../../base/ledger/points.js";
-import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
+import { blsPublicKey } from "../../ledger/points.js";
+import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { endpointHosts } from "../../base/net/endpoint.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -23,12 +23,12 @@ import { hostTexts, hostsToName } from "../../ca/core/names/validator-hosts.js";
 import { permittedHosts } from "../../ca/core/x509/x509-authority.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import type { RootAuthority } from "./root-ca.js";
-import { isHistoryMissing } from "../../base/ledger/pruning.js";
+import { isHistoryMissing } from "../../ledger/pruning.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
 import { crossCertificatesBy, rootsOf } from "../../ca/client/roots/ledger-roots.js";
 import { expectInForce, halvesOf, readRoots } from "./root-state.js";
 import { isRenewal } from "../../ca/core/roots/root-steps.js";
-import { RELEASES } from "../../base/ledger/release.js";
+import { RELEASES } from "../../ledger/release.js";
 import { meshDomain, meshLabel } from "../../base/encoding/x509/x509-names.js";
 
 /** Returns the newest generation and its keys from the ledger. @throws SwarmkeepError `no-group-keys` */

@@ -4,7 +4,7 @@
  */
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
 import { KeyDirectory__factory } from "../../../typechain-types/factories/KeyDirectory__factory.js";
-import type { TransactionSender } from "../../base/ledger/sender.js";
+import type { TransactionSender } from "../../ledger/sender.js";
 import { type CompanionAddresses, type CompanionName, writeMeshFile } from "../../base/runtime/mesh-file.js";
 import { expectNoFalseSuccessor, withLedger, withSender } from "../../committee/client/ledger.js";
 import type { OperatorFolder } from "./operator-folder.js";

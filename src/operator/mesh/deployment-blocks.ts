@@ -1,8 +1,8 @@
 /** Waits for blocks during a deployment, also on development chains, which produce none without transactions. */
-import type { Endpoint } from "../../base/ledger/endpoint.js";
-import { LedgerError } from "../../base/ledger/errors.js";
-import { timedBlock } from "../../base/ledger/finality.js";
-import { HeadSignal } from "../../base/ledger/heads.js";
+import type { Endpoint } from "../../ledger/endpoint.js";
+import { LedgerError } from "../../ledger/errors.js";
+import { timedBlock } from "../../ledger/finality.js";
+import { HeadSignal } from "../../ledger/heads.js";
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";

@@ -1,9 +1,9 @@
 /** Checks before a deployment spends funds: the chain must support a mesh with these parameters. */
 import { formatEther, formatUnits } from "ethers";
 
-import type { Endpoint } from "../../base/ledger/endpoint.js";
-import { LedgerError } from "../../base/ledger/errors.js";
-import { finalityLag, measurePace } from "../../base/ledger/finality.js";
+import type { Endpoint } from "../../ledger/endpoint.js";
+import { LedgerError } from "../../ledger/errors.js";
+import { finalityLag, measurePace } from "../../ledger/finality.js";
 import { type ChainPace, brokenBounds, fittingTimes } from "../../base/statements/mesh-times.js";
 import { during } from "../../base/runtime/activity.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

@@ -15,8 +15,8 @@ import { RevocationList__factory } from "../../../typechain-types/factories/Revo
 import { Rotation__factory } from "../../../typechain-types/factories/Rotation__factory.js";
 import { TrustAnchor__factory } from "../../../typechain-types/factories/TrustAnchor__factory.js";
 import { ValidatorRegistry__factory } from "../../../typechain-types/factories/ValidatorRegistry__factory.js";
-import type { Endpoint } from "../../base/ledger/endpoint.js";
-import { LedgerError } from "../../base/ledger/errors.js";
+import type { Endpoint } from "../../ledger/endpoint.js";
+import { LedgerError } from "../../ledger/errors.js";
 
 /** Address for linked libraries, which no constructor calls. */
 const LIBRARY = toBeHex(2, 20);

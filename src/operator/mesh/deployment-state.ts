@@ -3,8 +3,8 @@ import { randomBytes } from "node:crypto";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
-import type { Endpoint } from "../../base/ledger/endpoint.js";
-import { LedgerError } from "../../base/ledger/errors.js";
+import type { Endpoint } from "../../ledger/endpoint.js";
+import { LedgerError } from "../../ledger/errors.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 

@@ -8,9 +8,9 @@ import type { EIP1193Provider } from "@nomicfoundation/ignition-core";
 import { type TransactionRequest } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
-import type { Account } from "../../base/ledger/account.js";
-import { CONTRACT_NAMES, type MeshAddresses } from "../../base/ledger/contracts.js";
-import { Endpoint } from "../../base/ledger/endpoint.js";
+import type { Account } from "../../ledger/account.js";
+import { CONTRACT_NAMES, type MeshAddresses } from "../../ledger/contracts.js";
+import { Endpoint } from "../../ledger/endpoint.js";
 import { type Report, during } from "../../base/runtime/activity.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { DeployModule, ModuleParameters } from "../../committee/client/module-deployer.js";

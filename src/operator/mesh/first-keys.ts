@@ -1,6 +1,6 @@
 /** Waits for the first key ceremony of a mesh, and checks its committee against the genesis. */
-import { isTransientLedgerError } from "../../base/ledger/errors.js";
-import { newestCeremony } from "../../base/ledger/newest-ceremony.js";
+import { isTransientLedgerError } from "../../ledger/errors.js";
+import { newestCeremony } from "../../ledger/newest-ceremony.js";
 import { during } from "../../base/runtime/activity.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";

@@ -2,8 +2,8 @@
 import { join } from "node:path";
 
 import * as v from "../../base/encoding/schema.js";
-import type { Endpoint } from "../../base/ledger/endpoint.js";
-import type { TransactionSender } from "../../base/ledger/sender.js";
+import type { Endpoint } from "../../ledger/endpoint.js";
+import type { TransactionSender } from "../../ledger/sender.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

@@ -6,10 +6,10 @@ import { AbiCoder, keccak256 } from "ethers";
 
 import { TrustAnchor__factory } from "../../../typechain-types/factories/TrustAnchor__factory.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
-import { expectAnchor } from "../../base/ledger/anchor-check.js";
-import type { MeshAddresses } from "../../base/ledger/contracts.js";
-import type { Endpoint } from "../../base/ledger/endpoint.js";
-import type { Call } from "../../base/ledger/sender.js";
+import { expectAnchor } from "../../ledger/anchor-check.js";
+import type { MeshAddresses } from "../../ledger/contracts.js";
+import type { Endpoint } from "../../ledger/endpoint.js";
+import type { Call } from "../../ledger/sender.js";
 import { during } from "../../base/runtime/activity.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { COMPANIONS, type MeshFile, companionsOf, fingerprintOf, writeMeshFile } from "../../base/runtime/mesh-file.js";
@@ -31,8 +31,8 @@ import type { DeployModule } from "../../committee/client/module-deployer.js";
 import { deployCompanions } from "./companions.js";
 import { gasPriceOf } from "../../committee/client/running-costs.js";
 import { type OperatorFolder, parametersPath } from "./operator-folder.js";
-import { openCommandEndpoints } from "../../base/ledger/endpoints/group.js";
-import { expectFitChain } from "../../base/ledger/chain-trial.js";
+import { openCommandEndpoints } from "../../ledger/endpoints/group.js";
+import { expectFitChain } from "../../ledger/chain-trial.js";
 import { deepestFinal } from "../../committee/client/chains.js";
 import { rootCoordinates } from "../../ca/core/roots/root-steps.js";
 

@@ -3,7 +3,7 @@ import { AbiCoder, getAddress, id, isAddress, keccak256 } from "ethers";
 
 import { fromHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
-import { INTERFACES, type NamedAddresses } from "../../base/ledger/contracts.js";
+import { INTERFACES, type NamedAddresses } from "../../ledger/contracts.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { domainSeparator, statementDigest } from "../../base/statements/eip712.js";
 import { isScope } from "../../base/statements/scope.js";

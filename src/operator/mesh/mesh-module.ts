@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import type { Artifact, DeploymentResult } from "@nomicfoundation/ignition-core";
 
 import * as v from "../../base/encoding/schema.js";
-import { CONTRACT_NAMES, type MeshAddresses } from "../../base/ledger/contracts.js";
+import { CONTRACT_NAMES, type MeshAddresses } from "../../ledger/contracts.js";
 import { PACKAGE_FOLDER } from "../../base/runtime/package-folder.js";
 import { deploy, module } from "./ignition.js";
 

@@ -3,8 +3,8 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { ZeroAddress } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
-import { newestCeremony } from "../../base/ledger/newest-ceremony.js";
-import { paysRewards } from "../../base/ledger/reward-projection.js";
+import { newestCeremony } from "../../ledger/newest-ceremony.js";
+import { paysRewards } from "../../ledger/reward-projection.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { formatEther } from "../../base/statements/ether.js";
 import { quorumOf } from "../../base/statements/quorum.js";

@@ -7,12 +7,12 @@
 import { ZeroAddress } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
-import { INTERFACES, type MeshAddresses, type MeshContracts } from "../../base/ledger/contracts.js";
-import { LedgerError } from "../../base/ledger/errors.js";
-import { placesOf } from "../../base/ledger/places.js";
-import { signatureStruct } from "../../base/ledger/points.js";
-import { NEWEST_RELEASE, type Release, releaseOf } from "../../base/ledger/release.js";
-import type { TransactionSender } from "../../base/ledger/sender.js";
+import { INTERFACES, type MeshAddresses, type MeshContracts } from "../../ledger/contracts.js";
+import { LedgerError } from "../../ledger/errors.js";
+import { placesOf } from "../../ledger/places.js";
+import { signatureStruct } from "../../ledger/points.js";
+import { NEWEST_RELEASE, type Release, releaseOf } from "../../ledger/release.js";
+import type { TransactionSender } from "../../ledger/sender.js";
 import { during } from "../../base/runtime/activity.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { pause } from "../../base/runtime/clock.js";

@@ -7,9 +7,9 @@ import { rm } from "node:fs/promises";
 import { TrustAnchor__factory } from "../../../typechain-types/factories/TrustAnchor__factory.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
-import { MESH_ADDRESSES } from "../../base/ledger/address-schema.js";
-import { type MeshAddresses, addressesAt } from "../../base/ledger/contracts.js";
-import { NEWEST_RELEASE, RELEASES, releaseOf } from "../../base/ledger/release.js";
+import { MESH_ADDRESSES } from "../../ledger/address-schema.js";
+import { type MeshAddresses, addressesAt } from "../../ledger/contracts.js";
+import { NEWEST_RELEASE, RELEASES, releaseOf } from "../../ledger/release.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { expectDeployable, expectFunds } from "./deployment-checks.js";
@@ -25,7 +25,7 @@ import {
   parametersAsJson,
 } from "../../committee/client/parameters.js";
 import { parametersInForce, whyOutdated } from "./successor-review.js";
-import { expectFitChain } from "../../base/ledger/chain-trial.js";
+import { expectFitChain } from "../../ledger/chain-trial.js";
 import { deepestFinal } from "../../committee/client/chains.js";
 import { rootCoordinates } from "../../ca/core/roots/root-steps.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";

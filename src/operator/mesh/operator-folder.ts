@@ -28,8 +28,8 @@ import { chmod } from "node:fs/promises";
 
 import { Wallet } from "ethers";
 
-import type { Account } from "../../base/ledger/account.js";
-import { DigestSigner } from "../../base/ledger/digest-signer.js";
+import type { Account } from "../../ledger/account.js";
+import { DigestSigner } from "../../ledger/digest-signer.js";
 import { readAccountKeystore, writeAccountKeystore } from "../../base/runtime/account-keystore.js";
 import { readIfPresent, readLimited, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { type DataFolder, hasDataFolder, openDataFolder } from "../../base/runtime/data-folder.js";

@@ -5,8 +5,8 @@
 import { AbiCoder, keccak256 } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
-import { INTERFACES } from "../../base/ledger/contracts.js";
-import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
+import { INTERFACES } from "../../ledger/contracts.js";
+import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { when } from "../../base/statements/time.js";

@@ -20,7 +20,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import { createRootCertificate, verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
 import { expectUsableRoot } from "../../base/encoding/x509/x509-root-use.js";
 import { deviceKeyOf } from "../../ca/client/provisioning/identity.js";
-import type { DigestKey } from "../../base/ledger/digest-signer.js";
+import type { DigestKey } from "../../ledger/digest-signer.js";
 import {
   PUBLIC_FILE,
   readIfPresent,

@@ -1,7 +1,7 @@
 /** History of a mesh's rotations from the ledger: beacons, weights, and the inputs of the weights at the time. */
 import { fromHex0x } from "../../base/encoding/hex.js";
-import { blsPublicKey, signatureBytes } from "../../base/ledger/points.js";
-import type { Projection } from "../../base/ledger/projection.js";
+import { blsPublicKey, signatureBytes } from "../../ledger/points.js";
+import type { Projection } from "../../ledger/projection.js";
 import type { BeaconChain, KeyPeriod } from "../../committee/core/beacon-chain.js";
 import type { DrawCandidate, DrawInputs } from "../../committee/core/draw-explanation.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

@@ -1,16 +1,16 @@
 /** Verifies a proposed move's successor contracts, both for the proposer and for each approving operator. */
-import { type MeshAddresses, addressesAt, contractsAt } from "../../base/ledger/contracts.js";
+import { type MeshAddresses, addressesAt, contractsAt } from "../../ledger/contracts.js";
 import { toHex0x } from "../../base/encoding/hex.js";
-import { LedgerError } from "../../base/ledger/errors.js";
-import { creationProblem } from "../../base/ledger/moves/creation-check.js";
-import { moveWindow, newestState, storedAddresses } from "../../base/ledger/moves/stored-state.js";
-import { checkSuccessor } from "../../base/ledger/moves/successor-check.js";
-import { expectLogsServed } from "../../base/ledger/node-history.js";
-import { RELEASES, type Release } from "../../base/ledger/release.js";
+import { LedgerError } from "../../ledger/errors.js";
+import { creationProblem } from "../../ledger/moves/creation-check.js";
+import { moveWindow, newestState, storedAddresses } from "../../ledger/moves/stored-state.js";
+import { checkSuccessor } from "../../ledger/moves/successor-check.js";
+import { expectLogsServed } from "../../ledger/node-history.js";
+import { RELEASES, type Release } from "../../ledger/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshLedger, rootNumber } from "../../committee/client/ledger.js";
 import { type MeshParameters, parametersAt } from "../../committee/client/parameters.js";
-import { openEndpoints } from "../../base/ledger/endpoints/group.js";
+import { openEndpoints } from "../../ledger/endpoints/group.js";
 
 export interface ReviewedSuccessor {
   readonly release: Release;

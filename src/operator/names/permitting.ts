@@ -8,7 +8,7 @@ import { meshDomain, meshLabel } from "../../base/encoding/x509/x509-names.js";
 import { MAXIMUM_NAME_SPACES, MAXIMUM_SHARED_NAMES } from "../../base/encoding/x509/x509-own-names.js";
 import { verifyCrossCertificate } from "../../base/encoding/x509/x509-root.js";
 import { isPermittedBy } from "../../base/encoding/x509/x509-root-use.js";
-import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
+import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

@@ -6,9 +6,9 @@
 import { Contract, getAddress } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
-import { INTERFACES } from "../../base/ledger/contracts.js";
-import { signatureStruct } from "../../base/ledger/points.js";
-import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
+import { INTERFACES } from "../../ledger/contracts.js";
+import { signatureStruct } from "../../ledger/points.js";
+import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { PATH, type StatementRequest, decodePartialAnswer, encodeStatementRequest } from "../../committee/core/api.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";

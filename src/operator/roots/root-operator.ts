@@ -12,7 +12,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { readOwnNames } from "../../base/encoding/x509/x509-own-names.js";
 import { readMeshFacts } from "../../base/encoding/x509/x509-root.js";
-import type { TransactionSender } from "../../base/ledger/sender.js";
+import type { TransactionSender } from "../../ledger/sender.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

@@ -2,8 +2,8 @@
  * Payments to and from the reward pool, by registrars and validators (docs/protocol/committee.md, section 15). All
  * amounts are in wei.
  */
-import { paysRewards } from "../../base/ledger/reward-projection.js";
-import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
+import { paysRewards } from "../../ledger/reward-projection.js";
+import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { formatEther } from "../../base/statements/ether.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";

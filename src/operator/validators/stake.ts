@@ -2,7 +2,7 @@
  * A validator's operations on its stake: increase, exit, withdraw, and leave jail (docs/protocol/committee.md, section
  * 4). All amounts are in wei.
  */
-import type { Receipt, TransactionSender } from "../../base/ledger/sender.js";
+import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { formatEther } from "../../base/statements/ether.js";
 import { when } from "../../base/statements/time.js";

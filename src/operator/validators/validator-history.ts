@@ -1,5 +1,5 @@
 /** History of a validator on the ledger: its state, its epochs in office, rewards and slashes. */
-import type { Projection } from "../../base/ledger/projection.js";
+import type { Projection } from "../../ledger/projection.js";
 import { candidateWeight } from "../../base/statements/weight.js";
 import { CLASSES, classAt } from "../../base/statements/classes.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

@@ -4,10 +4,10 @@
  */
 import { keccak256 } from "ethers";
 
-import { LedgerError } from "../../base/ledger/errors.js";
-import type { MeshReader } from "../../base/ledger/mesh-reader.js";
-import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
-import { mappingSlot } from "../../base/ledger/storage-layout.js";
+import { LedgerError } from "../../ledger/errors.js";
+import type { MeshReader } from "../../ledger/mesh-reader.js";
+import type { VerifiedHeader } from "../../ledger/state-proof.js";
+import { mappingSlot } from "../../ledger/storage-layout.js";
 import type { MapFields, MapVersion } from "./shard-map-state.js";
 
 /** Storage slots of the `ShardMap` contract. Slot 0, the mapping of used statements, is not needed here. */

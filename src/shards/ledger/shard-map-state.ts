@@ -2,9 +2,9 @@
  * Shard map state built from ledger events: versions with their holders and validity, and limits, which exclude a
  * device or a scope from a given time on. Times follow the rules of `IShardMap`.
  */
-import type { LedgerEvent, LedgerEventNamed } from "../../base/ledger/events.js";
-import type { Horizon } from "../../base/ledger/horizon.js";
-import type { PartState } from "../../base/ledger/projection.js";
+import type { LedgerEvent, LedgerEventNamed } from "../../ledger/events.js";
+import type { Horizon } from "../../ledger/horizon.js";
+import type { PartState } from "../../ledger/projection.js";
 
 export type MapFields = LedgerEventNamed<"MapRotated">["args"]["terms"];
 

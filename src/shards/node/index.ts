@@ -1,6 +1,6 @@
 /** Key shards in a daemon: their store, and in a validator the signatures for shard maps. */
 import { toHex0x } from "../../base/encoding/hex.js";
-import { MeshReader } from "../../base/ledger/mesh-reader.js";
+import { MeshReader } from "../../ledger/mesh-reader.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import { encodePartialAnswer } from "../../committee/core/api.js";
 import { SHARD_PATH } from "../core/paths.js";

@@ -6,7 +6,7 @@
  */
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import type { MapVersion } from "../ledger/shard-map-state.js";
-import type { VerifiedHeader } from "../../base/ledger/state-proof.js";
+import type { VerifiedHeader } from "../../ledger/state-proof.js";
 
 /** Blocks for which a proof is reused: many devices request the same map. */
 const FRESH_BLOCKS = 4;

@@ -18,7 +18,7 @@ import {
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { accountIn } from "../../../src/acme/node/jws.js";
 import { readHistory } from "../../../src/acme/node/records/account-history.js";
-import { applierTo, registerFleet, transferFleet } from "../../base/ledger/support/events.js";
+import { applierTo, registerFleet, transferFleet } from "../../ledger/support/events.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { eventually } from "../../e2e/waiting.js";
 import { codeOf } from "../../errors.js";

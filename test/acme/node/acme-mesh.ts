@@ -33,7 +33,7 @@ import { FROST_KIND } from "../../../src/committee/core/member-messages.js";
 import type { Caller } from "../../../src/committee/node/published.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import { TokenBuckets } from "../../../src/base/net/token-buckets.js";
-import { ledgerEvent } from "../../base/ledger/support/events.js";
+import { ledgerEvent } from "../../ledger/support/events.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
 import { type NameServer, startNameServer } from "../../e2e/name-server.js";
 import { eventually } from "../../e2e/waiting.js";

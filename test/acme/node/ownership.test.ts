@@ -21,7 +21,7 @@ import { readHistory } from "../../../src/acme/node/records/account-history.js";
 import { digestOf } from "../../../src/acme/node/records/record-store.js";
 import { expectServerRevocation } from "../../../src/acme/node/server-revocation.js";
 import { expectSubscriber } from "../../../src/acme/node/subscriber.js";
-import { registerFleet, transferFleet } from "../../base/ledger/support/events.js";
+import { registerFleet, transferFleet } from "../../ledger/support/events.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { eventually } from "../../e2e/waiting.js";
 import { NOW, checks, p256Holder, trust } from "../../ca/core/fixtures.js";

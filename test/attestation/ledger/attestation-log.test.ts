@@ -10,12 +10,12 @@ import {
   readLogHead,
   readLogTotals,
 } from "../../../src/attestation/ledger/attestation-log.js";
-import { Endpoint } from "../../../src/base/ledger/endpoint.js";
-import { LedgerSource } from "../../../src/base/ledger/source.js";
+import { Endpoint } from "../../../src/ledger/endpoint.js";
+import { LedgerSource } from "../../../src/ledger/source.js";
 import { append, headOf, loggedBatch, withLog } from "../../contracts/attestation-log-fixture.js";
 import { word } from "../../contracts/mesh.js";
-import { type Served, serve } from "../../base/ledger/support/serve.js";
-import { historyMissing } from "../../../src/base/ledger/pruning.js";
+import { type Served, serve } from "../../ledger/support/serve.js";
+import { historyMissing } from "../../../src/ledger/pruning.js";
 
 const POLICIES = ["0x01", "0x02"] as const;
 const BATCHES = 5;

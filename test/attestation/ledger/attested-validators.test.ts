@@ -1,13 +1,13 @@
 import { expect } from "chai";
 
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { Projection } from "../../../src/ledger/projection.js";
 import { DeadlineTable } from "../../../src/attestation/core/attestation-deadlines.js";
 import { deviceOperator } from "../../../src/base/statements/device-operator.js";
 import { expectValidatorFleet } from "../../../src/ca/node/candidacy.js";
 import { isAttestedValidator } from "../../../src/attestation/ledger/attested-validators.js";
 import { mayTakeStep } from "../../../src/committee/core/eligibility.js";
 import { codeOf } from "../../errors.js";
-import { ledgerEvent } from "../../base/ledger/support/events.js";
+import { ledgerEvent } from "../../ledger/support/events.js";
 import { address } from "../../committee/node/addresses.js";
 
 const NOW = 1_000;

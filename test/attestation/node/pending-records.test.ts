@@ -3,7 +3,7 @@ import { readdir } from "node:fs/promises";
 
 import { expect } from "chai";
 
-import type { Projection } from "../../../src/base/ledger/projection.js";
+import type { Projection } from "../../../src/ledger/projection.js";
 import { PAGE_RECORDS } from "../../../src/attestation/core/attestation-batches.js";
 import { type Tenant, inFairOrder } from "../../../src/attestation/node/fair-order.js";
 import { PendingRecords } from "../../../src/attestation/node/pending-records.js";

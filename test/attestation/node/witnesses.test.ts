@@ -3,9 +3,9 @@ import { expect } from "chai";
 
 import { collectReports, witnessesOf } from "../../../src/attestation/node/witnesses.js";
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
-import { type Office, Projection } from "../../../src/base/ledger/projection.js";
+import { type Office, Projection } from "../../../src/ledger/projection.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
-import { applierTo } from "../../base/ledger/support/events.js";
+import { applierTo } from "../../ledger/support/events.js";
 
 /** Returns the number of confirmed records, if the whole previous committee reports one. */
 async function confirmedAfter(change: "handover" | "recovery"): Promise<number> {

@@ -44,7 +44,7 @@ describe("a process that is killed", () => {
 
   it("also stops the local chain that it started", async () => {
     const starter = runScript(`
-      import { startLocalNode } from ${built("base/ledger/local-node.js")};
+      import { startLocalNode } from ${built("ledger/local-node.js")};
       console.log((await startLocalNode()).url);
     `);
     const [url] = (await once(starter.stdout!, "data")) as [Buffer];

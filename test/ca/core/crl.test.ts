@@ -2,7 +2,7 @@ import { expect } from "chai";
 
 import { certificateSerial } from "../../../src/ca/core/certificate.js";
 import { type ListedDevice, crlEntries, isOnList, listChanges, serialsPerDevice } from "../../../src/ca/core/crl.js";
-import { RevocationBitmap } from "../../../src/base/ledger/bitmap.js";
+import { RevocationBitmap } from "../../../src/ledger/bitmap.js";
 import { hex, meshId } from "./fixtures.js";
 
 const times = { certificatePeriodSeconds: 1_000, headLifetimeSeconds: 40 };

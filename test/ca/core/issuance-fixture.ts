@@ -7,7 +7,7 @@ import { ManifestTree, manifestLeaf } from "../../../src/ca/core/manifest.js";
 import { type EnrolRequest, type Enrolment, REQUEST_KIND, signRequest } from "../../../src/ca/core/request.js";
 import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { Projection } from "../../../src/ledger/projection.js";
 import type { EnrolmentCode } from "../../../src/ca/core/enrolment-codes.js";
 import { judgeEst } from "../../../src/est/core/est-issuance.js";
 import type { EstRules } from "../../../src/est/core/est-proofs.js";
@@ -30,7 +30,7 @@ import {
   trust,
 } from "./fixtures.js";
 import { codeOf } from "../../errors.js";
-import { ledgerEvent, registerFleet } from "../../base/ledger/support/events.js";
+import { ledgerEvent, registerFleet } from "../../ledger/support/events.js";
 
 export const INDEX = 70_000;
 export const PERIOD_SECONDS = 3_600;

@@ -7,7 +7,7 @@ import { DerReader } from "../../../src/base/encoding/der.js";
 import { readSubjectPublicKeyInfo } from "../../../src/base/encoding/public-key-info.js";
 import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign, memberCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { Projection } from "../../../src/ledger/projection.js";
 import type { Peer } from "../../../src/base/net/server.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
@@ -19,7 +19,7 @@ import { NOW, certificateFields, memberFields, meshId, p256Holder, seed, signX50
 import { context } from "../../est/node/est-world.js";
 import { forgedLeaves, madeTwins, twinOf } from "../core/issuer/made-twins.js";
 import { codeOfCall } from "../../errors.js";
-import { ledgerEvent } from "../../base/ledger/support/events.js";
+import { ledgerEvent } from "../../ledger/support/events.js";
 
 const INDEX = 700;
 const authority = meshAuthority({ meshId, keys: trust.keys, crlUrl: undefined });

@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { getAddress, hexlify, toBeHex } from "ethers";
 
 import { signCandidacy } from "../../../src/ca/core/candidacy.js";
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { Projection } from "../../../src/ledger/projection.js";
 import { DEVICE_CLASS } from "../../../src/base/statements/cose.js";
 import { deviceOfOperator, deviceOperator } from "../../../src/base/statements/device-operator.js";
 import { statementDigest } from "../../../src/base/statements/eip712.js";
@@ -11,7 +11,7 @@ import { SwarmkeepError, deviceRevoked } from "../../../src/base/statements/erro
 import { type CandidacyOptions, coSignCandidacy } from "../../../src/ca/node/candidacy.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import { NOW, checks, ed25519Holder, externalAad, issue, seed, trust } from "../core/fixtures.js";
-import { applierTo, registerFleet } from "../../base/ledger/support/events.js";
+import { applierTo, registerFleet } from "../../ledger/support/events.js";
 
 const BASE = 70_144;
 const EXPIRY = NOW + 600;

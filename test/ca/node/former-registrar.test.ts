@@ -5,7 +5,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { expect } from "chai";
 import { Wallet, getBytes } from "ethers";
 
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { Projection } from "../../../src/ledger/projection.js";
 import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
 import { statementDigest } from "../../../src/base/statements/eip712.js";
 import { encodeFleetIssuer, fleetIssuerDigest } from "../../../src/ca/core/issuer/fleet-issuer.js";
@@ -19,7 +19,7 @@ import { RuleStore } from "../../../src/ca/node/names/rule-store.js";
 import { FleetIssuers } from "../../../src/ca/node/issuer/fleet-issuers.js";
 import { PskStore } from "../../../src/ca/node/issuing/psk-store.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
-import { applierTo, registerFleet, transferFleet } from "../../base/ledger/support/events.js";
+import { applierTo, registerFleet, transferFleet } from "../../ledger/support/events.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { codeOf } from "../../errors.js";
 import { NOW, checks, p256Holder } from "../core/fixtures.js";

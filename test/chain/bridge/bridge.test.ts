@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import type { NodeProcess } from "../../../src/base/ledger/node-process.js";
+import type { NodeProcess } from "../../../src/ledger/node-process.js";
 import { makeFolder } from "../../../src/base/runtime/atomic-file.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
 import { type Application, Message, encode } from "../../../src/chain/bridge/abci.js";

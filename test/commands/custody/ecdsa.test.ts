@@ -7,10 +7,10 @@ import { expect } from "chai";
 import { Wallet, encryptKeystoreJsonSync, recoverAddress } from "ethers";
 
 import { toHex0x } from "../../../src/base/encoding/hex.js";
-import { signAsAccount } from "../../../src/base/ledger/account.js";
+import { signAsAccount } from "../../../src/ledger/account.js";
 import type { CommandContext } from "../../../src/terminal/command.js";
 import { withRegistrar } from "../../../src/commands/shared/sessions.js";
-import { startChain } from "../../base/ledger/support/chain.js";
+import { startChain } from "../../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { expectSentence, swarmkeep } from "../../cli/command-line.js";
 import { run, withTool } from "../../tools.js";

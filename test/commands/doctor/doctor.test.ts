@@ -13,7 +13,7 @@ import { ageFinding, standingOf } from "../../../src/commands/doctor/ledger-chec
 import { healthFindings } from "../../../src/commands/doctor/role-checks.js";
 import { clockFinding } from "../../../src/commands/doctor/swarm-checks.js";
 import { createKey } from "../../../src/custody/client/custody-keys.js";
-import { type TestChain, startChain } from "../../base/ledger/support/chain.js";
+import { type TestChain, startChain } from "../../ledger/support/chain.js";
 import { closedLater, removeScratchFolders, scratchFolder, scratchJournal } from "../../base/runtime/scratch.js";
 import { keysClient, newKey, startCustodians } from "../../custody/client/custodian-servers.js";
 import { expectSentence } from "../../cli/command-line.js";

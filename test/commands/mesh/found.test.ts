@@ -20,7 +20,7 @@ import { LOCAL_PARAMETERS } from "../../../src/committee/client/parameters.js";
 import { meshContext } from "../../../src/committee/node/mesh-context.js";
 import { register } from "../../../src/committee/node/office/membership.js";
 import { openKeys, readAccount, readSettings } from "../../../src/daemon/settings.js";
-import { type TestChain, startChain } from "../../base/ledger/support/chain.js";
+import { type TestChain, startChain } from "../../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { answered } from "../../cli/at-terminal.js";
 import { type Outcome, PASSPHRASE, expectSentence } from "../../cli/command-line.js";

@@ -10,7 +10,7 @@ import { LOCAL_PARAMETERS, formatParameters } from "../../../src/committee/clien
 import { brokenBounds } from "../../../src/base/statements/mesh-times.js";
 import { fingerprintOf, formatMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { openOperatorFolder } from "../../../src/operator/mesh/operator-folder.js";
-import { type TestChain, startChain } from "../../base/ledger/support/chain.js";
+import { type TestChain, startChain } from "../../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { EXIT, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";

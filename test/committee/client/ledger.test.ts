@@ -5,8 +5,8 @@ import { expect } from "chai";
 import { network } from "hardhat";
 
 import { type Mesh, openMesh } from "../../contracts/mesh.js";
-import { Proxy } from "../../base/ledger/support/proxy.js";
-import { type Served, serve } from "../../base/ledger/support/serve.js";
+import { Proxy } from "../../ledger/support/proxy.js";
+import { type Served, serve } from "../../ledger/support/serve.js";
 import { errorOf } from "../../errors.js";
 import { openLedger } from "./mesh-ledger.js";
 

@@ -36,15 +36,15 @@ import { domainSeparator } from "../../../src/base/statements/eip712.js";
 import { ofAnchors, ofRecords } from "../../../src/custody/node/directory-signing.js";
 import { withDirectory } from "../../contracts/key-directory-fixture.js";
 import { GROUP_SECRET } from "../../contracts/mesh.js";
-import { Proxy } from "../../base/ledger/support/proxy.js";
-import { type Served, serve } from "../../base/ledger/support/serve.js";
+import { Proxy } from "../../ledger/support/proxy.js";
+import { type Served, serve } from "../../ledger/support/serve.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { asRecovery, recoveryFile } from "./approving.js";
 import { type CustodianServer, codeOf, keysClient, newKey, revokedPins, startCustodians } from "./custodian-servers.js";
 import { copiesAt } from "../../../src/custody/client/access.js";
 import type { DirectoryCopies } from "../../../src/custody/client/directory-copies.js";
-import { omitBefore, refuseBefore } from "../../base/ledger/support/pruning.js";
+import { omitBefore, refuseBefore } from "../../ledger/support/pruning.js";
 
 describe("the ledger's directory of custody keys", () => {
   let path: string;

@@ -16,7 +16,7 @@ import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.j
 import { CustodyKeys } from "../../../src/custody/client/library.js";
 import { isRecoverable, publicKeyObject, signMessage } from "../../../src/custody/client/signatures.js";
 import type { Custodian } from "../../../src/custody/node/custodian.js";
-import { startChain } from "../../base/ledger/support/chain.js";
+import { startChain } from "../../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 

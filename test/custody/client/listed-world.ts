@@ -16,7 +16,7 @@ import { domainSeparator } from "../../../src/base/statements/eip712.js";
 import { ofRecords } from "../../../src/custody/node/directory-signing.js";
 import { withDirectory } from "../../contracts/key-directory-fixture.js";
 import { GROUP_SECRET } from "../../contracts/mesh.js";
-import { serve } from "../../base/ledger/support/serve.js";
+import { serve } from "../../ledger/support/serve.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 
 export interface ListedWorld {

@@ -20,7 +20,7 @@ import {
   grantText,
   parseUser,
 } from "../../../src/custody/core/users.js";
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { Projection } from "../../../src/ledger/projection.js";
 import { auditKey } from "../../../src/custody/client/audit.js";
 import type { AccountGrant, ClientSettings } from "../../../src/custody/client/client-settings.js";
 import { CustodianClient } from "../../../src/custody/client/custodian-client.js";
@@ -29,7 +29,7 @@ import { createKey } from "../../../src/custody/client/custody-keys.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { NOW, certificateFields, meshId, signX509, trust } from "../../ca/core/fixtures.js";
 import { codeOfCall } from "../../errors.js";
-import { ledgerEvent } from "../../base/ledger/support/events.js";
+import { ledgerEvent } from "../../ledger/support/events.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { context } from "../../est/node/est-world.js";
 import { deleteApproved } from "./approving.js";

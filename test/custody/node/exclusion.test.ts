@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { hexlify } from "ethers";
 
-import type { Member } from "../../../src/base/ledger/members.js";
+import type { Member } from "../../../src/ledger/members.js";
 import { deviceOperator } from "../../../src/base/statements/device-operator.js";
 import { isExcluded } from "../../../src/custody/node/exclusion.js";
 

@@ -13,8 +13,8 @@ import { decodeDeviceCertificate } from "../../../src/ca/core/x509/x509-leaf.js"
 import type { Transport } from "../../../src/device/mesh/transport.js";
 import { tlsTransport } from "../../../src/device/open.js";
 import type { DeviceShards } from "../../../src/device/shards/shards.js";
-import { RevocationBitmap, type RevocationWord } from "../../../src/base/ledger/bitmap.js";
-import type { Projection } from "../../../src/base/ledger/projection.js";
+import { RevocationBitmap, type RevocationWord } from "../../../src/ledger/bitmap.js";
+import type { Projection } from "../../../src/ledger/projection.js";
 import { ShardMapState, type ShardEvent } from "../../../src/shards/ledger/shard-map-state.js";
 import { SHARD_PATH } from "../../../src/shards/core/paths.js";
 import {

@@ -2,8 +2,8 @@
 import { copyFile, readFile, writeFile } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 
-import { Endpoint } from "../../../src/base/ledger/endpoint.js";
-import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../../../src/base/ledger/local-node.js";
+import { Endpoint } from "../../../src/ledger/endpoint.js";
+import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../../../src/ledger/local-node.js";
 import { freePorts } from "../../../src/base/net/free-ports.js";
 import { shellWord } from "../../../src/base/statements/shell.js";
 import { fundFromNode } from "../../../src/committee/client/dev-account.js";

@@ -18,7 +18,7 @@ import {
 import { ManifestNodes } from "../../../src/ca/core/manifest-nodes.js";
 import { ManifestTree, manifestLeaf } from "../../../src/ca/core/manifest.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { Projection } from "../../../src/ledger/projection.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { TokenBuckets } from "../../../src/base/net/token-buckets.js";
 import { FROST_KIND, decodeFrostCommitRequest } from "../../../src/committee/core/member-messages.js";
@@ -66,7 +66,7 @@ import {
 import { sharedKeys } from "../../custody/core/shared-key-fixture.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
 import { addresses } from "../../committee/node/addresses.js";
-import { applierTo, registerFleet } from "../../base/ledger/support/events.js";
+import { applierTo, registerFleet } from "../../ledger/support/events.js";
 import type { CertifiedKey } from "../../../src/base/encoding/certified-key.js";
 import { withoutHandover } from "../../ca/node/replication/without-handover.js";
 

@@ -14,7 +14,7 @@ import { expect } from "chai";
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import type { DeviceKey } from "../../../src/base/encoding/cose-key.js";
 import { giveFactoryKeys, keysOfCertificates } from "../../../src/fleet/factory-keys.js";
-import { registerFleet, transferFleet } from "../../base/ledger/support/events.js";
+import { registerFleet, transferFleet } from "../../ledger/support/events.js";
 import { CERTIFIES } from "../../../src/ca/core/names/factory-keys.js";
 import { derBitString, derSequence, readSequence } from "../../../src/base/encoding/der.js";
 import { pem } from "../../../src/base/encoding/pem.js";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { toBeHex } from "ethers";
 
-import type { LedgerEvent } from "../../../src/base/ledger/events.js";
+import type { LedgerEvent } from "../../../src/ledger/events.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { openDeviceFinder } from "../../../src/fleet/answers/device-finder.js";
@@ -19,7 +19,7 @@ import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { PASSPHRASE } from "../../cli/command-line.js";
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { Projection } from "../../../src/ledger/projection.js";
 
 export const NOW = 1_800_000_000;
 const OWN = `0x${"11".repeat(20)}`;

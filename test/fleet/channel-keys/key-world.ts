@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { type BaseWallet, getBytes } from "ethers";
 
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { Projection } from "../../../src/ledger/projection.js";
 import type { ClientRequest } from "../../../src/base/net/client.js";
 import { RemoteError } from "../../../src/base/net/error-body.js";
 import type { Exchange } from "../../../src/base/net/server.js";
@@ -21,7 +21,7 @@ import { pskRoutes } from "../../../src/ca/node/issuing/psk-routes.js";
 import { PskStore } from "../../../src/ca/node/issuing/psk-store.js";
 import type { Caller } from "../../../src/committee/node/published.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
-import { registerFleet } from "../../base/ledger/support/events.js";
+import { registerFleet } from "../../ledger/support/events.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
 import { NOW } from "../../ca/core/fixtures.js";
 import { context, registrar } from "../../est/node/est-world.js";

@@ -13,7 +13,7 @@ import { BATCHES_IN_A_ROUND } from "../../../src/fleet/channel-keys/round.js";
 import { missingOf, surveyKeys } from "../../../src/fleet/channel-keys/survey.js";
 import { MAXIMUM_DELIVERIES } from "../../../src/fleet/factory.js";
 import { decodePreSharedKeys, encodeKeyCounts, encodePreSharedKeys } from "../../../src/ca/core/messages.js";
-import { transferFleet } from "../../base/ledger/support/events.js";
+import { transferFleet } from "../../ledger/support/events.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { codeOf } from "../../errors.js";
 import { NOW } from "../../ca/core/fixtures.js";

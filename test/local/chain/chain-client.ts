@@ -1,7 +1,7 @@
 /** A client of a kept chain that writes to the recorder contract, and reads as a validator of `up` does. */
-import { Endpoint } from "../../../src/base/ledger/endpoint.js";
-import { LOCAL_CHAIN_ID } from "../../../src/base/ledger/local-node.js";
-import { LedgerSource } from "../../../src/base/ledger/source.js";
+import { Endpoint } from "../../../src/ledger/endpoint.js";
+import { LOCAL_CHAIN_ID } from "../../../src/ledger/local-node.js";
+import { LedgerSource } from "../../../src/ledger/source.js";
 import { LOCAL_PARAMETERS } from "../../../src/committee/client/parameters.js";
 
 const word = (value: bigint): string => value.toString(16).padStart(64, "0");

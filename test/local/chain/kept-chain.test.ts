@@ -5,17 +5,17 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { INTERFACES } from "../../../src/base/ledger/contracts.js";
-import { type LocalNode, availableKinds, startLocalNode } from "../../../src/base/ledger/local-node.js";
-import { JsonRpcSocket } from "../../../src/base/ledger/socket.js";
+import { INTERFACES } from "../../../src/ledger/contracts.js";
+import { type LocalNode, availableKinds, startLocalNode } from "../../../src/ledger/local-node.js";
+import { JsonRpcSocket } from "../../../src/ledger/socket.js";
 import { makeFolder } from "../../../src/base/runtime/atomic-file.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
 import type { KeptBlock, RpcBlock } from "../../../src/local/chain/blocks.js";
 import { ChainStore, SEGMENT, SUPERSEDED_TOPICS } from "../../../src/local/chain/chain-store.js";
 import { startKeptChain } from "../../../src/local/chain/kept-chain.js";
 import { packHeaders, unpackHeaders } from "../../../src/local/chain/packed-headers.js";
-import { deployRecorder } from "../../base/ledger/support/chain.js";
-import { failure } from "../../base/ledger/support/failure.js";
+import { deployRecorder } from "../../ledger/support/chain.js";
+import { failure } from "../../ledger/support/failure.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { eventually } from "../../e2e/waiting.js";
 import { ChainClient } from "./chain-client.js";

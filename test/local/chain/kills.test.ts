@@ -8,12 +8,12 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { type Cursor, Follower } from "../../../src/base/ledger/follower.js";
-import { availableKinds } from "../../../src/base/ledger/local-node.js";
-import type { LedgerLog } from "../../../src/base/ledger/source.js";
+import { type Cursor, Follower } from "../../../src/ledger/follower.js";
+import { availableKinds } from "../../../src/ledger/local-node.js";
+import type { LedgerLog } from "../../../src/ledger/source.js";
 import { pause } from "../../../src/base/runtime/clock.js";
 import { SUPERSEDED_TOPICS } from "../../../src/local/chain/chain-store.js";
-import { deployRecorder } from "../../base/ledger/support/chain.js";
+import { deployRecorder } from "../../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { ChainClient } from "./chain-client.js";
 

@@ -9,7 +9,7 @@ import { openJournal } from "../../../src/base/runtime/journal.js";
 import { BlockProducer } from "../../../src/local/geth/block-producer.js";
 import type { GethSocket } from "../../../src/chain/geth/geth-socket.js";
 import { type Block, RecentBlocks } from "../../../src/local/geth/recent-blocks.js";
-import { failure } from "../../base/ledger/support/failure.js";
+import { failure } from "../../ledger/support/failure.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 
 type Payload = Block["executionPayload"];

@@ -1,7 +1,7 @@
 /** Copies the records of a mesh to the contracts to which it moves, like `mesh migrate`. */
 import { expect } from "chai";
 
-import { TransactionSender } from "../../../src/base/ledger/sender.js";
+import { TransactionSender } from "../../../src/ledger/sender.js";
 import { type MeshLedger, assertNotMoving, openMeshLedger } from "../../../src/committee/client/ledger.js";
 import { type Adoption, adoptAll, adoptLate, adoptionOf } from "../../../src/operator/mesh/adoption.js";
 import { expectEnoughMembers, migrateMesh } from "../../../src/operator/mesh/migration.js";
@@ -20,8 +20,8 @@ import {
 } from "../../contracts/move-fixture.js";
 import { type Deployer, release1, release2 } from "../../contracts/releases.js";
 import { HOLDERS, POLICY, mapOf } from "../../contracts/shard-map-fixture.js";
-import { type MovingMesh, movingMesh, walletOf } from "../../base/ledger/support/moving-mesh.js";
-import { RECENT_BLOCKS } from "../../../src/base/ledger/node-history.js";
+import { type MovingMesh, movingMesh, walletOf } from "../../ledger/support/moving-mesh.js";
+import { RECENT_BLOCKS } from "../../../src/ledger/node-history.js";
 
 let moving: MovingMesh;
 let from: Mesh;

@@ -9,7 +9,7 @@ import { hostTexts } from "../../../src/ca/core/names/validator-hosts.js";
 import { permittedHosts } from "../../../src/ca/core/x509/x509-authority.js";
 import { certifyGroupKeys } from "../../../src/operator/mesh/certification.js";
 import { createRoot } from "../../../src/operator/mesh/root-ca.js";
-import { serve } from "../../base/ledger/support/serve.js";
+import { serve } from "../../ledger/support/serve.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { PARAMETERS, deployMesh, genesisOf, officeOf, registrationOf, secretOf, submit } from "../../contracts/mesh.js";
 import { openLedger } from "../../committee/client/mesh-ledger.js";

@@ -13,7 +13,7 @@ import { LOCAL_PARAMETERS } from "../../../src/committee/client/parameters.js";
 import { writeMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { openMesh } from "../../contracts/mesh.js";
-import { serve } from "../../base/ledger/support/serve.js";
+import { serve } from "../../ledger/support/serve.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 

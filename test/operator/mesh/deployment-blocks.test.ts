@@ -4,14 +4,14 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { Wallet, toBeHex } from "ethers";
 
-import { Endpoint } from "../../../src/base/ledger/endpoint.js";
-import { timedBlock } from "../../../src/base/ledger/finality.js";
+import { Endpoint } from "../../../src/ledger/endpoint.js";
+import { timedBlock } from "../../../src/ledger/finality.js";
 import {
   LOCAL_CHAIN_ID,
   type LocalNode,
   type LocalNodeOptions,
   startLocalNode,
-} from "../../../src/base/ledger/local-node.js";
+} from "../../../src/ledger/local-node.js";
 import { fundFromNode } from "../../../src/committee/client/dev-account.js";
 import { ConfirmationWatch, awaitFinalBlock, idleChainCheck } from "../../../src/operator/mesh/deployment-blocks.js";
 import { foundMesh } from "../../../src/operator/mesh/founding.js";

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 
-import type { Endpoint } from "../../../src/base/ledger/endpoint.js";
+import type { Endpoint } from "../../../src/ledger/endpoint.js";
 import { CHAINS, CHAIN_PARAMETERS } from "../../../src/committee/client/chains.js";
 import { expectDeployable } from "../../../src/operator/mesh/deployment-checks.js";
 import { type MeshParameters, PUBLIC_PARAMETERS } from "../../../src/committee/client/parameters.js";

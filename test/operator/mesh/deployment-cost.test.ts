@@ -4,10 +4,10 @@ import { network } from "hardhat";
 import MeshModule from "../../../deploy/modules/Mesh.js";
 import { estimateDeployment } from "../../../src/operator/mesh/deployment-cost.js";
 import { ROOT_SECRET, deployMesh, genesisDigest, genesisOf, rootPoint, rootSign, word } from "../../contracts/mesh.js";
-import { endpointOf } from "../../base/ledger/support/chain.js";
-import { failure } from "../../base/ledger/support/failure.js";
-import { Proxy } from "../../base/ledger/support/proxy.js";
-import { serve } from "../../base/ledger/support/serve.js";
+import { endpointOf } from "../../ledger/support/chain.js";
+import { failure } from "../../ledger/support/failure.js";
+import { Proxy } from "../../ledger/support/proxy.js";
+import { serve } from "../../ledger/support/serve.js";
 
 describe("the cost of a deployment", () => {
   const atEnd: (() => unknown)[] = [];

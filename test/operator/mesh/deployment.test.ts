@@ -3,11 +3,11 @@ import { randomBytes } from "node:crypto";
 import { expect } from "chai";
 import { HDNodeWallet, hexlify } from "ethers";
 
-import { knownCode } from "../../../src/base/ledger/moves/known-code.js";
-import { NEWEST_RELEASE } from "../../../src/base/ledger/release.js";
-import { CONTRACT_NAMES, contractsAt } from "../../../src/base/ledger/contracts.js";
-import { Endpoint } from "../../../src/base/ledger/endpoint.js";
-import { LOCAL_CHAIN_ID, LOCAL_MNEMONIC, startLocalNode, type LocalNode } from "../../../src/base/ledger/local-node.js";
+import { knownCode } from "../../../src/ledger/moves/known-code.js";
+import { NEWEST_RELEASE } from "../../../src/ledger/release.js";
+import { CONTRACT_NAMES, contractsAt } from "../../../src/ledger/contracts.js";
+import { Endpoint } from "../../../src/ledger/endpoint.js";
+import { LOCAL_CHAIN_ID, LOCAL_MNEMONIC, startLocalNode, type LocalNode } from "../../../src/ledger/local-node.js";
 import { deployContracts } from "../../../src/operator/mesh/deployment.js";
 import { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";

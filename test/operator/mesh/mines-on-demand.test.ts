@@ -1,6 +1,6 @@
 import { expect } from "chai";
 
-import { LedgerError } from "../../../src/base/ledger/errors.js";
+import { LedgerError } from "../../../src/ledger/errors.js";
 import { minesOnDemand } from "../../../src/operator/mesh/deployment-blocks.js";
 
 describe("the question whether a node mines on demand", () => {

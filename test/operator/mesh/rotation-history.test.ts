@@ -2,8 +2,8 @@ import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 
 import { nobleBls } from "../../../src/base/crypto/bls.js";
-import { allAddresses, contractsAt, type NamedAddresses } from "../../../src/base/ledger/contracts.js";
-import { Places } from "../../../src/base/ledger/places.js";
+import { allAddresses, contractsAt, type NamedAddresses } from "../../../src/ledger/contracts.js";
+import { Places } from "../../../src/ledger/places.js";
 import type { MeshLedger } from "../../../src/committee/client/ledger.js";
 import { beaconChainOf, drawInputsOf, readRotationHistory } from "../../../src/operator/mesh/rotation-history.js";
 import { formatBeaconChain, parseBeaconChain, verifyBeaconChain } from "../../../src/committee/core/beacon-chain.js";

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { getAddress, getBytes, hexlify } from "ethers";
 
 import { g2ForLedger } from "../../../src/base/crypto/points.js";
-import type { TransactionSender } from "../../../src/base/ledger/sender.js";
+import type { TransactionSender } from "../../../src/ledger/sender.js";
 import { ADMISSION } from "../../../src/operator/proposals/kinds/admission.js";
 import { GRANT } from "../../../src/operator/proposals/kinds/grant.js";
 import type { MeshLedger } from "../../../src/committee/client/ledger.js";

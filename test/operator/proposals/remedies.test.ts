@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { ZeroAddress, hexlify } from "ethers";
 import { network } from "hardhat";
 
-import { LateRecords } from "../../../src/base/ledger/late-records.js";
+import { LateRecords } from "../../../src/ledger/late-records.js";
 import type { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { expectRoom, grantOf, offerFleet, takeFleet } from "../../../src/fleet/grants.js";
 import { scopeOfNameSpace } from "../../../src/ca/core/names/name-grants.js";

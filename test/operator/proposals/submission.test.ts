@@ -9,7 +9,7 @@ import { decodeStatementRequest, encodePartialAnswer } from "../../../src/commit
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { statementDigest, acceptingContract } from "../../../src/base/statements/eip712.js";
 import { FAR, GROUP_SECRET, SCOPES, openMesh, word } from "../../contracts/mesh.js";
-import { type Served, serve } from "../../base/ledger/support/serve.js";
+import { type Served, serve } from "../../ledger/support/serve.js";
 import { openLedger, walletOf } from "../../committee/client/mesh-ledger.js";
 
 describe("an approved proposal", () => {

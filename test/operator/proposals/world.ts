@@ -10,7 +10,7 @@ import type { Validators } from "../../../src/ca/client/swarm-signature.js";
 import { decodeStatementRequest, encodePartialAnswer } from "../../../src/committee/core/api.js";
 import { meshContext } from "../../../src/committee/node/mesh-context.js";
 import { governedDigest } from "../../../src/committee/node/signing/proposals.js";
-import { type Served, serve } from "../../base/ledger/support/serve.js";
+import { type Served, serve } from "../../ledger/support/serve.js";
 import { GROUP_SECRET, type Mesh, openMesh } from "../../contracts/mesh.js";
 import { use } from "../../contracts/move-fixture.js";
 import { type Deployer } from "../../contracts/releases.js";

@@ -12,7 +12,7 @@ import { newestCrossCertificate } from "../../../src/operator/mesh/certification
 import { openRoot, selectRoot } from "../../../src/operator/mesh/root-ca.js";
 import { readRoots } from "../../../src/operator/mesh/root-state.js";
 import { p256HolderOf } from "../../../src/testing/keys.js";
-import { serve } from "../../base/ledger/support/serve.js";
+import { serve } from "../../ledger/support/serve.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { openLedger } from "../../committee/client/mesh-ledger.js";
 import { ROOT_SECRET, deployMesh, genesisOf, officeOf, submit } from "../../contracts/mesh.js";

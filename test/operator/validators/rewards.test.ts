@@ -5,7 +5,7 @@ import { type MeshLedger, withSender } from "../../../src/committee/client/ledge
 import { claimRewards, payIntoPool } from "../../../src/operator/validators/rewards.js";
 import { readRotationHistory } from "../../../src/operator/mesh/rotation-history.js";
 import { describeHistory, validatorHistory } from "../../../src/operator/validators/validator-history.js";
-import type { TransactionSender } from "../../../src/base/ledger/sender.js";
+import type { TransactionSender } from "../../../src/ledger/sender.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { contractsOf, hold } from "../../contracts/measurement-fixture.js";
 import {
@@ -20,7 +20,7 @@ import {
   type Mesh,
   type Signer,
 } from "../../contracts/mesh.js";
-import { serve, type Served } from "../../base/ledger/support/serve.js";
+import { serve, type Served } from "../../ledger/support/serve.js";
 import { errorOf } from "../../errors.js";
 import { REGISTRAR, openLedger, walletOf } from "../../committee/client/mesh-ledger.js";
 

@@ -3,7 +3,7 @@ import { network } from "hardhat";
 
 import { type MeshLedger, withSender } from "../../../src/committee/client/ledger.js";
 import { addStake, leaveJail, startExit, withdrawStake } from "../../../src/operator/validators/stake.js";
-import type { TransactionSender } from "../../../src/base/ledger/sender.js";
+import type { TransactionSender } from "../../../src/ledger/sender.js";
 import {
   PARAMETERS,
   officeOf,
@@ -14,7 +14,7 @@ import {
   type Mesh,
   type Signer,
 } from "../../contracts/mesh.js";
-import { serve, type Served } from "../../base/ledger/support/serve.js";
+import { serve, type Served } from "../../ledger/support/serve.js";
 import { codeOf } from "../../errors.js";
 import { openLedger, walletOf } from "../../committee/client/mesh-ledger.js";
 

@@ -22,7 +22,7 @@ import { expectFailure } from "../../device/device-fixture.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { DEVICE, DIGEST, MESSAGE, postSigningDevice } from "./signing-device.js";
-import { serve } from "../../base/ledger/support/serve.js";
+import { serve } from "../../ledger/support/serve.js";
 
 const BIT = [1n << BigInt(DEVICE)];
 const { time, loadFixture } = connection.networkHelpers;

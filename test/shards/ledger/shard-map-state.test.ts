@@ -3,11 +3,11 @@ import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 
 import { decodeShardMapPayload, encodeHolders } from "../../../src/shards/core/shard-map.js";
-import { type MeshAddresses, allAddresses } from "../../../src/base/ledger/contracts.js";
-import { addressesOf } from "../../../src/base/ledger/places.js";
-import { type LedgerEvent, eventDecoder } from "../../../src/base/ledger/events.js";
-import { Projection } from "../../../src/base/ledger/projection.js";
-import type { LedgerLog } from "../../../src/base/ledger/source.js";
+import { type MeshAddresses, allAddresses } from "../../../src/ledger/contracts.js";
+import { addressesOf } from "../../../src/ledger/places.js";
+import { type LedgerEvent, eventDecoder } from "../../../src/ledger/events.js";
+import { Projection } from "../../../src/ledger/projection.js";
+import type { LedgerLog } from "../../../src/ledger/source.js";
 import { currentMap } from "../../../src/shards/node/map-signing.js";
 import { meshContext } from "../../../src/committee/node/mesh-context.js";
 import type { SigningStatus } from "../../../src/committee/node/signing-status.js";

@@ -2,7 +2,7 @@
 import { expect } from "chai";
 import { type HDNodeWallet, Wallet, getBytes } from "ethers";
 
-import type { Projection } from "../../../src/base/ledger/projection.js";
+import type { Projection } from "../../../src/ledger/projection.js";
 import { ShardMapState, type ShardEvent } from "../../../src/shards/ledger/shard-map-state.js";
 import {
   contentHash,

@@ -5,7 +5,7 @@
 import { expect } from "chai";
 
 import type { MapVersion } from "../../../src/shards/ledger/shard-map-state.js";
-import type { VerifiedHeader } from "../../../src/base/ledger/state-proof.js";
+import type { VerifiedHeader } from "../../../src/ledger/state-proof.js";
 import { MapProver } from "../../../src/shards/node/map-prover.js";
 
 const version = (subject = 0n): MapVersion =>

@@ -3,7 +3,7 @@ import { expect } from "chai";
 
 import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
-import { Projection } from "../../../src/base/ledger/projection.js";
+import { Projection } from "../../../src/ledger/projection.js";
 import type { Exchange } from "../../../src/base/net/server.js";
 import { SHARD_PATH } from "../../../src/shards/core/paths.js";
 import { encodeShardRequest, encodeSignedShardRequest, shardRequestToSign } from "../../../src/shards/core/messages.js";

@@ -9,7 +9,7 @@ import { join } from "node:path";
 
 import { ZeroAddress } from "ethers";
 
-import type { Office } from "../../../base/ledger/projection.js";
+import type { Office } from "../../../ledger/projection.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { type Clock, pause, untilAborted } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";

@@ -3,9 +3,9 @@ import { AnonymousCredentials__factory } from "../../../../typechain-types/facto
 import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { readNewestKey, setKeyData } from "../../ledger/anonymous-credentials.js";
-import { g1Bytes } from "../../../base/ledger/points.js";
-import type { TransactionSender } from "../../../base/ledger/sender.js";
-import type { LedgerSource } from "../../../base/ledger/source.js";
+import { g1Bytes } from "../../../ledger/points.js";
+import type { TransactionSender } from "../../../ledger/sender.js";
+import type { LedgerSource } from "../../../ledger/source.js";
 import type { KeyRound } from "../../core/anonymous/key-dealing.js";
 import type { DataFolder } from "../../../base/runtime/data-folder.js";
 import { domainSeparator } from "../../../base/statements/eip712.js";

@@ -3,7 +3,7 @@
  * applies.
  */
 import { encodeCbor } from "../../../base/encoding/cbor.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { indexParameter } from "../../../base/net/parameters.js";
 import type { Exchange, Route } from "../../../base/net/server.js";
 import { Pace } from "../../../base/runtime/pace.js";

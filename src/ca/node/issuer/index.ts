@@ -1,5 +1,5 @@
 /** The P-256 issuer in a validator (experimental; docs/protocol/issuer.md, section 27). */
-import { MeshRecords } from "../../../base/ledger/mesh-records.js";
+import { MeshRecords } from "../../../ledger/mesh-records.js";
 import type { FileRoute } from "../../../base/net/plain-server.js";
 import type { Route } from "../../../base/net/server.js";
 import type { DaemonHost, ValidatorModule } from "../../../committee/node/published.js";

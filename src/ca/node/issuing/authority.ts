@@ -9,7 +9,7 @@ import { hostTexts } from "../../core/names/validator-hosts.js";
 import { type MeshFacts, readMeshFacts } from "../../../base/encoding/x509/x509-root.js";
 import type { MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { endpointHosts } from "../../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { ifValid } from "../../client/roots/ledger-roots.js";

@@ -1,7 +1,7 @@
 /** The trust bundle that this validator serves, proven by signatures of the root and the swarm. */
 import { MAXIMUM_GENERATIONS, encodeBundle } from "../../core/bundle.js";
 import { decodeCommitteeList } from "../../core/committee-list.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { readIfPresent } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { successionsOf } from "../../../committee/node/published.js";

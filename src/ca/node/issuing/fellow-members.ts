@@ -1,7 +1,7 @@
 /** Reads the used serials and signed certificates that the other members of a committee have recorded. */
 import { ZeroAddress } from "ethers";
 
-import type { Office } from "../../../base/ledger/projection.js";
+import type { Office } from "../../../ledger/projection.js";
 import { type Quorum, quorumOf } from "../../../base/statements/quorum.js";
 import { seatOf } from "../../../committee/node/published.js";
 import { CA_PATH } from "../../core/paths.js";

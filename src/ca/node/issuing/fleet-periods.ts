@@ -1,5 +1,5 @@
 /** The periods of certificates according to the finalised ledger. */
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import type { DeviceSerial } from "../../core/issuance-rules.js";
 import { type CrlTimes, periodAt, tiersOf } from "../../core/periods.js";

@@ -6,7 +6,7 @@
  */
 import { ZeroAddress } from "ethers";
 
-import type { Office } from "../../../base/ledger/projection.js";
+import type { Office } from "../../../ledger/projection.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import { Pace, ownTurn } from "../../../base/runtime/pace.js";

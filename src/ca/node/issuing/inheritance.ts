@@ -5,7 +5,7 @@
  * report. The entry that marks a serial as used is called a claim.
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
-import type { Office } from "../../../base/ledger/projection.js";
+import type { Office } from "../../../ledger/projection.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";

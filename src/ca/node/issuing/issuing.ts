@@ -2,7 +2,7 @@
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import type { ManifestNodes } from "../../core/manifest-nodes.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import type { TokenBuckets } from "../../../base/net/token-buckets.js";
 import type { IssuanceLedger, RegisteredDevice } from "../../core/issuance-rules.js";
 import type { Replicating } from "../replication/replication.js";

@@ -18,8 +18,8 @@ import {
   memberSerial,
 } from "../../core/x509/x509-leaf.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import type { Contact } from "../../../base/ledger/members.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Contact } from "../../../ledger/members.js";
+import type { Projection } from "../../../ledger/projection.js";
 import type { ClientCredentials } from "../../../base/net/client.js";
 import type { TlsIdentity } from "../../../base/net/tls-identity.js";
 import { FROST_KIND, decodeMemberRequest, encodeMemberRequest } from "../../../committee/core/member-messages.js";

@@ -24,7 +24,7 @@ import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
 import { FileUses } from "./file-uses.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import {
   type MeshContext,
   type SigningStatus,

@@ -3,7 +3,7 @@
  * (docs/protocol/committee.md, section 13.7). This member counts as one of the f faulty ones meanwhile, so any n - f
  * others include more than f signers of each certificate.
  */
-import type { Office } from "../../../base/ledger/projection.js";
+import type { Office } from "../../../ledger/projection.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { Pace } from "../../../base/runtime/pace.js";
 import { backoff, retry } from "../../../base/runtime/retry.js";

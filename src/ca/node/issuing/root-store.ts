@@ -6,7 +6,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { type X509Certificate, decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
 import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import {
   type RootedMesh,

@@ -4,9 +4,9 @@
  * 10).
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
-import { isTransientLedgerError } from "../../../base/ledger/errors.js";
-import type { MeshReader } from "../../../base/ledger/mesh-reader.js";
-import type { VerifiedHeader } from "../../../base/ledger/state-proof.js";
+import { isTransientLedgerError } from "../../../ledger/errors.js";
+import type { MeshReader } from "../../../ledger/mesh-reader.js";
+import type { VerifiedHeader } from "../../../ledger/state-proof.js";
 import { loadWasmKeccak } from "../../../base/runtime/wasm-keccak.js";
 import { deviceRevoked } from "../../../base/statements/errors.js";
 import type { SigningStatus } from "../../../committee/node/published.js";

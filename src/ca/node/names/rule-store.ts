@@ -4,7 +4,7 @@
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { type FactoryPage, decodeFactoryPage, encodeFactoryKeys } from "../../core/names/factory-keys.js";
 import { type HostNameRule, decodeHostNameRule, encodeHostNames } from "../../core/names/host-name-rule.js";
 import {

@@ -4,7 +4,7 @@
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
-import type { Fleet } from "../../../base/ledger/projection.js";
+import type { Fleet } from "../../../ledger/projection.js";
 import { addressKey } from "../../../base/net/addresses.js";
 import { expectToken } from "../../../base/net/server-errors.js";
 import type { Exchange } from "../../../base/net/server.js";

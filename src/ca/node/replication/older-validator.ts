@@ -2,7 +2,7 @@
  * Reads replicated records from a validator that runs Swarmkeep 0.3.0 or earlier. Such a validator has a route for each
  * kind instead of the routes of `serving.ts`, and none for one-time codes.
  */
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { CHAIN_PATH } from "../../core/issuer/chain.js";
 import { FLEET_ISSUER_PATH } from "../../core/issuer/fleet-issuer.js";

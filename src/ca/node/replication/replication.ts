@@ -8,7 +8,7 @@ import { join } from "node:path";
 
 import { ZeroAddress } from "ethers";
 
-import type { Office, Projection } from "../../../base/ledger/projection.js";
+import type { Office, Projection } from "../../../ledger/projection.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";

@@ -2,7 +2,7 @@
  * Schedules the fetching of records from one other validator during a term, and tracks the results. One pass over that
  * validator's records is called a reading.
  */
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { backoff } from "../../../base/runtime/retry.js";

@@ -7,7 +7,7 @@ import { decodeBundle } from "../../core/bundle.js";
 import { decodeCommitteeList, verifyCommitteeList } from "../../core/committee-list.js";
 import { type HeadTrust, decodeSignedDrlHead, drlHeadToSign } from "../../core/drl.js";
 import { type SignatureChecks, verifyByGroup } from "../../../base/encoding/signatures.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { CA_PATH } from "../../core/paths.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { Logger } from "../../../base/runtime/log.js";

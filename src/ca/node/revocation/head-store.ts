@@ -13,7 +13,7 @@ import {
 import { DrlTree } from "../../core/drl-tree.js";
 import { type SignatureChecks, verifyByGroup } from "../../../base/encoding/signatures.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { COSE_ALG, type GroupAlgorithm } from "../../../base/statements/cose.js";

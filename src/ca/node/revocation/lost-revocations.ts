@@ -8,8 +8,8 @@ import { assembleSignature } from "../../../base/crypto/threshold-bls.js";
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../../base/encoding/reader.js";
 import { toHex0x } from "../../../base/encoding/hex.js";
-import { INTERFACES } from "../../../base/ledger/contracts.js";
-import { signatureStruct } from "../../../base/ledger/points.js";
+import { INTERFACES } from "../../../ledger/contracts.js";
+import { signatureStruct } from "../../../ledger/points.js";
 import { refused } from "../../../base/statements/errors.js";
 import { type PartialAnswer, decodePartialAnswer, encodePartialAnswer } from "../../../committee/core/api.js";
 import {

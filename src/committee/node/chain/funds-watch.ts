@@ -1,6 +1,6 @@
 /** Monitors a validator's balance. A validator that cannot pay for gas misses the next handover and can be slashed. */
-import type { Endpoint } from "../../../base/ledger/endpoint.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Endpoint } from "../../../ledger/endpoint.js";
+import type { Projection } from "../../../ledger/projection.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { Gauge, Metrics } from "../../../base/runtime/metrics.js";

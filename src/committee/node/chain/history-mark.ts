@@ -4,9 +4,9 @@
  * the chain, or an operator removes the file.
  */
 import * as v from "../../../base/encoding/schema.js";
-import type { LedgerSource } from "../../../base/ledger/source.js";
-import { LedgerError } from "../../../base/ledger/errors.js";
-import { isHistoryMissing } from "../../../base/ledger/pruning.js";
+import type { LedgerSource } from "../../../ledger/source.js";
+import { LedgerError } from "../../../ledger/errors.js";
+import { isHistoryMissing } from "../../../ledger/pruning.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { FinalisedBlock } from "../signing-status.js";

@@ -3,8 +3,8 @@
  * endpoints agree, new blocks arrive, and the clock matches their time. 60 s of clock skew are tolerated; larger
  * differences are reported.
  */
-import type { FollowerHealth } from "../../../base/ledger/follower.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { FollowerHealth } from "../../../ledger/follower.js";
+import type { Projection } from "../../../ledger/projection.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 

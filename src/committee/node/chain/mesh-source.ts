@@ -5,22 +5,22 @@
 import { isError } from "ethers";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
-import { expectAnchor } from "../../../base/ledger/anchor-check.js";
-import { type MeshAddresses, contractsAt } from "../../../base/ledger/contracts.js";
-import type { Endpoint } from "../../../base/ledger/endpoint.js";
-import { expectFitNodes } from "../../../base/ledger/node-check.js";
-import { whenReachable } from "../../../base/ledger/when-reachable.js";
-import { type MoveEvidence, type Places, placesOf } from "../../../base/ledger/places.js";
-import { provenPlaces } from "../../../base/ledger/proven-places.js";
-import { movesIn } from "../../../base/ledger/snapshot-making.js";
-import { readSnapshotFile } from "../../../base/ledger/snapshot.js";
-import { LedgerSource } from "../../../base/ledger/source.js";
+import { expectAnchor } from "../../../ledger/anchor-check.js";
+import { type MeshAddresses, contractsAt } from "../../../ledger/contracts.js";
+import type { Endpoint } from "../../../ledger/endpoint.js";
+import { expectFitNodes } from "../../../ledger/node-check.js";
+import { whenReachable } from "../../../ledger/when-reachable.js";
+import { type MoveEvidence, type Places, placesOf } from "../../../ledger/places.js";
+import { provenPlaces } from "../../../ledger/proven-places.js";
+import { movesIn } from "../../../ledger/snapshot-making.js";
+import { readSnapshotFile } from "../../../ledger/snapshot.js";
+import { LedgerSource } from "../../../ledger/source.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { MeshFile } from "../../../base/runtime/mesh-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { HistoryMark } from "./history-mark.js";
-import { groupOf } from "../../../base/ledger/endpoints/group.js";
-import { LedgerError, isTransientLedgerError } from "../../../base/ledger/errors.js";
+import { groupOf } from "../../../ledger/endpoints/group.js";
+import { LedgerError, isTransientLedgerError } from "../../../ledger/errors.js";
 
 /** The anchor is created within about this many blocks after the first block of its mesh. */
 const DEPLOYMENT_BLOCKS = 256;

@@ -5,11 +5,11 @@
  */
 import { toHex0x } from "../../../base/encoding/hex.js";
 import * as v from "../../../base/encoding/schema.js";
-import { MESH_ADDRESSES } from "../../../base/ledger/address-schema.js";
-import type { MeshAddresses } from "../../../base/ledger/contracts.js";
-import type { Projection, SavedProjection } from "../../../base/ledger/projection.js";
-import { SNAPSHOT_FILE, readSnapshotFile } from "../../../base/ledger/snapshot.js";
-import { MAXIMUM_SNAPSHOT_BYTES, decodeLedgerState, ledgerStatePieces } from "../../../base/ledger/state-codec.js";
+import { MESH_ADDRESSES } from "../../../ledger/address-schema.js";
+import type { MeshAddresses } from "../../../ledger/contracts.js";
+import type { Projection, SavedProjection } from "../../../ledger/projection.js";
+import { SNAPSHOT_FILE, readSnapshotFile } from "../../../ledger/snapshot.js";
+import { MAXIMUM_SNAPSHOT_BYTES, decodeLedgerState, ledgerStatePieces } from "../../../ledger/state-codec.js";
 import { type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";

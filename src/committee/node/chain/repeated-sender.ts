@@ -2,9 +2,9 @@
  * Deduplicates transactions that any of several members may send. Callers request a transaction at every block until
  * the finalised ledger shows its effect. It is sent once, and resent only if it was rejected or lost.
  */
-import { LedgerError } from "../../../base/ledger/errors.js";
-import type { TransactionSender } from "../../../base/ledger/sender.js";
-import type { VerifiedHeader } from "../../../base/ledger/state-proof.js";
+import { LedgerError } from "../../../ledger/errors.js";
+import type { TransactionSender } from "../../../ledger/sender.js";
+import type { VerifiedHeader } from "../../../ledger/state-proof.js";
 import { failpoint } from "../../../base/runtime/failpoint.js";
 import type { Logger } from "../../../base/runtime/log.js";
 

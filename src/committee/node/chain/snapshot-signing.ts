@@ -14,7 +14,7 @@ import {
   encodeSnapshotHeader,
   snapshotDigest,
   statementOf,
-} from "../../../base/ledger/snapshot.js";
+} from "../../../ledger/snapshot.js";
 import { addressKey } from "../../../base/net/addresses.js";
 import { indexParameter } from "../../../base/net/parameters.js";
 import { expectToken } from "../../../base/net/server-errors.js";

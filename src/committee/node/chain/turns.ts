@@ -4,7 +4,7 @@
  */
 import { ZeroAddress } from "ethers";
 
-import type { Office, Projection } from "../../../base/ledger/projection.js";
+import type { Office, Projection } from "../../../ledger/projection.js";
 
 export class Turns {
   readonly #seconds: number;

@@ -2,7 +2,7 @@
  * Determines this validator's health by testing everything that signing depends on: the disk, ledger proofs, its
  * records and the other members. This file only reports; `SigningStatus` decides whether signing is allowed.
  */
-import { type TickParameters, lastKnownTick } from "../../../base/ledger/ticks.js";
+import { type TickParameters, lastKnownTick } from "../../../ledger/ticks.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import {

@@ -1,7 +1,7 @@
 /** Observes duties of other members except votes and probes (docs/protocol/committee.md, section 15.3). */
 import { ZeroAddress } from "ethers";
 
-import type { Office, Projection } from "../../../base/ledger/projection.js";
+import type { Office, Projection } from "../../../ledger/projection.js";
 import { PATH } from "../../core/api.js";
 import type { Participation } from "../../core/participation.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";

@@ -8,11 +8,11 @@ import { randomBytes, randomInt } from "node:crypto";
 
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
-import { blockTime } from "../../../base/ledger/block-time.js";
-import { INTERFACES } from "../../../base/ledger/contracts.js";
-import type { Round } from "../../../base/ledger/measurement-projection.js";
-import type { Office } from "../../../base/ledger/projection.js";
-import type { LedgerSource } from "../../../base/ledger/source.js";
+import { blockTime } from "../../../ledger/block-time.js";
+import { INTERFACES } from "../../../ledger/contracts.js";
+import type { Round } from "../../../ledger/measurement-projection.js";
+import type { Office } from "../../../ledger/projection.js";
+import type { LedgerSource } from "../../../ledger/source.js";
 import {
   type OwnPart,
   type Report,

@@ -8,8 +8,8 @@ import { randomBytes, randomInt } from "node:crypto";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
-import type { Member } from "../../../base/ledger/members.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Member } from "../../../ledger/members.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { type Client, type ClientAnswer, createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
 import { tlsKeyVerifier } from "../../../base/net/tls-identity.js";

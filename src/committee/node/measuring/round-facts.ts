@@ -4,8 +4,8 @@
  */
 import { ZeroAddress } from "ethers";
 
-import type { Round } from "../../../base/ledger/measurement-projection.js";
-import type { Office, Projection } from "../../../base/ledger/projection.js";
+import type { Round } from "../../../ledger/measurement-projection.js";
+import type { Office, Projection } from "../../../ledger/projection.js";
 import type { RoundFacts } from "../../core/measurement-round.js";
 import { CLASSES, classAt } from "../../../base/statements/classes.js";
 

@@ -4,7 +4,7 @@
  * identify it (`caller.ts`).
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { type Client, type ClientCredentials, createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
 import { IdleConnections } from "../../../base/net/idle-connections.js";

@@ -3,8 +3,8 @@
  * office send each other leases every ten seconds (`instance-lease.ts`), and probe every candidate at unpredictable
  * times (`probing.ts`). So missing calls show that it is unreachable.
  */
-import type { Member } from "../../../base/ledger/members.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Member } from "../../../ledger/members.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { type Clock, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { CLASSES } from "../../../base/statements/classes.js";

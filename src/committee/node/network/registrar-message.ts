@@ -7,7 +7,7 @@ import { Signature, recoverAddress } from "ethers";
 
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 
 /** A message about some devices of one fleet, signed as an EIP-712 digest. */

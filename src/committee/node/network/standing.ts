@@ -1,5 +1,5 @@
 /** Classifies an account's role among the validators, from the finalised ledger (docs/protocol/http.md, section 9). */
-import type { Projection } from "../../../base/ledger/projection.js";
+import type { Projection } from "../../../ledger/projection.js";
 
 /**
  * - `seated`: in the committee in office, or seated in the running ceremony.

@@ -1,8 +1,8 @@
 /** Signature that proves that the new shares work: new members vote on the activation, and one of them submits it. */
 import type { Bls } from "../../../base/crypto/bls.js";
-import { INTERFACES } from "../../../base/ledger/contracts.js";
-import { publicKeyStruct, signatureStruct } from "../../../base/ledger/points.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import { INTERFACES } from "../../../ledger/contracts.js";
+import { publicKeyStruct, signatureStruct } from "../../../ledger/points.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { VOTE_KIND } from "../../core/member-messages.js";
 import type { CeremonyEffect } from "../../core/ceremony/effects.js";
 import { placeInTurn } from "../../core/turns.js";

@@ -10,9 +10,9 @@ import { ZeroAddress } from "ethers";
 
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { CeremonyFeed } from "./ceremony-feed.js";
-import { blsPublicKey } from "../../../base/ledger/points.js";
-import type { Office } from "../../../base/ledger/projection.js";
-import type { LedgerSource } from "../../../base/ledger/source.js";
+import { blsPublicKey } from "../../../ledger/points.js";
+import type { Office } from "../../../ledger/projection.js";
+import type { LedgerSource } from "../../../ledger/source.js";
 import { CeremonyMember, type Incumbents } from "../../core/ceremony/engine.js";
 import { type CeremonyState, decodeState, encodeState, wipeState } from "../../core/ceremony/state.js";
 import { eraseFile, replaceErasing } from "../../../base/runtime/atomic-file.js";

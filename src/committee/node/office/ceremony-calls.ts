@@ -1,7 +1,7 @@
 /** Converts effects of the ceremony engine to calls of the KeyCeremony contract. */
 import { g1ToEip2537 } from "../../../base/crypto/points.js";
-import { INTERFACES } from "../../../base/ledger/contracts.js";
-import { g1Struct } from "../../../base/ledger/points.js";
+import { INTERFACES } from "../../../ledger/contracts.js";
+import { g1Struct } from "../../../ledger/points.js";
 import type { CeremonyEffect } from "../../core/ceremony/effects.js";
 import { bitmapOf } from "../../core/ceremony/events.js";
 

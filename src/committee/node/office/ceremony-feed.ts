@@ -7,12 +7,12 @@ import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import type { GroupName } from "../../../base/crypto/group.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { seatsOf, type CeremonyEvent as EngineEvent } from "../../core/ceremony/events.js";
-import { type DealingShape, dealingBytes, shapeOf } from "../../../base/ledger/dealing.js";
-import { LedgerError } from "../../../base/ledger/errors.js";
-import type { Places } from "../../../base/ledger/places.js";
-import { g1Bytes } from "../../../base/ledger/points.js";
-import type { CeremonyEvent } from "../../../base/ledger/projection.js";
-import type { LedgerSource } from "../../../base/ledger/source.js";
+import { type DealingShape, dealingBytes, shapeOf } from "../../../ledger/dealing.js";
+import { LedgerError } from "../../../ledger/errors.js";
+import type { Places } from "../../../ledger/places.js";
+import { g1Bytes } from "../../../ledger/points.js";
+import type { CeremonyEvent } from "../../../ledger/projection.js";
+import type { LedgerSource } from "../../../ledger/source.js";
 
 /** Cache size, chosen to exceed the number of ceremonies that a projection retains. */
 const OPEN_CEREMONIES = 16;

@@ -5,7 +5,7 @@
 import type { SharedBlsKey } from "../../../base/crypto/threshold-bls.js";
 import type { SharedEdKey } from "../../../base/crypto/frost.js";
 import type { GroupKeys } from "../../../base/crypto/outcome.js";
-import type { Office } from "../../../base/ledger/projection.js";
+import type { Office } from "../../../ledger/projection.js";
 import { type Quorum, quorumOf } from "../../../base/statements/quorum.js";
 
 export interface Committee {

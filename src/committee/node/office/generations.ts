@@ -3,8 +3,8 @@
  * valid.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
-import { blsPublicKey, signatureBytes } from "../../../base/ledger/points.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import { blsPublicKey, signatureBytes } from "../../../ledger/points.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { type FormerKeys, type Succession, isHandover, type GenerationTrust } from "../../core/succession.js";
 
 /** Returns the successions, oldest first. */

@@ -5,11 +5,11 @@
  */
 import type { Provider } from "ethers";
 
-import { type LateCall, LateRecords } from "../../../base/ledger/late-records.js";
-import type { MeshAddresses } from "../../../base/ledger/contracts.js";
-import { LedgerError } from "../../../base/ledger/errors.js";
-import type { Projection } from "../../../base/ledger/projection.js";
-import type { TransactionSender } from "../../../base/ledger/sender.js";
+import { type LateCall, LateRecords } from "../../../ledger/late-records.js";
+import type { MeshAddresses } from "../../../ledger/contracts.js";
+import { LedgerError } from "../../../ledger/errors.js";
+import type { Projection } from "../../../ledger/projection.js";
+import type { TransactionSender } from "../../../ledger/sender.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { Turns, turnOf } from "../chain/turns.js";
 import type { BlockPosition } from "../chain/repeated-sender.js";

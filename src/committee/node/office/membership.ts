@@ -4,10 +4,10 @@
 import { provePossession, type Bls } from "../../../base/crypto/bls.js";
 import { blsKeyHash } from "../../../base/crypto/points.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
-import { INTERFACES, type MeshContracts } from "../../../base/ledger/contracts.js";
-import { publicKeyStruct, signatureStruct, tlsKeyStruct } from "../../../base/ledger/points.js";
-import type { Projection } from "../../../base/ledger/projection.js";
-import type { TransactionSender } from "../../../base/ledger/sender.js";
+import { INTERFACES, type MeshContracts } from "../../../ledger/contracts.js";
+import { publicKeyStruct, signatureStruct, tlsKeyStruct } from "../../../ledger/points.js";
+import type { Projection } from "../../../ledger/projection.js";
+import type { TransactionSender } from "../../../ledger/sender.js";
 import { signWithTlsKey } from "../../../base/net/tls-identity.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { statementDigest } from "../../../base/statements/eip712.js";

@@ -2,9 +2,9 @@
  * Pauses the rotation while the mesh moves, so that the committee in office is the one that continues at the next
  * contracts (docs/protocol/ledger.md, section 3.9).
  */
-import { blockTime } from "../../../base/ledger/block-time.js";
-import { contractsAt } from "../../../base/ledger/contracts.js";
-import type { LedgerSource } from "../../../base/ledger/source.js";
+import { blockTime } from "../../../ledger/block-time.js";
+import { contractsAt } from "../../../ledger/contracts.js";
+import type { LedgerSource } from "../../../ledger/source.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
 

@@ -6,10 +6,10 @@
  */
 import type { Provider } from "ethers";
 
-import { INTERFACES, type MeshAddresses, contractsAt } from "../../../base/ledger/contracts.js";
-import { LedgerError } from "../../../base/ledger/errors.js";
-import type { Move } from "../../../base/ledger/places.js";
-import { RELEASES, releaseOf } from "../../../base/ledger/release.js";
+import { INTERFACES, type MeshAddresses, contractsAt } from "../../../ledger/contracts.js";
+import { LedgerError } from "../../../ledger/errors.js";
+import type { Move } from "../../../ledger/places.js";
+import { RELEASES, releaseOf } from "../../../ledger/release.js";
 import type { BlockPosition } from "../chain/repeated-sender.js";
 import { LateCopying } from "./late-copying.js";
 import { type MembershipOptions, register } from "./membership.js";

@@ -3,7 +3,7 @@ import type { Participation } from "../../core/participation.js";
 import type { FrostSigning, FrostTopics } from "../signing/frost-signing.js";
 import type { Peers } from "../network/peers.js";
 import type { Voting } from "../signing/voting.js";
-import type { Office } from "../../../base/ledger/projection.js";
+import type { Office } from "../../../ledger/projection.js";
 import type { Signer } from "../signing/signer.js";
 import type { Committee } from "./committee.js";
 

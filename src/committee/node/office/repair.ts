@@ -7,7 +7,7 @@ import { randomBytes, randomInt } from "node:crypto";
 import { CryptoError } from "../../../base/crypto/errors.js";
 import { type PartCommitments, repairShare } from "../../../base/crypto/repair.js";
 import type { SharePair } from "../../../base/crypto/sealing.js";
-import type { Office, Projection } from "../../../base/ledger/projection.js";
+import type { Office, Projection } from "../../../ledger/projection.js";
 import { RemoteError } from "../../../base/net/error-body.js";
 import { PATH } from "../../core/api.js";
 import {

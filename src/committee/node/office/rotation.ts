@@ -5,11 +5,11 @@
  * member is required.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
-import { blockTime } from "../../../base/ledger/block-time.js";
-import { INTERFACES } from "../../../base/ledger/contracts.js";
-import { signatureStruct } from "../../../base/ledger/points.js";
-import type { Office, Projection } from "../../../base/ledger/projection.js";
-import type { LedgerSource } from "../../../base/ledger/source.js";
+import { blockTime } from "../../../ledger/block-time.js";
+import { INTERFACES } from "../../../ledger/contracts.js";
+import { signatureStruct } from "../../../ledger/points.js";
+import type { Office, Projection } from "../../../ledger/projection.js";
+import type { LedgerSource } from "../../../ledger/source.js";
 import { VOTE_KIND } from "../../core/member-messages.js";
 import { candidateWeight } from "../../../base/statements/weight.js";
 import type { Logger } from "../../../base/runtime/log.js";

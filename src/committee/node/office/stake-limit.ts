@@ -1,9 +1,9 @@
 /** The highest stake that a validator pays without a further decision of its operator. */
 import type { Provider } from "ethers";
 
-import { contractsAt } from "../../../base/ledger/contracts.js";
-import type { Places } from "../../../base/ledger/places.js";
-import type { Projection } from "../../../base/ledger/projection.js";
+import { contractsAt } from "../../../ledger/contracts.js";
+import type { Places } from "../../../ledger/places.js";
+import type { Projection } from "../../../ledger/projection.js";
 import type { EntrySettings } from "./membership.js";
 
 export interface StakeLimitOptions {

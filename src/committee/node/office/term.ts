@@ -4,9 +4,9 @@
  * through `TermHooks`.
  */
 import type { Bls } from "../../../base/crypto/bls.js";
-import { blockTime } from "../../../base/ledger/block-time.js";
-import type { Office } from "../../../base/ledger/projection.js";
-import type { LedgerSource } from "../../../base/ledger/source.js";
+import { blockTime } from "../../../ledger/block-time.js";
+import type { Office } from "../../../ledger/projection.js";
+import type { LedgerSource } from "../../../ledger/source.js";
 import { Participation } from "../../core/participation.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";

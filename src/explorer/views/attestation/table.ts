@@ -7,7 +7,7 @@ import { kindName } from "../../../attestation/evidence/words.js";
 import { type AttestationReason, decodeAttestationPayload } from "../../../ca/core/attestation-record.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
-import { INTERFACES } from "../../../base/ledger/contracts.js";
+import { INTERFACES } from "../../../ledger/contracts.js";
 import type { Database } from "../../database.js";
 import type { Source } from "../../lines.js";
 import { numberOf, textOf } from "../../records.js";

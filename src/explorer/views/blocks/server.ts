@@ -1,5 +1,5 @@
 /** Lists blocks, newest first, and shows a single one with its activity of the mesh. */
-import { hexNumber } from "../../../base/ledger/source.js";
+import { hexNumber } from "../../../ledger/source.js";
 import { Chain } from "../../chain.js";
 import type { Found } from "../../found.js";
 import type { Page } from "../../lines.js";

@@ -5,11 +5,11 @@
 import type { FunctionFragment, ParamType } from "ethers";
 
 import * as v from "../../../base/encoding/schema.js";
-import { readAnswer } from "../../../base/ledger/answers.js";
-import { type AnyContractName, INTERFACES } from "../../../base/ledger/contracts.js";
-import { LedgerError } from "../../../base/ledger/errors.js";
-import { revertError } from "../../../base/ledger/reverts.js";
-import { hexNumber } from "../../../base/ledger/source.js";
+import { readAnswer } from "../../../ledger/answers.js";
+import { type AnyContractName, INTERFACES } from "../../../ledger/contracts.js";
+import { LedgerError } from "../../../ledger/errors.js";
+import { revertError } from "../../../ledger/reverts.js";
+import { hexNumber } from "../../../ledger/source.js";
 import { inParallel } from "../../../base/runtime/in-parallel.js";
 import { argumentName } from "../../abi.js";
 import { fieldsOf } from "../../decoding.js";
@@ -17,8 +17,8 @@ import { words } from "../../purposes.js";
 import { type Parameter as Definition, oneOf } from "../../parameters.js";
 import { type Query, badParameter, notFound } from "../../query.js";
 import type { ViewContext, ViewServer } from "../../view.js";
-import { knownCode } from "../../../base/ledger/moves/known-code.js";
-import { NEWEST_RELEASE } from "../../../base/ledger/release.js";
+import { knownCode } from "../../../ledger/moves/known-code.js";
+import { NEWEST_RELEASE } from "../../../ledger/release.js";
 import { sourcesOf } from "./sources.js";
 import { expectationOf } from "./types.js";
 import {

@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import { posix } from "node:path";
 
 import * as v from "../../../base/encoding/schema.js";
-import type { AnyContractName } from "../../../base/ledger/contracts.js";
+import type { AnyContractName } from "../../../ledger/contracts.js";
 import type { SourceFile } from "./view.js";
 import { PACKAGE_FOLDER } from "../../../base/runtime/package-folder.js";
 

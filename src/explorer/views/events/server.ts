@@ -1,5 +1,5 @@
 /** Lists events, newest first: all, or those with a name or of a contract. */
-import { INTERFACES } from "../../../base/ledger/contracts.js";
+import { INTERFACES } from "../../../ledger/contracts.js";
 import type { Page } from "../../lines.js";
 import { matching, oneOf } from "../../parameters.js";
 import { mentioning, readPage } from "../../lists.js";

@@ -4,7 +4,7 @@ import { Refusal } from "../../../base/encoding/refusal.js";
 import { ristrettoKey } from "../../../custody/core/threshold-oprf.js";
 import { montgomeryCoordinate } from "../../../custody/core/threshold-x25519.js";
 import { type ShortRecord, decodeShortRecords } from "../../../custody/core/directory.js";
-import { INTERFACES } from "../../../base/ledger/contracts.js";
+import { INTERFACES } from "../../../ledger/contracts.js";
 import type { Database } from "../../database.js";
 import type { Source } from "../../lines.js";
 import { textOf } from "../../records.js";

@@ -3,7 +3,7 @@
  * SQLite database of the mesh's blocks, transactions and events.
  */
 import * as v from "../../../base/encoding/schema.js";
-import type { NamedSuccessor } from "../../../base/ledger/places.js";
+import type { NamedSuccessor } from "../../../ledger/places.js";
 import type { Deadline } from "../../../base/statements/deadlines.js";
 import { NAMED_SUCCESSOR, readMeta } from "../../schema.js";
 import { type RunningMesh, postingInterval } from "../../../committee/client/running-costs.js";

@@ -2,7 +2,7 @@
  * Performance of candidates: rounds of measurements, quality and reputation, and the reward pool. In each epoch's
  * round, members measure a sample of the candidates, commit to their reports, and then reveal them.
  */
-import { paysRewards } from "../../../base/ledger/reward-projection.js";
+import { paysRewards } from "../../../ledger/reward-projection.js";
 import { CLASSES, classAt } from "../../../base/statements/classes.js";
 import type { Database } from "../../database.js";
 import type { Page } from "../../lines.js";

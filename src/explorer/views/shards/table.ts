@@ -4,7 +4,7 @@
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { type Holder, decodeHolders } from "../../../shards/core/shard-map.js";
-import { INTERFACES } from "../../../base/ledger/contracts.js";
+import { INTERFACES } from "../../../ledger/contracts.js";
 import type { Database } from "../../database.js";
 import type { Args } from "../../json.js";
 import type { Source } from "../../lines.js";

@@ -3,9 +3,9 @@
  * node reports it.
  */
 import * as v from "../../../base/encoding/schema.js";
-import { readAnswer } from "../../../base/ledger/answers.js";
-import { LedgerError } from "../../../base/ledger/errors.js";
-import { revertError } from "../../../base/ledger/reverts.js";
+import { readAnswer } from "../../../ledger/answers.js";
+import { LedgerError } from "../../../ledger/errors.js";
+import { revertError } from "../../../ledger/reverts.js";
 import { Chain } from "../../chain.js";
 import { shownBytes, shownText } from "../../decoding.js";
 import type { Page, TransactionLine } from "../../lines.js";

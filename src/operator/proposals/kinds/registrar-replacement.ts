@@ -7,8 +7,8 @@ import { randomBytes } from "node:crypto";
 import { ZeroAddress } from "ethers";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
-import { parseAddress } from "../../../base/ledger/address.js";
-import type { Grant } from "../../../base/ledger/projection.js";
+import { parseAddress } from "../../../ledger/address.js";
+import type { Grant } from "../../../ledger/projection.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { meshNames } from "../../names/mesh-names.js";

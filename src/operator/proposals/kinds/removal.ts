@@ -1,7 +1,7 @@
 /** Removals: a validator that lost its keys is no longer drawn, and another one takes its operator's name. */
 import { ZeroAddress } from "ethers";
 
-import { parseAddress } from "../../../base/ledger/address.js";
+import { parseAddress } from "../../../ledger/address.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { when } from "../../../base/statements/time.js";
 import { type MeshLedger, expectRemedies } from "../../../committee/client/ledger.js";

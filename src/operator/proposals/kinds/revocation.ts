@@ -1,8 +1,8 @@
 /** Proposals to revoke devices without their registrar's consent. All contract releases accept them. */
 import { toHex0x } from "../../../base/encoding/hex.js";
-import { parseAddress } from "../../../base/ledger/address.js";
-import type { Fleet, Projection } from "../../../base/ledger/projection.js";
-import { RELEASES } from "../../../base/ledger/release.js";
+import { parseAddress } from "../../../ledger/address.js";
+import type { Fleet, Projection } from "../../../ledger/projection.js";
+import { RELEASES } from "../../../ledger/release.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { REVOCATION_REASON_NAMES, findReason, revocationReason } from "../../../base/statements/revocation-reason.js";
 import { when } from "../../../base/statements/time.js";

@@ -6,7 +6,7 @@
 import { join } from "node:path";
 
 import * as v from "../../../base/encoding/schema.js";
-import type { Endpoint } from "../../../base/ledger/endpoint.js";
+import type { Endpoint } from "../../../ledger/endpoint.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { DEADLINES } from "../../../base/statements/deadlines.js";
 import { blockTime } from "../../../committee/client/ledger.js";

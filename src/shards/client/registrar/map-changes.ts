@@ -4,7 +4,7 @@
  */
 import { toHex0x } from "../../../base/encoding/hex.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
-import type { Receipt, TransactionSender } from "../../../base/ledger/sender.js";
+import type { Receipt, TransactionSender } from "../../../ledger/sender.js";
 import type { MapName } from "../../core/messages.js";
 import { type MeshLedger, blockTime } from "../../../committee/client/ledger.js";
 import { batchOfDevice } from "../../../fleet/registrar.js";

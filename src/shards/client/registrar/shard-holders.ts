@@ -1,7 +1,7 @@
 /** Access of the shard generator to holders: reads them from the ledger, delivers shards and requests samples. */
 
 import { toHex0x } from "../../../base/encoding/hex.js";
-import { type Account, signAsAccount } from "../../../base/ledger/account.js";
+import { type Account, signAsAccount } from "../../../ledger/account.js";
 import { type Holder, decodeHolders, encodeHolders } from "../../core/shard-map.js";
 import { type Client, createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";

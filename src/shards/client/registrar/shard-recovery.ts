@@ -8,7 +8,7 @@ import { keccak256 } from "ethers";
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { decodeHolders } from "../../core/shard-map.js";
-import { LedgerError } from "../../../base/ledger/errors.js";
+import { LedgerError } from "../../../ledger/errors.js";
 import { type MapName, MAXIMUM_IDS } from "../../core/messages.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type PlacedEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../keys/entry.js";

@@ -12,7 +12,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import { readIfPresent } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { decodeRecord, deliveryPath, manifestOf, openBatchFolder } from "../../../fleet/batch-folder.js";
-import type { Batch } from "../../../base/ledger/projection.js";
+import type { Batch } from "../../../ledger/projection.js";
 
 /**
  * Returns the identity key to which a device's root secret is encrypted. Undefined if the device already has its root,

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { decodeHolders, encodeHolders } from "../../core/shard-map.js";
-import type { TransactionSender } from "../../../base/ledger/sender.js";
+import type { TransactionSender } from "../../../ledger/sender.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { wipe } from "../../../base/runtime/kdf.js";

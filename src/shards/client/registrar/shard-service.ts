@@ -4,7 +4,7 @@
  * replaces one that fails twice in a row.
  */
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
-import { Allowance } from "../../../base/ledger/spending/allowance.js";
+import { Allowance } from "../../../ledger/spending/allowance.js";
 import { type Holder, decodeHolders } from "../../core/shard-map.js";
 import { type Clock, pause, seconds, systemClock } from "../../../base/runtime/clock.js";
 import type { KeySource } from "../../keys/derivation.js";

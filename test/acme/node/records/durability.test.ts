@@ -13,7 +13,7 @@ import { decodeHandoverPage, encodeHandoverPage } from "../../../../src/acme/cor
 import { historyOf, readHistory } from "../../../../src/acme/node/records/account-history.js";
 import { backUp } from "../../../../src/commands/folders/backup.js";
 import { restore } from "../../../../src/commands/folders/restore.js";
-import { applierTo, registerFleet, transferFleet } from "../../../base/ledger/support/events.js";
+import { applierTo, registerFleet, transferFleet } from "../../../ledger/support/events.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { eventually } from "../../../e2e/waiting.js";
 import { BASE } from "../../../est/node/est-world.js";

@@ -6,8 +6,8 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { toHex0x } from "../../../../src/base/encoding/hex.js";
 import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { createCrossCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
-import { publicKeyStruct } from "../../../../src/base/ledger/points.js";
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { publicKeyStruct } from "../../../../src/ledger/points.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { decodeBundle, encodeBundle } from "../../../../src/ca/core/bundle.js";
@@ -22,7 +22,7 @@ import { currentBundle } from "../../../../src/ca/node/issuing/bundle.js";
 import { RootStore } from "../../../../src/ca/node/issuing/root-store.js";
 import { halvesOf } from "../../../../src/operator/mesh/root-state.js";
 import { type Succession, successionDigest } from "../../../../src/committee/core/succession.js";
-import { applierTo } from "../../../base/ledger/support/events.js";
+import { applierTo } from "../../../ledger/support/events.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import {
   type Holder,

@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { Wallet } from "ethers";
 
 import { fromHex0x } from "../../../../src/base/encoding/hex.js";
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import type { Exchange, Route } from "../../../../src/base/net/server.js";
 import {
   type FleetIssuer,
@@ -14,7 +14,7 @@ import {
   fleetIssuerDigest,
 } from "../../../../src/ca/core/issuer/fleet-issuer.js";
 import { FleetIssuers, MAXIMUM_OF_REGISTRAR } from "../../../../src/ca/node/issuer/fleet-issuers.js";
-import { registerFleet } from "../../../base/ledger/support/events.js";
+import { registerFleet } from "../../../ledger/support/events.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
 

@@ -13,7 +13,7 @@ import { readSubjectPublicKeyInfo } from "../../../../src/base/encoding/public-k
 import type { GenerationTrust } from "../../../../src/committee/core/succession.js";
 import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
 import { memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { MemberCertificates, memberTopic } from "../../../../src/ca/node/issuing/member-certificates.js";
@@ -22,7 +22,7 @@ import { encodeMemberRequest, FROST_KIND } from "../../../../src/committee/core/
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import { NOW, makeCrossCertificate, makeRoot, memberFields, meshId, signX509, trust } from "../../core/fixtures.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
-import { applierTo } from "../../../base/ledger/support/events.js";
+import { applierTo } from "../../../ledger/support/events.js";
 import { codeOf } from "../../../errors.js";
 
 const authority = meshAuthority({ meshId, keys: trust.keys, crlUrl: undefined });

@@ -4,10 +4,10 @@
  */
 import { expect } from "chai";
 
-import type { RevocationWord } from "../../../../src/base/ledger/bitmap.js";
-import { LedgerError } from "../../../../src/base/ledger/errors.js";
-import { Projection } from "../../../../src/base/ledger/projection.js";
-import type { VerifiedHeader } from "../../../../src/base/ledger/state-proof.js";
+import type { RevocationWord } from "../../../../src/ledger/bitmap.js";
+import { LedgerError } from "../../../../src/ledger/errors.js";
+import { Projection } from "../../../../src/ledger/projection.js";
+import type { VerifiedHeader } from "../../../../src/ledger/state-proof.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { WordProver } from "../../../../src/ca/node/issuing/word-prover.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Wallet, id } from "ethers";
 
 import { fromHex0x } from "../../../../src/base/encoding/hex.js";
-import type { Office, Projection } from "../../../../src/base/ledger/projection.js";
+import type { Office, Projection } from "../../../../src/ledger/projection.js";
 import { RemoteError, retryAfterOf, statusOf } from "../../../../src/base/net/error-body.js";
 import type { Exchange } from "../../../../src/base/net/server.js";
 import { type Clock, FakeClock, seconds, systemClock } from "../../../../src/base/runtime/clock.js";

@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { getAddress, toBeHex } from "ethers";
 
-import type { Office } from "../../../../src/base/ledger/projection.js";
+import type { Office } from "../../../../src/ledger/projection.js";
 import { TokenBuckets } from "../../../../src/base/net/token-buckets.js";
 import { writeAtomically } from "../../../../src/base/runtime/atomic-file.js";
 import { FakeClock, seconds } from "../../../../src/base/runtime/clock.js";
@@ -27,7 +27,7 @@ import { backUp } from "../../../../src/commands/folders/backup.js";
 import { restore } from "../../../../src/commands/folders/restore.js";
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import type { CalledRoute, Peers } from "../../../../src/committee/node/published.js";
-import { ledgerEvent } from "../../../base/ledger/support/events.js";
+import { ledgerEvent } from "../../../ledger/support/events.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { NOW, meshId, p256Holder } from "../../core/fixtures.js";
 import { madeChain } from "../../core/issuer/made-chain.js";

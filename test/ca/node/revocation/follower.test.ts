@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { hexlify } from "ethers";
 
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
 import { COSE_ALG } from "../../../../src/base/statements/cose.js";
 import { encodeBundle } from "../../../../src/ca/core/bundle.js";
@@ -15,7 +15,7 @@ import {
 import { drlHeadToSign, encodeSignedDrlHead } from "../../../../src/ca/core/drl.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { Following, type FollowingOptions } from "../../../../src/ca/node/revocation/follower.js";
-import { applierTo } from "../../../base/ledger/support/events.js";
+import { applierTo } from "../../../ledger/support/events.js";
 import { closeAll, onClose, serve } from "../../../base/net/server-fixture.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";

@@ -2,7 +2,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import { COSE_ALG } from "../../../../src/base/statements/cose.js";
 import { drlHeadToSign } from "../../../../src/ca/core/drl.js";
 import { HeadStore } from "../../../../src/ca/node/revocation/head-store.js";

@@ -1,8 +1,8 @@
 import { expect } from "chai";
 
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import { goesToLedger, postingTurn } from "../../../../src/ca/node/revocation/heads.js";
-import { applierTo } from "../../../base/ledger/support/events.js";
+import { applierTo } from "../../../ledger/support/events.js";
 
 const TICKS = { tickSeconds: 2, headSeconds: 10 } as const;
 

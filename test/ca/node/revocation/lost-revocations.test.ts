@@ -7,11 +7,11 @@ import { toBeHex } from "ethers";
 
 import { toBytes } from "../../../../src/base/crypto/bytes.js";
 import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
-import { RevocationBitmap } from "../../../../src/base/ledger/bitmap.js";
-import { INTERFACES } from "../../../../src/base/ledger/contracts.js";
-import { LedgerError } from "../../../../src/base/ledger/errors.js";
-import { signatureStruct } from "../../../../src/base/ledger/points.js";
-import type { Batch, Projection } from "../../../../src/base/ledger/projection.js";
+import { RevocationBitmap } from "../../../../src/ledger/bitmap.js";
+import { INTERFACES } from "../../../../src/ledger/contracts.js";
+import { LedgerError } from "../../../../src/ledger/errors.js";
+import { signatureStruct } from "../../../../src/ledger/points.js";
+import type { Batch, Projection } from "../../../../src/ledger/projection.js";
 import { assembleSignature } from "../../../../src/base/crypto/threshold-bls.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";

@@ -8,7 +8,7 @@ import { toBeHex } from "ethers";
 
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { meshLabel, scopeDomain } from "../../../../src/base/encoding/x509/x509-names.js";
-import type { TickClock } from "../../../../src/base/ledger/ticks.js";
+import type { TickClock } from "../../../../src/ledger/ticks.js";
 import { type DataFolder, openDataFolder } from "../../../../src/base/runtime/data-folder.js";
 import { encodeAcmeAccount } from "../../../../src/acme/core/acme.js";
 import { serverCertificateToSign } from "../../../../src/ca/core/x509/server-certificate.js";

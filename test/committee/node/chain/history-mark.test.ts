@@ -4,8 +4,8 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { LedgerError } from "../../../../src/base/ledger/errors.js";
-import type { LedgerSource } from "../../../../src/base/ledger/source.js";
+import { LedgerError } from "../../../../src/ledger/errors.js";
+import type { LedgerSource } from "../../../../src/ledger/source.js";
 import { HistoryMark } from "../../../../src/committee/node/chain/history-mark.js";
 import type { FinalisedBlock } from "../../../../src/committee/node/signing-status.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";

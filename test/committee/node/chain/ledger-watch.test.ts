@@ -1,9 +1,9 @@
 /** When a validator's view of the ledger is not sufficient to sign, and how this is reported. */
 import { expect } from "chai";
 
-import { LedgerError } from "../../../../src/base/ledger/errors.js";
-import type { FollowerHealth } from "../../../../src/base/ledger/follower.js";
-import type { Projection } from "../../../../src/base/ledger/projection.js";
+import { LedgerError } from "../../../../src/ledger/errors.js";
+import type { FollowerHealth } from "../../../../src/ledger/follower.js";
+import type { Projection } from "../../../../src/ledger/projection.js";
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { LedgerWatch } from "../../../../src/committee/node/chain/ledger-watch.js";
 

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 
-import { LedgerError } from "../../../../src/base/ledger/errors.js";
-import type { TransactionSender } from "../../../../src/base/ledger/sender.js";
+import { LedgerError } from "../../../../src/ledger/errors.js";
+import type { TransactionSender } from "../../../../src/ledger/sender.js";
 import type { Logger } from "../../../../src/base/runtime/log.js";
 import { RepeatedSender } from "../../../../src/committee/node/chain/repeated-sender.js";
 

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { expect } from "chai";
 
-import { hashed, encodeSnapshotHeader, snapshotDigest } from "../../../../src/base/ledger/snapshot.js";
+import { hashed, encodeSnapshotHeader, snapshotDigest } from "../../../../src/ledger/snapshot.js";
 import { blstBls as bls } from "../../../../src/base/runtime/blst.js";
 import type { Clock } from "../../../../src/base/runtime/clock.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";

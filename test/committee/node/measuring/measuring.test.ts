@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { ZeroAddress, hexlify, zeroPadValue } from "ethers";
 
-import { INTERFACES } from "../../../../src/base/ledger/contracts.js";
-import { Projection } from "../../../../src/base/ledger/projection.js";
-import type { LedgerSource } from "../../../../src/base/ledger/source.js";
+import { INTERFACES } from "../../../../src/ledger/contracts.js";
+import { Projection } from "../../../../src/ledger/projection.js";
+import type { LedgerSource } from "../../../../src/ledger/source.js";
 import { MemberServers } from "../../../../src/ca/client/member-servers.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { commitmentOf, decodeReport } from "../../../../src/committee/core/measurement-round.js";
@@ -28,7 +28,7 @@ import { type FinalisedBlock, SigningStatus } from "../../../../src/committee/no
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { address } from "../addresses.js";
 import { context } from "../../../est/node/est-world.js";
-import { ledgerEvent } from "../../../base/ledger/support/events.js";
+import { ledgerEvent } from "../../../ledger/support/events.js";
 
 const MEMBERS = [101, 102, 103, 104].map(address);
 const OWN = MEMBERS[0] as string;

@@ -2,7 +2,7 @@
 import { expect } from "chai";
 import { hexlify } from "ethers";
 
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import { createClient } from "../../../../src/base/net/client.js";
 import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
@@ -33,7 +33,7 @@ import { SigningStatus } from "../../../../src/committee/node/signing-status.js"
 import { UNHURRIED } from "../../../base/net/unhurried.js";
 import { address } from "../addresses.js";
 import { context } from "../../../est/node/est-world.js";
-import { applierTo } from "../../../base/ledger/support/events.js";
+import { applierTo } from "../../../ledger/support/events.js";
 import { guardedRoutes } from "../../../../src/committee/node/network/access.js";
 
 const EPOCH = 3;

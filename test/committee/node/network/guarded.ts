@@ -1,5 +1,5 @@
 /** Calls a route through the table of routes, without a server. */
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import type { Answer, Exchange, Route } from "../../../../src/base/net/server.js";
 import { guardedRoutes } from "../../../../src/committee/node/network/access.js";
 import type { CalledRoute, Caller } from "../../../../src/committee/node/network/caller.js";

@@ -9,7 +9,7 @@ import { DerReader } from "../../../../src/base/encoding/der.js";
 import { readSubjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
 import { meshAuthority } from "../../../../src/ca/core/x509/x509-authority.js";
 import { memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
 import { MemberServers } from "../../../../src/ca/client/member-servers.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
@@ -18,7 +18,7 @@ import { refused } from "../../../../src/base/statements/errors.js";
 import { NOW, memberFields, meshId, seed, signX509, trust } from "../../../ca/core/fixtures.js";
 import { closeAll, onClose, serve } from "../../../base/net/server-fixture.js";
 import { errorOf } from "../../../errors.js";
-import { ledgerEvent } from "../../../base/ledger/support/events.js";
+import { ledgerEvent } from "../../../ledger/support/events.js";
 
 const authority = meshAuthority({ meshId, keys: trust.keys, crlUrl: undefined });
 const ACCOUNT = hexlify(seed("account").slice(12));

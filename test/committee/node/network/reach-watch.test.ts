@@ -1,6 +1,6 @@
 import { expect } from "chai";
 
-import type { Projection } from "../../../../src/base/ledger/projection.js";
+import type { Projection } from "../../../../src/ledger/projection.js";
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import type { Logger } from "../../../../src/base/runtime/log.js";
 import type { Caller } from "../../../../src/committee/node/network/caller.js";

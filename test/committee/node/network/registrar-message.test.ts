@@ -2,7 +2,7 @@
 import { expect } from "chai";
 import { N, Wallet, concat, getBytes, id, toBeHex } from "ethers";
 
-import type { Projection } from "../../../../src/base/ledger/projection.js";
+import type { Projection } from "../../../../src/ledger/projection.js";
 import { canonicalSignature, recover, signerCheck } from "../../../../src/committee/node/network/registrar-message.js";
 
 describe("signatures of registrars", () => {

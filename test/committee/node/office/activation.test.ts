@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { expect } from "chai";
 
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { systemClock } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";

@@ -3,17 +3,17 @@ import { expect } from "chai";
 import { hexlify } from "ethers";
 
 import { CeremonyFeed } from "../../../../src/committee/node/office/ceremony-feed.js";
-import type { MeshAddresses } from "../../../../src/base/ledger/contracts.js";
-import { Places, addressesOf } from "../../../../src/base/ledger/places.js";
-import { eventDecoder, type LedgerEvent } from "../../../../src/base/ledger/events.js";
-import { Projection, type CeremonyEvent } from "../../../../src/base/ledger/projection.js";
-import { LedgerSource } from "../../../../src/base/ledger/source.js";
+import type { MeshAddresses } from "../../../../src/ledger/contracts.js";
+import { Places, addressesOf } from "../../../../src/ledger/places.js";
+import { eventDecoder, type LedgerEvent } from "../../../../src/ledger/events.js";
+import { Projection, type CeremonyEvent } from "../../../../src/ledger/projection.js";
+import { LedgerSource } from "../../../../src/ledger/source.js";
 import type { CeremonyEvent as EngineEvent } from "../../../../src/committee/core/ceremony/events.js";
 import { deployMesh, type CeremonyMesh } from "../../../contracts/ceremony-fixture.js";
-import { endpointOf } from "../../../base/ledger/support/chain.js";
-import { failure } from "../../../base/ledger/support/failure.js";
-import { Proxy } from "../../../base/ledger/support/proxy.js";
-import { serve, type Served } from "../../../base/ledger/support/serve.js";
+import { endpointOf } from "../../../ledger/support/chain.js";
+import { failure } from "../../../ledger/support/failure.js";
+import { Proxy } from "../../../ledger/support/proxy.js";
+import { serve, type Served } from "../../../ledger/support/serve.js";
 
 describe("ceremony feed", () => {
   let mesh: CeremonyMesh;

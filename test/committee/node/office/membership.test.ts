@@ -1,12 +1,12 @@
 import { expect } from "chai";
 
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import {
   type MembershipOptions,
   ensureRegistered,
   foreignEntry,
 } from "../../../../src/committee/node/office/membership.js";
-import { ledgerEvent } from "../../../base/ledger/support/events.js";
+import { ledgerEvent } from "../../../ledger/support/events.js";
 
 const ACCOUNT = `0x${"11".repeat(20)}`;
 

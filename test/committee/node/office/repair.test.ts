@@ -9,7 +9,7 @@ import { equalBytes } from "../../../../src/base/crypto/bytes.js";
 import { commit, decodeScalar, ed, g1 } from "../../../../src/base/crypto/group.js";
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { CryptoError } from "../../../../src/base/crypto/errors.js";
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import { type HttpError, RemoteError } from "../../../../src/base/net/error-body.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { PATH } from "../../../../src/committee/core/api.js";

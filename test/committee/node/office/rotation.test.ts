@@ -1,10 +1,10 @@
 import { expect } from "chai";
 import { zeroPadValue } from "ethers";
 
-import { INTERFACES } from "../../../../src/base/ledger/contracts.js";
-import type { LedgerEvent } from "../../../../src/base/ledger/events.js";
-import type { LedgerSource } from "../../../../src/base/ledger/source.js";
-import { Projection } from "../../../../src/base/ledger/projection.js";
+import { INTERFACES } from "../../../../src/ledger/contracts.js";
+import type { LedgerEvent } from "../../../../src/ledger/events.js";
+import type { LedgerSource } from "../../../../src/ledger/source.js";
+import { Projection } from "../../../../src/ledger/projection.js";
 import { candidateWeight } from "../../../../src/base/statements/weight.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { deviceOperator } from "../../../../src/base/statements/device-operator.js";
@@ -18,7 +18,7 @@ import {
 } from "../../../../src/committee/node/office/rotation.js";
 import { type FinalisedBlock, SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { context } from "../../../est/node/est-world.js";
-import { ledgerEvent as event } from "../../../base/ledger/support/events.js";
+import { ledgerEvent as event } from "../../../ledger/support/events.js";
 
 const ETHER = 10n ** 18n;
 const office = { epoch: 4n, ceremony: 4n };

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 
-import { type Office, Projection } from "../../../../src/base/ledger/projection.js";
+import { type Office, Projection } from "../../../../src/ledger/projection.js";
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 
-import { Projection, type Office } from "../../../../src/base/ledger/projection.js";
+import { Projection, type Office } from "../../../../src/ledger/projection.js";
 import { formatEndpoint } from "../../../../src/base/net/endpoint.js";
 import { MemberServers } from "../../../../src/ca/client/member-servers.js";
 import { type RunningServer, startServer } from "../../../../src/base/net/server.js";
@@ -37,7 +37,7 @@ import { UNHURRIED } from "../../../base/net/unhurried.js";
 import { address } from "../addresses.js";
 import { context } from "../../../est/node/est-world.js";
 import { codeOf } from "../../../errors.js";
-import { ledgerEvent } from "../../../base/ledger/support/events.js";
+import { ledgerEvent } from "../../../ledger/support/events.js";
 import { guardedRoutes } from "../../../../src/committee/node/network/access.js";
 
 const separator = context.separators.anchor;

@@ -7,8 +7,8 @@ import { expect } from "chai";
 import { Wallet, getBytes, toBeHex } from "ethers";
 
 import { concatBytes, toBytes } from "../../../../src/base/crypto/bytes.js";
-import { LedgerError } from "../../../../src/base/ledger/errors.js";
-import { Projection, type Grant } from "../../../../src/base/ledger/projection.js";
+import { LedgerError } from "../../../../src/ledger/errors.js";
+import { Projection, type Grant } from "../../../../src/ledger/projection.js";
 import {
   encodeKeyList,
   encodePreSharedKeys,
@@ -36,7 +36,7 @@ import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { address, addresses } from "../addresses.js";
 import { codeOf } from "../../../errors.js";
-import { ledgerEvent, registerFleet } from "../../../base/ledger/support/events.js";
+import { ledgerEvent, registerFleet } from "../../../ledger/support/events.js";
 import { expectNoSecret } from "../../../secrets.js";
 
 const NOW = 1_900_000_000;

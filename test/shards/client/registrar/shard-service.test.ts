@@ -4,8 +4,8 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import type { Call, TransactionSender } from "../../../../src/base/ledger/sender.js";
-import { SharedSender } from "../../../../src/base/ledger/shared-sender.js";
+import type { Call, TransactionSender } from "../../../../src/ledger/sender.js";
+import { SharedSender } from "../../../../src/ledger/shared-sender.js";
 import { openRegistrarFolder } from "../../../../src/fleet/registrar-folder.js";
 import { withLedger, withSender } from "../../../../src/committee/client/ledger.js";
 import { type Run, readRun, saveRun } from "../../../../src/shards/client/registrar/shard-folder.js";

@@ -34,7 +34,7 @@ import { LIGHT_KDF } from "../../../../src/base/runtime/sealed-file.js";
 import { PASSPHRASE } from "../../../cli/command-line.js";
 import { type Mesh, SCOPES, word } from "../../../contracts/mesh.js";
 import { BATCH, POLICY, withFleet } from "../../../contracts/shard-map-fixture.js";
-import { serve } from "../../../base/ledger/support/serve.js";
+import { serve } from "../../../ledger/support/serve.js";
 import { UNHURRIED } from "../../../base/net/unhurried.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../../base/runtime/test-mesh-file.js";

@@ -1,5 +1,5 @@
 /** The P-256 issuer's keys in a validator. Until the validator has an issuer chain, nothing is loaded and no timer runs. */
-import { blockTime } from "../../../../base/ledger/block-time.js";
+import { blockTime } from "../../../../ledger/block-time.js";
 import { failpoint } from "../../../../base/runtime/failpoint.js";
 import {
   type CalledRoute,

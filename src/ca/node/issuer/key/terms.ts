@@ -5,7 +5,7 @@ import { makeTerm } from "../../../../base/crypto/ecdsa/term.js";
 import type { Term } from "../../../../base/crypto/ecdsa/types.js";
 import { encodeCbor } from "../../../../base/encoding/cbor.js";
 import { toHex0x } from "../../../../base/encoding/hex.js";
-import type { Office } from "../../../../base/ledger/projection.js";
+import type { Office } from "../../../../ledger/projection.js";
 import { type TlsIdentity, signWithTlsKey, tlsKeyPin, tlsKeyVerifier } from "../../../../base/net/tls-identity.js";
 import { OPEN_ADMISSION, quorumOf } from "../../../../base/statements/quorum.js";
 import { type SigningStatus, rotationPhase, seatOf } from "../../../../committee/node/published.js";

@@ -13,7 +13,7 @@ import { type Step, decodeEcdsaRequest } from "../../../../../src/base/crypto/ec
 import { g1 } from "../../../../../src/base/crypto/group.js";
 import { toHex0x } from "../../../../../src/base/encoding/hex.js";
 import { subjectPublicKeyInfo } from "../../../../../src/base/encoding/public-key-info.js";
-import { Projection } from "../../../../../src/base/ledger/projection.js";
+import { Projection } from "../../../../../src/ledger/projection.js";
 import { encodeError, statusOf } from "../../../../../src/base/net/error-body.js";
 import { typed } from "../../../../../src/base/net/server-errors.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../../../src/base/net/tls-identity.js";

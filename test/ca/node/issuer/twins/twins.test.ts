@@ -20,7 +20,7 @@ import { authorityToSign, signedBySwarm } from "../../../../../src/ca/core/x509/
 import { deviceCertificateToSign, memberCertificateToSign } from "../../../../../src/ca/core/x509/x509-leaf.js";
 import { ISSUER_KIND, type IssuerKind, type IssuerTopic } from "../../../../../src/ca/node/issuer/signing.js";
 import { twinAuthorities } from "../../../../../src/ca/node/issuer/twins/twin-source.js";
-import { registerFleet } from "../../../../base/ledger/support/events.js";
+import { registerFleet } from "../../../../ledger/support/events.js";
 import { removeScratchFolders } from "../../../../base/runtime/scratch.js";
 import { codeOf } from "../../../../errors.js";
 import { NOW, hex, p256Holder, signX509, trust } from "../../../core/fixtures.js";

@@ -1,0 +1,92 @@
+/**
+ * Reads a dealing from the transaction that posted it, and checks it against the hashes of its event
+ * (docs/protocol/committee.md, section 4.2).
+ */
+import { AbiCoder, type FunctionFragment, concat, dataSlice, keccak256 } from "ethers";
+
+import { parseDealing, sealedRoot, type Dealing } from "../base/crypto/dealing.js";
+import type { CeremonyKind } from "../base/crypto/transcript.js";
+import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
+import { INTERFACES } from "./contracts.js";
+import { LedgerError } from "./errors.js";
+import type { LedgerEventNamed } from "./events.js";
+import type { Places } from "./places.js";
+import type { LedgerSource } from "./source.js";
+
+/** Parameters that determine the length of a ceremony's dealings. */
+export interface DealingShape {
+  readonly kind: CeremonyKind;
+  /** Number of receivers. */
+  readonly seats: number;
+  /** Number of coefficients for each key. */
+  readonly threshold: number;
+}
+
+export interface PostedDealing {
+  readonly bytes: Uint8Array;
+  readonly dealing: Dealing;
+}
+
+export function shapeOf({ args: { kind, seats, threshold } }: LedgerEventNamed<"CeremonyStarted">): DealingShape {
+  return { kind: kind === 1n ? "resharing" : "generation", seats: Number(seats), threshold: Number(threshold) };
+}
+
+/**
+ * Returns a dealing's bytes from the cache, or fetches and caches them.
+ * @param known the cache, `Projection.dealings`
+ * @throws errors of `readDealing`
+ */
+export async function dealingBytes(
+  known: Map<string, Uint8Array>,
+  ...[source, places, event, shape]: Parameters<typeof readDealing>
+): Promise<Uint8Array> {
+  const bytes = known.get(event.transactionHash) ?? (await readDealing(source, places, event, shape)).bytes;
+  known.set(event.transactionHash, bytes);
+  return bytes;
+}
+
+/**
+ * Fetches and decodes a dealing.
+ * @throws LedgerError `behind` or `history-missing` if no endpoint has the transaction, `bad-proof` if its bytes do not match the event
+ */
+export async function readDealing(
+  source: LedgerSource,
+  places: Pick<Places, "contractAt">,
+  event: LedgerEventNamed<"Dealt">,
+  { kind, seats, threshold }: DealingShape,
+): Promise<PostedDealing> {
+  const transaction = await source.transaction(event.transactionHash, event.blockNumber);
+  const refuse = (what: string, cause?: unknown): LedgerError =>
+    new LedgerError(
+      "bad-proof",
+      `transaction ${event.transactionHash} ${what}`,
+      { transaction: event.transactionHash, dealer: event.args.dealer },
+      cause,
+    );
+  if (places.contractAt(transaction.to ?? "") !== "ceremony") throw refuse("is not a call of the key ceremony");
+  let bytes: Uint8Array;
+  let dealing: Dealing;
+  try {
+    bytes = dealingOf(transaction.input);
+    dealing = parseDealing(bytes, kind, seats, threshold);
+  } catch (cause) {
+    throw refuse("contains no dealing", cause);
+  }
+  const { g1Hash, edHash, sealedRoot: root } = event.args;
+  const same =
+    keccak256(concat(dealing.g1Commitments)) === g1Hash &&
+    keccak256(concat(dealing.edCommitments)) === edHash &&
+    toHex0x(sealedRoot(dealing)) === root;
+  if (!same) throw refuse(`does not contain the dealing of seat ${event.args.dealer}`);
+  return { bytes, dealing };
+}
+
+/**
+ * Decodes the argument `dealing` of a call of `deal` as leniently as the contract does: every member must be able to
+ * read what the contract accepts. For example, the last argument needs no padding.
+ */
+function dealingOf(input: string): Uint8Array {
+  const { selector, inputs } = INTERFACES.ceremony.getFunction("deal") as FunctionFragment;
+  if (!input.startsWith(selector)) throw new RangeError(`the call begins with ${input.slice(0, 10)}, not ${selector}`);
+  return fromHex0x(AbiCoder.defaultAbiCoder().decode(inputs, dataSlice(input, 4), true).getValue("dealing") as string);
+}

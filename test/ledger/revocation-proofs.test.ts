@@ -1,0 +1,48 @@
+/** Callers that wait for each other's proofs. mesh.test.ts has the proofs of a real chain. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+
+import { expect } from "chai";
+
+import { LedgerError } from "../../src/ledger/errors.js";
+import { RevocationProofs } from "../../src/ledger/revocation-proofs.js";
+import type { VerifiedHeader } from "../../src/ledger/state-proof.js";
+import { FakeClock, pause } from "../../src/base/runtime/clock.js";
+
+function world() {
+  const clock = new FakeClock();
+  const requests: { block: number; resolve(values: bigint[]): void; reject(error: Error): void }[] = [];
+  const storage = (_address: string, _slots: readonly bigint[], { number }: VerifiedHeader) =>
+    new Promise<bigint[]>((resolve, reject) => requests.push({ block: number, resolve, reject }));
+  const proofs = new RevocationProofs({ storage }, (milliseconds, signal) => pause(milliseconds, signal, clock));
+  const at = (number: number) =>
+    proofs.words("list", [0], { number, stateRoot: `root ${number}` } as VerifiedHeader).then(
+      ([word]) => word?.revoked,
+      (error: LedgerError) => error.code,
+    );
+  return { clock, requests, at, asked: () => requests.map(({ block }) => block) };
+}
+
+describe("callers that need words of the revocation list", () => {
+  it("share the error of a request only at its block", async () => {
+    const { requests, at, asked } = world();
+    const answers = Promise.all([at(1), at(1), at(2)]);
+    requests[0]!.reject(new LedgerError("history-missing", "too old"));
+    await nextTurn();
+    expect(asked()).to.deep.equal([1, 2]);
+    requests[1]!.resolve([7n, 0n]);
+    expect(await answers).to.deep.equal(["history-missing", "history-missing", 7n]);
+  });
+
+  it("wait for a slow endpoint for 2 s in all, and then ask side by side", async () => {
+    const { clock, requests, at, asked } = world();
+    const answers = Promise.all([1, 2, 3, 4].map(at));
+    await clock.advance(1_500);
+    requests[0]!.resolve([1n, 0n]);
+    await nextTurn();
+    expect(asked()).to.deep.equal([1, 2]);
+    await clock.advance(500);
+    expect(asked()).to.deep.equal([1, 2, 3, 4]);
+    for (const { block, resolve } of requests) resolve([BigInt(block), 0n]);
+    expect(await answers).to.deep.equal([1n, 2n, 3n, 4n]);
+  });
+});

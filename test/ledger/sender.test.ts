@@ -1,0 +1,74 @@
+import { expect } from "chai";
+import { Transaction, Wallet } from "ethers";
+
+import type { Endpoint } from "../../src/ledger/endpoint.js";
+import { TransactionSender } from "../../src/ledger/sender.js";
+import { endpointOf, startChain, type TestChain } from "./support/chain.js";
+import { failure } from "./support/failure.js";
+import { Proxy } from "./support/proxy.js";
+
+describe("the sender of transactions", () => {
+  let chain: TestChain;
+  let proxy: Proxy;
+  let endpoint: Endpoint;
+  let sender: TransactionSender;
+
+  beforeEach(async () => {
+    chain = await startChain();
+    proxy = await new Proxy(chain.url).start();
+    endpoint = endpointOf(proxy.url);
+    const wallet = new Wallet(`0x${"42".repeat(32)}`);
+    await chain.rpc("hardhat_setBalance", wallet.address, `0x${(10n ** 20n).toString(16)}`);
+    sender = new TransactionSender({ endpoint, wallet, pollMs: 50 });
+  });
+  afterEach(async () => {
+    sender.close();
+    endpoint.close();
+    await proxy.stop();
+    await chain.close();
+  });
+
+  const call = { to: `0x${"22".repeat(20)}`, data: "0x", action: "do something" };
+
+  it("requests more than 2^24 gas only if new state is counted separately (EIP-8037)", async () => {
+    const estimate = 25_000_000;
+    proxy.lie = ({ method }, result) => (method === "eth_estimateGas" ? `0x${estimate.toString(16)}` : result);
+    expect((await failure(sender.send(call))).code).to.equal("unsendable");
+
+    const amsterdam = { slotNumber: "0x1", gasLimit: "0xbebc200" };
+    proxy.lie = ({ method }, result) => {
+      if (method === "eth_estimateGas") return `0x${estimate.toString(16)}`;
+      return method === "eth_getBlockByNumber" ? { ...(result as object), ...amsterdam } : result;
+    };
+    // The chain of the test has the rules of Osaka.
+    await failure(sender.send(call));
+    const sent = proxy.calls.find(({ method }) => method === "eth_sendRawTransaction");
+    expect(Transaction.from(String(sent?.params[0])).gasLimit).to.equal(BigInt(estimate * 1.2));
+  });
+
+  it("replaces transactions of an earlier process, and raises the fee only of the first one", async () => {
+    await chain.rpc("evm_setAutomine", false);
+    const wallet = new Wallet(`0x${"42".repeat(32)}`);
+    const sent = (): Transaction[] =>
+      proxy.calls
+        .filter(({ method }) => method === "eth_sendRawTransaction")
+        .map(({ params }) => Transaction.from(String(params[0])));
+    const earlier = new TransactionSender({ endpoint, wallet, pollMs: 20 });
+    const lost = failure(earlier.send({ ...call, action: "do something first" }));
+    while (sent().length === 0) await endpoint.send("eth_blockNumber");
+    earlier.close();
+    expect((await lost).code).to.equal("timeout");
+
+    const later = new TransactionSender({ endpoint, wallet, pollMs: 20, replaceAfterMs: 50 });
+    const done = later.send({ ...call, action: "do something else" });
+    const cancelled = (): Transaction | undefined => sent().find(({ to }) => to === wallet.address);
+    while (cancelled() === undefined) await endpoint.send("eth_blockNumber");
+    expect(cancelled()).to.include({ nonce: 0, data: "0x" });
+    await chain.mine();
+    const { transactionHash } = await done;
+    const own = sent().filter(({ nonce }) => nonce === 1);
+    expect(own.map(({ hash }) => hash)).to.include(transactionHash);
+    expect(new Set(own.map(({ maxFeePerGas }) => maxFeePerGas)).size).to.equal(1);
+    later.close();
+  });
+});
