@@ -16,7 +16,7 @@ import { solidityTests } from "./scripts/tooling/hardhat/solidity-tests.js";
 
 const local = { chainType: "l1", hardfork: "osaka", chainId: 31337 } as const;
 
-const bench = task("bench", "Measures the figures of docs/figures.md: all, or those named")
+const bench = task("bench", "Measures the figures of docs/design/figures.md: all, or those named")
   .addVariadicArgument({
     name: "names",
     description: "gas, offchain, growth, or names of operations",

@@ -1,5 +1,5 @@
 /**
- * docs/costs.md: deployment and daily costs of a mesh, computed from bench/results/gas.json and the parameters here.
+ * docs/design/costs.md: deployment and daily costs of a mesh, computed from bench/results/gas.json and the parameters here.
  */
 import { writeFileSync } from "node:fs";
 
@@ -11,7 +11,7 @@ import { MAXIMUM_BATCH } from "../src/attestation/core/attestation-chain.js";
 import { attestationBytes } from "./attestation-costs.js";
 import type { GasRow } from "./figure.js";
 
-export const COSTS = new URL("../docs/costs.md", import.meta.url);
+export const COSTS = new URL("../docs/design/costs.md", import.meta.url);
 
 const COMMITTEES = [7, 16] as const;
 /** Gwei for each unit of gas. */
@@ -126,9 +126,9 @@ ${table(
 The candidates' lottery weights are stored in a tree of five levels: changing a weight writes a path of five storage words, whatever the number of candidates. A draw reads one
 path for each seat, and paths share words if there are few candidates. Measured by \`npm run bench -- growth\`:
 
-![Gas over the number of candidates](images/growth-candidates.svg)
+![Gas over the number of candidates](../images/growth-candidates.svg)
 
-![Gas over the number of drawn seats](images/growth-seats.svg)
+![Gas over the number of drawn seats](../images/growth-seats.svg)
 `;
 }
 

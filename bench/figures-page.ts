@@ -1,11 +1,11 @@
-/** docs/figures.md, generated from the committed results. */
+/** docs/design/figures.md, generated from the committed results. */
 import { writeFileSync } from "node:fs";
 
 import { type GasRow, type OffchainRow, goalText, meetsGoal } from "./figure.js";
 import { reasonForMiss } from "./misses.js";
 import { GAS_FILE, OFFCHAIN_FILE, readRows } from "./results.js";
 
-export const FIGURES = new URL("../docs/figures.md", import.meta.url);
+export const FIGURES = new URL("../docs/design/figures.md", import.meta.url);
 
 /** Figures by which users decide, each with its question and a short unit. */
 const HEADLINES: readonly (readonly [operation: string, words: string, unit: string])[] = [
@@ -53,7 +53,7 @@ Gas figures come from the receipts of complete transactions, and tests compare t
 Times depend on the machine (two shared x86-64 cores with Node 22), so most are given as a ratio to a baseline from the same run. Each row names the commit
 at which it was measured or recorded. The commits 097933c9, 47224e11, a85d1f3a and d6bd2fee are development states of 0.4.0 that the history does not contain.`;
 
-/** Returns the text of docs/figures.md. */
+/** Returns the text of docs/design/figures.md. */
 export function figuresPage(gas: readonly GasRow[], offchain: readonly OffchainRow[]): string {
   const rows: OffchainRow[] = [...gas.map((row) => ({ ...row, value: row.gas, unit: "gas" })), ...offchain];
   const headlines = HEADLINES.map(([operation, words, unit]) => {

@@ -1,4 +1,4 @@
-/** Figures on the ledger, in the order of docs/figures.md. */
+/** Figures on the ledger, in the order of docs/design/figures.md. */
 import type { GasFigure } from "./figure.js";
 import { attestBatch1024PerRecord, attestEnforceOf1M, attestSingle } from "./gas/attestation.js";
 import { presentationOnChain, setCredentialKey } from "./gas/anonymous-credentials.js";

@@ -1,4 +1,4 @@
-/** Figures off the ledger, in the order of docs/figures.md. */
+/** Figures off the ledger, in the order of docs/design/figures.md. */
 import type { OffchainFigure } from "./figure.js";
 import { acmeOrders } from "./offchain/acmeOrders.js";
 import { agentResidentMegabytes } from "./offchain/agentResidentMegabytes.js";

@@ -1,4 +1,4 @@
-/** The rules of docs/architecture.md for imports. */
+/** The rules of docs/design/architecture.md for imports. */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { posix, sep } from "node:path";
 
@@ -111,8 +111,8 @@ describe("architecture", () => {
     expect(violations((from, to) => from.top !== to.top && layerOf(to) >= layerOf(from))).to.deep.equal([]);
   });
 
-  it("has these layers in docs/architecture.md", () => {
-    const rows = [...readFileSync("docs/architecture.md", "utf8").matchAll(/^\| (\d+) \| [[`](\w+)/gm)];
+  it("has these layers in docs/design/architecture.md", () => {
+    const rows = [...readFileSync("docs/design/architecture.md", "utf8").matchAll(/^\| (\d+) \| [[`](\w+)/gm)];
     const expected = LAYERS.flatMap((layer, at) => layer.map((folder) => `${at + 1} ${folder}`));
     expect(rows.map(([, layer, folder]) => `${layer} ${folder}`)).to.deep.equal(expected);
   });

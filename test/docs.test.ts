@@ -59,10 +59,8 @@ function rowOf(first: string): string[] {
 describe("docs/protocol", () => {
   it("opens with a map of all its sections", () => {
     const sections = [...protocol.matchAll(/^## (\d+) /gm)].map(([, number]) => number);
-    const map = read("docs/protocol.md");
-    expect([...map.matchAll(/\[(\d+)\]\(protocol\/[\w-]+\.md#\1-/g)].map(([, number]) => number)).to.deep.equal(
-      sections,
-    );
+    const map = read("docs/protocol/README.md");
+    expect([...map.matchAll(/\[(\d+)\]\([\w-]+\.md#\1-/g)].map(([, number]) => number)).to.deep.equal(sections);
   });
 
   it("has exactly the EIP-712 types of the code", () => {
@@ -154,7 +152,7 @@ describe("docs/protocol", () => {
 describe("generated pages", () => {
   it("match the sources", async () => {
     const made = await generatedPages(project);
-    expect([...made.keys()]).to.include.members(["docs/commands.md", "docs/reference/library/verify.md"]);
+    expect([...made.keys()]).to.include.members(["docs/reference/commands.md", "docs/reference/library/verify.md"]);
     for (const [page, text] of made) expect(read(page), `${page} is stale: run \`npm run docs\``).to.equal(text);
   });
 });
@@ -176,7 +174,7 @@ describe("pages for contributors", () => {
       .map((name) => `/${top}/${name.replaceAll(sep, "/")}`),
   );
   const internals = readdirSync(join(project, "docs", "internals")).map((name) => join("docs", "internals", name));
-  for (const page of ["CONTRIBUTING.md", join("docs", "architecture.md"), ...internals, ...ofParts]) {
+  for (const page of ["CONTRIBUTING.md", join("docs", "design", "architecture.md"), ...internals, ...ofParts]) {
     it(`${page} names only folders and source files that exist, also by the end of their paths`, () => {
       // The table of published vectors names folders outside the project.
       const text = read(page).replace(/^\| folder \| source \|\n(?:\|.*\n)+/m, "");

@@ -38,7 +38,7 @@ const QUOTA = 4;
 const BETWEEN_MILLISECONDS = 500;
 /** The handover goes on for longer, with pages of the same size. */
 const WATCHED_MILLISECONDS = 120_000;
-/** The request load during the rotation. The real 35 renewals a second would overload two cores (docs/capacity.md). */
+/** The request load during the rotation. The real 35 renewals a second would overload two cores (docs/design/capacity.md). */
 const LOAD = { perSecond: 10, seconds: 150 } as const;
 const MAXIMUM_SECONDS = 1_800;
 const PARAMETERS = {

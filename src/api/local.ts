@@ -1,6 +1,6 @@
 /**
  * A mesh on this machine, for scripts: the package export `swarmkeep/local`. It is meant for development, since one
- * folder holds all keys and their passphrase. docs/hardhat.md explains the scripts that use it.
+ * folder holds all keys and their passphrase. docs/begin/hardhat.md explains the scripts that use it.
  *
  * In the examples, `folder` is the data folder of the mesh.
  */

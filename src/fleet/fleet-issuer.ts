@@ -69,7 +69,7 @@ export async function giveFleetIssuer(
       {
         kind: "refused",
         code: "no-p256-issuer",
-        advice: "Ask the founder to add it first (docs/issuer.md).",
+        advice: "Ask the founder to add it first (docs/operate/issuer.md).",
       },
     );
   }

@@ -12,7 +12,7 @@ const CODES = {
   /** an answer exceeds this program's limit, or the endpoint refuses even the smallest request */
   "too-large": [
     "network",
-    "Use your own node and raise its limits for eth_getLogs: see docs/chains.md for the settings.",
+    "Use your own node and raise its limits for eth_getLogs: see docs/operate/chains.md for the settings.",
   ],
   "wrong-chain": ["usage", "Use an endpoint of the mesh's chain."],
   /** the endpoint answered with a JSON-RPC error; `details.data` contains revert data if there is any */
@@ -28,7 +28,7 @@ const CODES = {
   "bad-proof": ["network", "Do not trust this endpoint: use your own node."],
   "too-few-endpoints": ["usage", "Give your own node, or two independent endpoints."],
   /** the node or its chain lacks a feature that a mesh needs; `details.missing` names it */
-  "unfit-node": ["environment", "See docs/chains.md for the requirements of nodes."],
+  "unfit-node": ["environment", "See docs/operate/chains.md for the requirements of nodes."],
   "endpoints-disagree": ["network", "Find out which endpoint is wrong; validators sign nothing until enough agree."],
   /** an endpoint lacks data that another one has: it is still synchronising */
   behind: ["network", "Wait until the node is synchronised."],
@@ -68,7 +68,10 @@ const CODES = {
   /** a transaction exceeds the limit for fee or gas, or the account lacks funds */
   unsendable: ["environment", "Fund the account, or raise the limit."],
   /** a daemon's transaction exceeds what its operator has allowed */
-  "spending-limit": ["environment", "Find the cause, and raise the limit if it is legitimate: see docs/spending.md."],
+  "spending-limit": [
+    "environment",
+    "Find the cause, and raise the limit if it is legitimate: see docs/operate/spending.md.",
+  ],
   /** the local node exited, or did not start */
   "node-ended": [
     "environment",

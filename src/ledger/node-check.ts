@@ -64,7 +64,7 @@ async function lackOf(endpoint: Endpoint, finalityBlocks: number, clock: Clock):
     return {
       kind: "precompiles",
       what: `chain ${endpoint.chainId} lacks the precompiles ${missing.join(", ")}`,
-      advice: "Use a chain with EIP-2537 and EIP-7951 (Osaka or later): see docs/chains.md for public ones.",
+      advice: "Use a chain with EIP-2537 and EIP-7951 (Osaka or later): see docs/operate/chains.md for public ones.",
     };
   }
   // This `LedgerSource` is never closed, because that would close the caller's endpoint.
@@ -113,5 +113,5 @@ async function lackOfState(endpoint: Endpoint, source: LedgerSource): Promise<La
 async function proofSetting(endpoint: Endpoint): Promise<string> {
   const version = String(await endpoint.send("web3_clientVersion").catch(() => "")).toLowerCase();
   const own = PROOF_SETTINGS.find(([client]) => version.startsWith(client));
-  return `${own?.[1] ?? "Use a node that serves eth_getProof for the last 1,000 blocks"}; see docs/chains.md for the settings of each node.`;
+  return `${own?.[1] ?? "Use a node that serves eth_getProof for the last 1,000 blocks"}; see docs/operate/chains.md for the settings of each node.`;
 }

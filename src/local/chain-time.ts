@@ -1,6 +1,6 @@
 /**
  * The clock for the block timestamps of `up`. Timestamps cannot decrease, so a system clock that is briefly ahead would
- * halt the mesh until that date. This clock therefore ignores short-lived forward jumps (docs/deadlines.md).
+ * halt the mesh until that date. This clock therefore ignores short-lived forward jumps (docs/operate/deadlines-and-clocks.md).
  */
 import { uptime } from "node:os";
 

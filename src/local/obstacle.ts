@@ -12,7 +12,7 @@ export function obstacleAt(now: number, chainTime: number, rootCertificate: Uint
   if (chainTime > now + CLOCK_SKEW_SECONDS) {
     return (
       `the chain is at ${when(chainTime)}, but this machine's clock shows ${when(now)}: nothing is signed until the clock has reached the chain. ` +
-      "Correct the clock. If it is right, the mesh once ran under a wrong one: wait, or go back with `swarmkeep restore FILE --role own-mesh --replace` (docs/deadlines.md)."
+      "Correct the clock. If it is right, the mesh once ran under a wrong one: wait, or go back with `swarmkeep restore FILE --role own-mesh --replace` (docs/operate/deadlines-and-clocks.md)."
     );
   }
   const root = deadlineOf("root", decodeX509Certificate(rootCertificate, "root").notAfter);

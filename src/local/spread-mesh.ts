@@ -18,7 +18,8 @@ export async function expectAllHere(workspace: Workspace): Promise<void> {
   throw new SwarmkeepError(`--acme and --domain need the folders of all validators, and ${missing} is missing`, {
     kind: "usage",
     code: "validators-elsewhere",
-    advice: "Omit these options: names of earlier starts stay valid. docs/acme.md has the commands that add others.",
+    advice:
+      "Omit these options: names of earlier starts stay valid. docs/other-software/acme.md has the commands that add others.",
     details: { elsewhere },
   });
 }

@@ -13,7 +13,7 @@ import { publicFolder } from "./local-issuer.js";
 import type { LocalMesh } from "./local-mesh.js";
 import { programWords } from "./program-words.js";
 
-const TUTORIAL = fileURLToPath(new URL("docs/tutorial.md", PACKAGE_FOLDER));
+const TUTORIAL = fileURLToPath(new URL("docs/begin/tutorial.md", PACKAGE_FOLDER));
 
 export function reportReady(
   context: CommandContext,

@@ -192,7 +192,7 @@ export async function loaded<T>(name: string, load: () => Promise<T>): Promise<T
       kind: "environment",
       code: "package-missing",
       advice:
-        "Repeat the installation with --include=optional (docs/install.md): without its optional packages Swarmkeep contains only the device agent.",
+        "Repeat the installation with --include=optional (docs/begin/install.md): without its optional packages Swarmkeep contains only the device agent.",
       cause,
     });
   }
@@ -244,7 +244,7 @@ export function asSwarmkeepError(error: unknown): SwarmkeepError {
     return new SwarmkeepError(error.message, {
       kind: "refused",
       code: error.code,
-      advice: "Do not trust the object; docs/errors.md explains each code.",
+      advice: "Do not trust the object; docs/reference/errors.md explains each code.",
       details: error.field === undefined ? {} : { field: error.field },
       cause: error,
     });

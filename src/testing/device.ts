@@ -157,7 +157,7 @@ function badValue(name: string, wanted: string, found: unknown): SwarmkeepError 
   return new SwarmkeepError(`${name} must be ${wanted}, not ${inspect(found, { depth: 0 }).slice(0, 80)}`, {
     kind: "usage",
     code: "bad-test-value",
-    advice: "Correct the value; docs/testing.md describes each one.",
+    advice: "Correct the value; docs/begin/testing.md describes each one.",
     details: { name },
   });
 }

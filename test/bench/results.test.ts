@@ -43,11 +43,11 @@ describe("committed results", () => {
     expect(lines.filter((line) => line.startsWith("| `"))).to.have.length(gas.length + offchain.length);
   });
 
-  it("match docs/costs.md", () => {
+  it("match docs/design/costs.md", () => {
     expect(readFileSync(COSTS, "utf8")).to.equal(costsDocument(gas));
   });
 
-  it("match docs/figures.md", () => {
+  it("match docs/design/figures.md", () => {
     expect(readFileSync(FIGURES, "utf8")).to.equal(figuresPage(gas, offchain));
   });
 });

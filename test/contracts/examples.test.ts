@@ -33,7 +33,7 @@ const PROJECT = fileURLToPath(new URL("../../", import.meta.url));
 const SCOPE = SCOPES[1] as string;
 const holder = p256Holder();
 
-/** Ceilings of docs/applications.md: a device's first reading, and a later one. */
+/** Ceilings of docs/devices/applications.md: a device's first reading, and a later one. */
 const GAS = { first: 350_000n, later: 315_000n };
 
 const CERTIFICATES = `// SPDX-License-Identifier: Apache-2.0

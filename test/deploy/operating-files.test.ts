@@ -44,7 +44,7 @@ describe("files for operators", () => {
   });
 
   it("start commands with existing options, including all required ones", () => {
-    const manual = read(root, "docs", "commands.md");
+    const manual = read(root, "docs", "reference", "commands.md");
     const general = manual.slice(0, manual.indexOf("## swarmkeep"));
     for (const file of readdirSync(systemd).filter((name) => name.endsWith(".service"))) {
       const started = /^ExecStart=\/usr\/bin\/env (?:\w+=\S+ )?(swarmkeep [a-z -]+?) (--.+)$/m.exec(

@@ -1,4 +1,4 @@
-/** Signed messages of an enrolled device: its agent, the commands, the examples of docs/applications.md, and a verifier in Python. */
+/** Signed messages of an enrolled device: its agent, the commands, the examples of docs/devices/applications.md, and a verifier in Python. */
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { readFile, readdir, stat, writeFile } from "node:fs/promises";
@@ -165,9 +165,11 @@ describe("messages of a device's agent", () => {
     await agent.close();
   });
 
-  it("are signed and verified by the examples of docs/applications.md", async () => {
+  it("are signed and verified by the examples of docs/devices/applications.md", async () => {
     const { mesh, agent, now } = await enrolled({ newKey: KEY_TYPE.p256 });
-    const blocks = [...(await readFile(inProject("docs/applications.md"), "utf8")).matchAll(/^```ts\n(.*?)^```/gms)];
+    const blocks = [
+      ...(await readFile(inProject("docs/devices/applications.md"), "utf8")).matchAll(/^```ts\n(.*?)^```/gms),
+    ];
     const modules: Record<string, Record<string, unknown>> = {
       verify,
       device: await import("../../src/api/device.js"),

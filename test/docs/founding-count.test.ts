@@ -6,7 +6,7 @@ import { expect } from "chai";
 const VALIDATORS = 4;
 
 describe("the guide to a founding", () => {
-  const [, steps = ""] = /^## Steps\n(.*?)^## /ms.exec(readFileSync("docs/guides/found-a-mesh.md", "utf8")) ?? [];
+  const [, steps = ""] = /^## Steps\n(.*?)^## /ms.exec(readFileSync("docs/operate/found-a-mesh.md", "utf8")) ?? [];
   const lines = [...steps.matchAll(/```sh\n(.*?)```/gs)]
     .flatMap(([, block = ""]) => block.replace(/\\\n/g, "").split("\n"))
     .map((line) => line.trim())

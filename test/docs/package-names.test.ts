@@ -5,7 +5,7 @@ import { expect } from "chai";
 
 import { packageVersion } from "../../src/base/runtime/version.js";
 
-const UPGRADE = "docs/guides/upgrade.md";
+const UPGRADE = "docs/operate/upgrade.md";
 const LEFT_OUT = /^(node_modules|artifacts|cache|compiled|deployments)$|\.(png|br)$/;
 /** Commands and dependencies that ask a registry for the name, which is not this project's there. */
 const FROM_REGISTRY = [

@@ -34,15 +34,15 @@ function commandLines(page: string): string[] {
 describe("the pages", () => {
   it("point only to files that the package has", () => {
     const files = packagedFiles();
-    expect(files).to.include.members(["deploy/Containerfile", "docs/custody.md", "examples/nginx.conf"]);
+    expect(files).to.include.members(["deploy/Containerfile", "docs/other-software/custody.md", "examples/nginx.conf"]);
     expect(missingTargets(".", files)).to.deep.equal([]);
-    const without = files.filter((file) => file !== "docs/errors.md");
-    expect(missingTargets(".", without)).to.include("docs/commands.md -> docs/errors.md");
+    const without = files.filter((file) => file !== "docs/reference/errors.md");
+    expect(missingTargets(".", without)).to.include("docs/reference/commands.md -> docs/reference/errors.md");
   });
 
   it("have only command lines that the program's parser accepts, in today's spelling", async () => {
     const pages = readdirSync("docs", { recursive: true, encoding: "utf8" }).filter(
-      (name) => name.endsWith(".md") && name !== "commands.md",
+      (name) => name.endsWith(".md") && !name.endsWith("commands.md"),
     );
     const lines = pages.flatMap((page) => commandLines(`docs/${page}`).map((line) => [page, line] as const));
     expect(lines).to.have.length.above(100);

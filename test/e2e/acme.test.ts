@@ -1,5 +1,5 @@
 /**
- * Scenario: ACME clients get certificates for servers (docs/interoperability.md). Each validator has a name server of its
+ * Scenario: ACME clients get certificates for servers (docs/other-software/interoperability.md). Each validator has a name server of its
  * own, like validators in different networks. Tests are skipped with a message without their program.
  */
 import { execFileSync } from "node:child_process";

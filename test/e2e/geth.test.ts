@@ -1,6 +1,6 @@
 /**
  * Scenario: a mesh that `up --node geth` founds on a real Ethereum client survives kill -9, spreads to four machines as
- * docs/guides/one-machine.md says, moves to other contracts and rotates, with the same keys and devices.
+ * docs/operate/one-machine.md says, moves to other contracts and rotates, with the same keys and devices.
  */
 import { existsSync } from "node:fs";
 import { readFile, readdir, rename, writeFile } from "node:fs/promises";

@@ -1,4 +1,4 @@
-/** Scenario: four organisations found a mesh, use it and recover from losses, with the commands of docs/guides. */
+/** Scenario: four organisations found a mesh, use it and recover from losses, with the commands of the guides. */
 import { copyFile, readFile, rm, writeFile } from "node:fs/promises";
 
 import { expect } from "chai";
@@ -21,7 +21,7 @@ function byHand({
   fund,
 }: Participants): Partial<Record<(typeof ON_FOUNDED_MESH)[number], ByHand>> {
   return {
-    "docs/guides/found-a-mesh.md": {
+    "docs/operate/found-a-mesh.md": {
       async "mesh found"() {
         const file = founder.file("operator", "mesh-parameters.json");
         await writeFile(file, JSON.stringify({ ...(JSON.parse(await readFile(file, "utf8")) as object), ...TIMES }));
@@ -41,16 +41,16 @@ function byHand({
         expect((await founder.terminal.type("wait $!")).code, "exit code of mesh found").to.equal(0);
       },
     },
-    "docs/guides/build-a-device.md": {
+    "docs/devices/build-a-device.md": {
       async "device init"() {
         await set("DELIVERY", founder.file("registrar", "batches", "meters", "devices", "0"));
         await set("VALIDATOR", validators[0]?.endpoint ?? "");
       },
     },
-    "docs/guides/govern-a-mesh.md": {
+    "docs/operate/govern-a-mesh.md": {
       "mesh grant": async () => set("ACCOUNT", await accountOf(founder, "registrar")),
     },
-    "docs/guides/recover.md": {
+    "docs/operate/recover.md": {
       "restore registrar": () => rm(founder.file("registrar"), { recursive: true }),
       async "restore validator"() {
         const lost = validators.at(-1) as Participant;

@@ -1,4 +1,4 @@
-/** Scenario: the Hardhat commands of the README and of docs/hardhat.md, each typed in a terminal of its own. */
+/** Scenario: the Hardhat commands of the README and of docs/begin/hardhat.md, each typed in a terminal of its own. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
@@ -14,7 +14,7 @@ import { eventually } from "./waiting.js";
 const commandsOf = (page: string): string[] =>
   readFileSync(page, "utf8").match(/^npx hardhat (node|run)\b[^#\n]*/gm) ?? [];
 const [NODE = "", DEPLOY = "", AGENT = ""] = commandsOf("README.md");
-const WITH_IGNITION = commandsOf("docs/hardhat.md").find((line) => line.includes("ignition")) ?? "";
+const WITH_IGNITION = commandsOf("docs/begin/hardhat.md").find((line) => line.includes("ignition")) ?? "";
 
 describe("the Hardhat workflow", function () {
   this.timeout(1_200_000);

@@ -1,5 +1,5 @@
 /**
- * Scenario: third-party software enrols with the swarm, and accepts its certificates (docs/interoperability.md). Each
+ * Scenario: third-party software enrols with the swarm, and accepts its certificates (docs/other-software/interoperability.md). Each
  * part is skipped with a message if its program is not installed.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
@@ -370,7 +370,7 @@ describe("interoperability", () => {
 
   withTool("pki", "EST by strongSwan", () => {
     /**
-     * It does not support name constraints on addresses (docs/interoperability.md), so an option makes it ignore them.
+     * It does not support name constraints on addresses (docs/other-software/interoperability.md), so an option makes it ignore them.
      */
     async function pki(...args: readonly string[]): Promise<Ran> {
       writeFileSync(file("strongswan.conf"), "libstrongswan {\n  x509 {\n    enforce_critical = no\n  }\n}\n");

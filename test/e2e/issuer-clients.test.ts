@@ -1,5 +1,5 @@
 /**
- * Scenario: third-party TLS software, at its defaults, with certificates of the P-256 issuer (docs/interoperability.md).
+ * Scenario: third-party TLS software, at its defaults, with certificates of the P-256 issuer (docs/other-software/interoperability.md).
  * Each part is skipped with a message if its program is not installed.
  */
 import { X509Certificate, generateKeyPairSync } from "node:crypto";

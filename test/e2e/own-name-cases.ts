@@ -1,4 +1,4 @@
-/** Cases with own names, on a running mesh that has both issuers (docs/names.md). */
+/** Cases with own names, on a running mesh that has both issuers (docs/other-software/names.md). */
 import { X509Certificate, createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";

@@ -22,7 +22,7 @@ import { StoredMesh } from "./stored-mesh.js";
 import { eventually } from "./waiting.js";
 
 const NAMES = ["10.20.0.0/16", "example.test"];
-/** End of the retention that 0.3.0 stored with the device's keys (docs/sealing.md). */
+/** End of the retention that 0.3.0 stored with the device's keys (docs/devices/sealing.md). */
 const RETAINED_UNTIL = Date.parse("2027-03-29T08:29:09Z");
 
 /** JSON of `keys show`. */

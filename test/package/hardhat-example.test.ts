@@ -54,8 +54,8 @@ describe("the example Hardhat project", function () {
     expect({ ...devDependencies, ...optionalDependencies }).to.include(others);
   });
 
-  it("begins with the code of docs/testing.md", () => {
-    const [, code = "no code"] = /```ts\n(.*?)\}\);\n```/s.exec(readFileSync("docs/testing.md", "utf8")) ?? [];
+  it("begins with the code of docs/begin/testing.md", () => {
+    const [, code = "no code"] = /```ts\n(.*?)\}\);\n```/s.exec(readFileSync("docs/begin/testing.md", "utf8")) ?? [];
     expect(readFileSync(`${EXAMPLE}/test/Alarms.ts`, "utf8")).to.contain(code);
   });
 

@@ -205,7 +205,10 @@ describe("the package", function () {
     const solc = { version: "0.8.37", path: join(CHECKOUT, "node_modules", "solc", "soljson.js") };
     await writeFile(join(folder, "hardhat.config.ts"), `export default { solidity: ${JSON.stringify(solc)} };`);
     cpSync(join(CHECKOUT, "examples", "contracts"), join(folder, "contracts"), { recursive: true });
-    const manual = readFileSync(join(folder, "node_modules", "swarmkeep", "docs", "anonymous-credentials.md"), "utf8");
+    const manual = readFileSync(
+      join(folder, "node_modules", "swarmkeep", "docs", "devices", "anonymous-credentials.md"),
+      "utf8",
+    );
     await writeFile(join(folder, "contracts", "Readings.sol"), /^```solidity\n(.*?)^```/ms.exec(manual)?.[1] ?? "");
     await run(`${programs(CHECKOUT)}/hardhat build`, folder, NEWER);
     for (const name of ["MeterReadings", "Readings"]) {

@@ -1,4 +1,4 @@
-/** Generates docs/commands.md from the program. */
+/** Generates docs/reference/commands.md from the program. */
 import type { Argument, Command, Option } from "commander";
 
 import { examplesOf } from "../../../src/cli/help/help.js";
@@ -8,7 +8,7 @@ import { wholeProgram } from "../../../src/cli/program.js";
 const HEAD = `# Commands
 
 An installed package provides the command \`swarmkeep\`; in a checkout, use \`npm run --silent swarmkeep -- ...\` instead. \`--help\` after a command prints the same text.
-[The command line](command-line.md) explains contexts, completion and the spellings of earlier releases.
+[The command line](cli-conventions.md) explains contexts, completion and the spellings of earlier releases.
 
 Every command accepts these options, before or after its name:
 

@@ -11,7 +11,7 @@ export function deadlinesPage(): string {
   return [
     "# Everything that ends",
     "",
-    "This table is generated from `src/base/statements/deadlines.ts`. [Deadlines and clocks](../deadlines.md) says where the warnings appear.",
+    "This table is generated from `src/base/statements/deadlines.ts`. [Deadlines and clocks](../operate/deadlines-and-clocks.md) says where the warnings appear.",
     "",
     "| subject | lasts by default | at its end | warning | renewed automatically by | remedy |",
     "|---|---|---|---|---|---|",

@@ -1,5 +1,5 @@
 /**
- * Generates docs/errors.md from the source: from each object literal with a `code` and an `advice`, with the message before it, and from
+ * Generates docs/reference/errors.md from the source: from each object literal with a `code` and an `advice`, with the message before it, and from
  * the tables of codes in the source.
  */
 import { readFileSync, readdirSync } from "node:fs";
@@ -48,7 +48,7 @@ const HEAD = `# Errors
 Every error has a stable code for programs, a message with the cause, and advice. With \`--json\` a command prints
 \`{"error":{"code","kind","message","advice","details"}}\`; servers respond with the same fields. The kind determines the exit code
 ([commands](commands.md)). "…" is a placeholder for values. Errors of contracts are documented in \`contracts/interfaces\`.
-The [P-256 issuer](issuer.md), which some of these errors concern, is experimental.
+The [P-256 issuer](../operate/issuer.md), which some of these errors concern, is experimental.
 
 | code | cause | remedy |
 |---|---|---|

@@ -16,8 +16,8 @@ export async function generatedPages(project: string): Promise<Map<string, strin
   const scratch = await mkdtemp(join(tmpdir(), "swarmkeep-docs-"));
   try {
     return new Map([
-      ["docs/commands.md", await commandsPage()],
-      ["docs/errors.md", errorsPage(join(project, "src"))],
+      ["docs/reference/commands.md", await commandsPage()],
+      ["docs/reference/errors.md", errorsPage(join(project, "src"))],
       ["docs/reference/deadlines.md", deadlinesPage()],
       ["docs/reference/routes.md", routesPage()],
       ["docs/reference/settings.md", settingsPage()],

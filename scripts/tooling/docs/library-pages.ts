@@ -177,7 +177,7 @@ export function libraryPages(project: string, folder: string): Map<string, strin
     ),
     "## All entry points",
     "The package has these entry points, as ES modules with declarations for TypeScript. Tests run each example: `// =>` shows a result, and\n" +
-      "`// throws` the `code` of a `SwarmkeepError` ([errors](../errors.md)). The page of an entry point says which values its examples assume;\n`folder` is an empty folder.",
+      "`// throws` the `code` of a `SwarmkeepError` ([errors](errors.md)). The page of an entry point says which values its examples assume;\n`folder` is an empty folder.",
     table(
       "| entry point | purpose |",
       entries.map(

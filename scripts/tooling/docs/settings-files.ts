@@ -50,10 +50,10 @@ export const VALIDATOR = {
   stakeWei: [
     "digits as text",
     "the mesh's minimum",
-    "stake of each registration; it [pays no more](../spending.md#stake)",
+    "stake of each registration; it [pays no more](../operate/spending.md#stake)",
   ],
   monthlyStakes: ["number", 3, "stakes that it pays in any 30 days, 0 to 100"],
-  dailyFeesWei: ["digits as text", "no limit", "[limit of its fees](../spending.md#fees) in any 24 hours"],
+  dailyFeesWei: ["digits as text", "no limit", "[limit of its fees](../operate/spending.md#fees) in any 24 hours"],
   maximumFeeGwei: ["number", 500, "highest price for a unit of gas, 1 to 1,000,000"],
   postEvery: [
     "number or `auto`",
@@ -67,7 +67,7 @@ export const VALIDATOR = {
   p256Listen: [ADDRESS, NONE, "address for EST and ACME with the P-256 issuer"],
   p256Endpoint: [ADDRESS, "host of `endpoint`", "public address of `p256Listen`"],
   estProxies: [TEXTS, NONE, "addresses of TCP proxies that send the PROXY protocol to these two ports"],
-  limits: ["object", NONE, "[limits of its ports](../networks.md#settings) that differ from the defaults"],
+  limits: ["object", NONE, "[limits of its ports](../devices/networks.md#settings) that differ from the defaults"],
   acmeNetworks: [TEXTS, NONE, "private networks that it may contact for ACME challenges, such as `10.20.0.0/16`"],
   acmeResolvers: [TEXTS, "the machine's", "name servers for ACME challenges, as `address:port`"],
   acmeCaa: ["text", NONE, "the mesh's name in CAA records; without it they are not read"],
@@ -94,7 +94,7 @@ export const MESH = {
   rpc: [
     TEXTS,
     REQUIRED,
-    "1 to 16 URLs of nodes (`http`, `https`, `ws`, `wss`); see [several endpoints](../chains.md#several-endpoints)",
+    "1 to 16 URLs of nodes (`http`, `https`, `ws`, `wss`); see [several endpoints](../operate/chains.md#several-endpoints)",
   ],
   ownNode: ["boolean", REQUIRED, "whether the first node is your own, which suffices while no other is usable"],
   rpcQuorum: ["number", "over a third, at least 2", "the number of nodes that have to agree, whatever `ownNode` says"],
@@ -106,12 +106,12 @@ export const MESH = {
   confirmedAnchors: [
     TEXTS,
     NONE,
-    "up to 16 later anchors that are trusted like `anchor`, for [nodes without the blocks of a move](../guides/upgrade.md#earlier-moves-and-pruned-nodes)",
+    "up to 16 later anchors that are trusted like `anchor`, for [nodes without the blocks of a move](../operate/upgrade.md#earlier-moves-and-pruned-nodes)",
   ],
   unmovedAnchor: [
     "address",
     NONE,
-    "anchor from which the mesh has not moved to contracts of release 2 or 3, against [a false successor](../guides/upgrade.md#a-false-successor)",
+    "anchor from which the mesh has not moved to contracts of release 2 or 3, against [a false successor](../operate/upgrade.md#a-false-successor)",
   ],
 } satisfies Rows<MeshFile & { format: 1 }>;
 
@@ -210,7 +210,11 @@ export const POLICY = {
     NONE,
     "short digests of good events by register, so that a failed verdict names the new one",
   ],
-  "evidence.KIND.eventLog": ["object", NONE, "[rules](../attestation.md#rules-over-the-event-log) over a TPM's log"],
+  "evidence.KIND.eventLog": [
+    "object",
+    NONE,
+    "[rules](../devices/attestation.md#rules-over-the-event-log) over a TPM's log",
+  ],
   "evidence.KIND.eventLog.secureBoot": ["boolean", false, "requires Secure Boot"],
   "evidence.KIND.eventLog.authorities": [DIGESTS, "any", "certificates that may authorise programs"],
   "evidence.KIND.eventLog.revocations": [DIGESTS, NONE, "entries that dbx has to contain"],
@@ -275,7 +279,11 @@ export const FILES: readonly SettingsFile[] = [
       account: ["address", REQUIRED, "the validator's account"],
       operator: [HEX, REQUIRED, "keccak256 of the operator's name; a mesh admits one validator for each"],
       name: ["text", NONE, "that name, which has to match the hash"],
-      node: ["object", NONE, "the address and public keys of its node of a [consortium's ledger](../consortium.md)"],
+      node: [
+        "object",
+        NONE,
+        "the address and public keys of its node of a [consortium's ledger](../operate/consortium.md)",
+      ],
     } satisfies Rows<GenesisMember & { node?: unknown }>,
   },
   {
@@ -324,7 +332,7 @@ export const FILES: readonly SettingsFile[] = [
   {
     title: "Appraisal policies",
     about:
-      "Written by `attest policy init`; a device keeps its last one as `attestation-policy.json`. Unknown fields are refused. The policies of fleets and of keys in custody are no files: see the options of `fleet register` and `keys create` in [commands](../commands.md).",
+      "Written by `attest policy init`; a device keeps its last one as `attestation-policy.json`. Unknown fields are refused. The policies of fleets and of keys in custody are no files: see the options of `fleet register` and `keys create` in [commands](commands.md).",
     rows: POLICY,
   },
   {
@@ -374,7 +382,7 @@ export const FILES: readonly SettingsFile[] = [
   {
     title: "transit/keys/NAME.json",
     about:
-      "In the client's folder, in UTF-8; the transit API writes it. The defaults apply to a key without the file. The text file `vault-tokens` has the [tokens](../transit.md#tokens).",
+      "In the client's folder, in UTF-8; the transit API writes it. The defaults apply to a key without the file. The text file `vault-tokens` has the [tokens](../other-software/transit.md#tokens).",
     rows: TRANSIT_KEY,
   },
   {
@@ -392,7 +400,7 @@ export const FILES: readonly SettingsFile[] = [
   {
     title: "Alerts of the explorer",
     about:
-      "The file of `--alerts`, with at least one address and one [rule](../explorer.md#alerts). `for` is the number of seconds that a condition has to last.",
+      "The file of `--alerts`, with at least one address and one [rule](../operate/explorer.md#alerts). `for` is the number of seconds that a condition has to last.",
     rows: {
       alertmanager: ["URL", NONE, "address of an Alertmanager"],
       webhook: ["URL", NONE, "address that gets Alertmanager's JSON"],
@@ -436,7 +444,7 @@ ${FILES.map(({ title }) => `[${title}](#${anchor(title)})`).join(" ·\n")}
 
 Files may be in UTF-8 or UTF-16, with or without a byte order mark, and with the line ends of any system. Unless a section says otherwise, their
 JSON may have comments, trailing commas, and whole numbers as text. Anything else is refused with its line. Spaces and line ends around a
-passphrase are ignored. Other files in a data folder are its state, and are not for editing. The [command line](../command-line.md#contexts) has the
+passphrase are ignored. Other files in a data folder are its state, and are not for editing. The [command line](cli-conventions.md#contexts) has the
 variables that select folders and passphrases; \`SWARMKEEP_LOG\` is a daemon's log level, by default \`info\`.
 
 ${sections.join("\n")}`;

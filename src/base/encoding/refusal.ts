@@ -56,7 +56,7 @@ export type RefusalCode =
   | "name-not-allowed";
 
 const ADVICE: Readonly<Record<RefusalCode, string>> = {
-  malformed: "The sender has to encode it exactly as described in docs/protocol.md.",
+  malformed: "The sender has to encode it exactly as described in docs/protocol/README.md.",
   "wrong-kind": "Send an object, key or algorithm of the expected type.",
   "bad-signature":
     "Check that signer and verifier use the same mesh, chain and contracts. If they do, the object is forged.",

@@ -1,4 +1,4 @@
-/** Chooses the proxy for a destination from the environment (docs/networks.md). */
+/** Chooses the proxy for a destination from the environment (docs/devices/networks.md). */
 import { BlockList, isIP } from "node:net";
 import { unescape } from "node:querystring";
 

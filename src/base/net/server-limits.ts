@@ -1,4 +1,4 @@
-/** The limits on a validator's ports, and the subset that operators can configure (docs/networks.md). */
+/** The limits on a validator's ports, and the subset that operators can configure (docs/devices/networks.md). */
 import type { ConnectionLimits } from "./connection-table.js";
 import type { LimitRanges } from "./limit-settings.js";
 

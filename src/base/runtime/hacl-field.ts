@@ -42,7 +42,7 @@ function packageFiles(from: string): { loader: Loader; paths: { name: string; pa
     throw new SwarmkeepError("threshold ECDSA needs the package hacl-wasm, which is not installed", {
       kind: "environment",
       code: "ecdsa-unavailable",
-      advice: "Repeat the installation with --include=optional (docs/install.md).",
+      advice: "Repeat the installation with --include=optional (docs/begin/install.md).",
       cause,
     });
   }

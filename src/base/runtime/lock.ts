@@ -1,5 +1,5 @@
 /**
- * Locks a folder for one process of a machine, also between containers (docs/platforms.md).
+ * Locks a folder for one process of a machine, also between containers (docs/reference/platforms.md).
  *
  * Claims are numbered files (`lock.1`, `lock.2`, ...): the highest number is valid, and is never removed. A process takes
  * the lock by creating the next number, which only one process can do, and then checking that no higher one exists; so two

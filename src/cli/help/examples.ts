@@ -1,5 +1,5 @@
 /**
- * Examples for the help, the manual pages and docs/commands.md. Each belongs to the command with whose words it begins.
+ * Examples for the help, the manual pages and docs/reference/commands.md. Each belongs to the command with whose words it begins.
  * test/cli/help.test.ts parses them, and requires one for each command.
  */
 export const EXAMPLES: readonly string[] = [

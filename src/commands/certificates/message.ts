@@ -1,4 +1,4 @@
-/** `message sign` and `message verify`: signed telemetry and commands of devices (docs/applications.md). */
+/** `message sign` and `message verify`: signed telemetry and commands of devices (docs/devices/applications.md). */
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 

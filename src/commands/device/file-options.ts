@@ -67,7 +67,7 @@ async function pkcs12(file: string | undefined): Promise<TlsForm> {
       kind: "environment",
       code: "package-missing",
       advice:
-        "Repeat the installation with --include=optional (docs/install.md), or run `npm install pkijs@4` beside it.",
+        "Repeat the installation with --include=optional (docs/begin/install.md), or run `npm install pkijs@4` beside it.",
       cause,
     });
   });

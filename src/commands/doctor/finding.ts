@@ -29,7 +29,7 @@ export type Finding = {
   readonly message: string;
   /** Set unless the level is `ok`. */
   readonly remedy?: string;
-  /** The error code, as listed in docs/errors.md. */
+  /** The error code, as listed in docs/reference/errors.md. */
   readonly code?: string;
 };
 

@@ -39,7 +39,7 @@ const WARNINGS: readonly (readonly [field: string, check: Check, remedy: string]
     "Fund the validator's account and restart the validator, so that it updates its registry entry.",
   ],
   ["crlWarning", "signing", "Run `swarmkeep mesh issuer show`, and read the validator's log."],
-  ["spendingWarning", "balance", "See docs/spending.md for the limits of a validator."],
+  ["spendingWarning", "balance", "See docs/operate/spending.md for the limits of a validator."],
   [
     "recordsWarning",
     "reachability",

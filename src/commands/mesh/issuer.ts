@@ -166,7 +166,7 @@ async function confirmCost({ quorum }: OperatedMesh, isAgreed: boolean): Promise
   throw new SwarmkeepError("the P-256 issuer was not added: its lower threshold was not confirmed", {
     kind: "refused",
     code: "not-confirmed",
-    advice: "docs/issuer.md says which issuer to choose.",
+    advice: "docs/operate/issuer.md says which issuer to choose.",
   });
 }
 

@@ -1,4 +1,4 @@
-/** The option that limits the fees of a daemon (docs/spending.md). */
+/** The option that limits the fees of a daemon (docs/operate/spending.md). */
 import { Option } from "commander";
 
 import { parseAmount } from "../../terminal/command.js";

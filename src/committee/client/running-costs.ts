@@ -1,4 +1,4 @@
-/** Estimates the gas that a running mesh uses, and how long a validator's balance lasts (docs/costs.md). */
+/** Estimates the gas that a running mesh uses, and how long a validator's balance lasts (docs/design/costs.md). */
 import { DEVELOPMENT_CHAINS } from "../../ledger/development-chain.js";
 import type { Endpoint } from "../../ledger/endpoint.js";
 import { DEADLINES } from "../../base/statements/deadlines.js";

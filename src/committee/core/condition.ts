@@ -1,5 +1,5 @@
 /**
- * A validator's health state and its cause (docs/monitoring.md). Each validator determines its own condition, and tools
+ * A validator's health state and its cause (docs/operate/monitoring.md). Each validator determines its own condition, and tools
  * display it unchanged. A tool makes its own judgement only if the validator does not respond.
  */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";

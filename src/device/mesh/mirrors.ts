@@ -1,4 +1,4 @@
-/** HTTP caches in front of validators (docs/traffic.md). A device verifies everything that they send. */
+/** HTTP caches in front of validators (docs/devices/traffic.md). A device verifies everything that they send. */
 import type { ClientAnswer } from "../../base/net/client.js";
 import { httpRequest } from "../../base/net/http-request.js";
 import { outgoingAgent } from "../../base/net/outgoing-agent.js";

@@ -1,5 +1,5 @@
 /**
- * Queries several ledger endpoints, and accepts an answer on which a quorum of them agrees (docs/chains.md, "Several
+ * Queries several ledger endpoints, and accepts an answer on which a quorum of them agrees (docs/operate/chains.md, "Several
  * endpoints"). An endpoint that is down, slow, lagging or outvoted is "set aside": no request waits for it while the
  * others suffice. It is still asked for its block height from time to time, which shows when it has recovered.
  */

@@ -1,5 +1,5 @@
 /**
- * The allowlist of transactions that daemons send automatically. They sign no other transactions (docs/spending.md).
+ * The allowlist of transactions that daemons send automatically. They sign no other transactions (docs/operate/spending.md).
  */
 import type { Interface } from "ethers";
 

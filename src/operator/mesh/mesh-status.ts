@@ -250,7 +250,7 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
     ...(status.ignoredSuccessor === undefined
       ? []
       : [
-          `successor    ${status.ignoredSuccessor.anchor} is named, but ${status.ignoredSuccessor.reason} (docs/guides/upgrade.md)`,
+          `successor    ${status.ignoredSuccessor.anchor} is named, but ${status.ignoredSuccessor.reason} (docs/operate/upgrade.md)`,
         ]),
     `keys         ${keys}`,
     ...issuer,

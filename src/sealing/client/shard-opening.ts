@@ -1,6 +1,6 @@
 /**
  * Decrypts devices' sealed data with a registrar's master secret, and exports keys with which others can do so
- * (docs/sealing.md). Works offline.
+ * (docs/devices/sealing.md). Works offline.
  */
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

@@ -66,7 +66,7 @@ describe("dealing", () => {
     ),
   );
 
-  it("has the length in docs/protocol.md and encodes to the same bytes", () => {
+  it("has the length in docs/protocol/README.md and encodes to the same bytes", () => {
     expect(bytes[0])
       .to.have.length(dealingLength("generation", N, T))
       .and.length(240 + T * 80 + N * 64);

@@ -21,7 +21,7 @@ const remedy = (...given: Parameters<typeof deadlines>) => deadlines(...given).f
 
 describe("deadlines", () => {
   it("name only commands and options that exist", () => {
-    const manual = readFileSync("docs/commands.md", "utf8");
+    const manual = readFileSync("docs/reference/commands.md", "utf8");
     for (const { command = "up" } of Object.values<DeadlineKind>(DEADLINES)) {
       const [words, option = ""] = command.split(" --");
       expect(

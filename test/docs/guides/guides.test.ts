@@ -1,5 +1,6 @@
 /** The notation of the guides, their runner, and the rules that keep their commands tested. */
 import { readFileSync, readdirSync } from "node:fs";
+import { sep } from "node:path";
 
 import { expect } from "chai";
 
@@ -18,7 +19,11 @@ const text = (page: string): string => readFileSync(page, "utf8");
 
 describe("the tutorial and the guides", () => {
   it("are all followed by a test", () => {
-    expect([TUTORIAL, ...readdirSync("docs/guides").map((name) => `docs/guides/${name}`)]).to.have.members(PAGES);
+    const manual = readdirSync("docs", { recursive: true, encoding: "utf8" })
+      .filter((name) => name.endsWith(".md"))
+      .map((name) => `docs/${name.replaceAll(sep, "/")}`);
+    // Only guides mark their blocks as `sh`.
+    expect(manual.filter((page) => /^```sh$/m.test(text(page)))).to.have.members(PAGES);
   });
 
   it("have commands only in sh blocks, of which few are not run", () => {

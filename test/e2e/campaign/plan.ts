@@ -54,7 +54,7 @@ export function planOf(seed: number, count: number): Round[] {
   }
 
   function overlapping(width: number): Round {
-    // Two lost folders need an operator's decision (docs/consortium.md), so service would not return unattended.
+    // Two lost folders need an operator's decision (docs/operate/consortium.md), so service would not return unattended.
     const kinds = KINDS.filter((kind) => kind !== "lost folder");
     const sites = [...SITES];
     const next = () => faultOf(draw("overlapping kind", kinds), take(sites), "overlapping");

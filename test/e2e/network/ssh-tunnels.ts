@@ -1,4 +1,4 @@
-/** Tunnels by OpenSSH from other hosts to a port of the first host's loopback, as in docs/guides/one-machine.md. */
+/** Tunnels by OpenSSH from other hosts to a port of the first host's loopback, as in docs/operate/one-machine.md. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { userInfo } from "node:os";

@@ -12,7 +12,7 @@ const sources = readdirSync("src", { recursive: true, encoding: "utf8" })
 
 describe("the transactions that daemons send unasked", () => {
   it("are the rows of the manual's table", () => {
-    const rows = readFileSync("docs/spending.md", "utf8")
+    const rows = readFileSync("docs/operate/spending.md", "utf8")
       .split("\n")
       .map((line) => line.replaceAll("`", "").slice(2).split(" | "))
       .filter((cells) => cells.length === 6);

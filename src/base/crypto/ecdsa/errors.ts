@@ -39,7 +39,7 @@ export class TooFewMembers extends SwarmkeepError {
 
   constructor(needed: number, left: number, faults: readonly Fault[]) {
     const reasons = faults.map(({ seat, reason }) => `seat ${seat}: ${reason}`).join("; ");
-    // The generator of docs/errors.md needs the message and the code in one object literal.
+    // The generator of docs/reference/errors.md needs the message and the code in one object literal.
     const { message, ...options } = {
       message: `threshold ECDSA needs ${needed} members, and ${left} can take part (${reasons})`,
       kind: "network",

@@ -1,4 +1,4 @@
-/** Random lives of a custody key, with the real client and real custodians (docs/custody-states.md). */
+/** Random lives of a custody key, with the real client and real custodians (docs/design/custody-states.md). */
 import { expect } from "chai";
 
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";

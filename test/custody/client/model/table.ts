@@ -1,4 +1,4 @@
-/** The states and transitions of a custody key. docs/custody-states.md has the only copy of them. */
+/** The states and transitions of a custody key. docs/design/custody-states.md has the only copy of them. */
 import { readFileSync } from "node:fs";
 
 export const STATES = ["none", "active", "changing", "handover", "repairing", "deleting", "deleted"] as const;
@@ -7,7 +7,10 @@ export type State = (typeof STATES)[number];
 /** The next state, or `refused` for an event that has to fail. */
 export type Outcome = State | "refused";
 
-const [header = [], , ...rows] = readFileSync(new URL("../../../../docs/custody-states.md", import.meta.url), "utf8")
+const [header = [], , ...rows] = readFileSync(
+  new URL("../../../../docs/design/custody-states.md", import.meta.url),
+  "utf8",
+)
   .split("\n")
   .filter((line) => line.startsWith("|"))
   .map((line) =>

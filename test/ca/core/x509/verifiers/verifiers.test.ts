@@ -1,4 +1,4 @@
-/** Each kind of certificate under each issuer, as TLS libraries and a linter judge it (docs/interoperability.md). */
+/** Each kind of certificate under each issuer, as TLS libraries and a linter judge it (docs/other-software/interoperability.md). */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
