@@ -29,7 +29,7 @@ const LINES: Readonly<Record<string, Tries>> = {
       "${test.name}: as another kind",
     ],
     "contracts/RevocationList.test.ts": ["accept a newer head in place of the last one, and no older or equal one"],
-    "ca/core/verify.test.ts": ["is refused if its parts are of another kind"],
+    "ca/core/verify.test.ts": ["refuses a presentation whose parts are malformed or of another type"],
   },
   "a rogue key, a copied proof of possession or a point outside its group passes as a validator key": {
     "contracts/ValidatorRegistry.test.ts": [
@@ -48,9 +48,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     "ca/node/candidacy.test.ts": [
       "unless the device is revoked, the connection another one, the expiry too late, or the member may not sign",
     ],
-    "ca/core/candidacy.test.ts": [
-      "is refused for a device that is not a gateway, and with an expired certificate or one of another mesh",
-    ],
+    "ca/core/candidacy.test.ts": ["refuses a candidacy request without a valid gateway certificate of this mesh"],
   },
   "a dealer that copies another's ephemeral key goes unnamed or stops the ceremony": {
     "contracts/KeyCeremony.test.ts": [
@@ -97,7 +95,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     "e2e/revocation.test.ts": [
       "a registrar revokes: no renewal from the block on, and no verifier accepts with the next head",
     ],
-    "ca/core/issuance-rules.test.ts": ["is refused for a revoked device, enrolling or renewing"],
+    "ca/core/issuance-rules.test.ts": ["refuses enrolment and renewal for a revoked device"],
     "e2e/outages.test.ts": [
       "a validator whose only node hides a revocation stops signing, with a message, until it has read it",
     ],
@@ -106,12 +104,12 @@ const LINES: Readonly<Record<string, Tries>> = {
     "e2e/revocation.test.ts": [
       "a proof from before the revocation is refused by verifiers that have seen a newer head",
     ],
-    "ca/core/verify.test.ts": ["is refused for a revoked device, and with a stale, future or older list"],
+    "ca/core/verify.test.ts": ["refuses a presentation without a current proof that the device is not revoked"],
     "device/lifecycle.test.ts": ["ignores a validator with an older head than one seen before, also after a restart"],
   },
   "a copied certificate authenticates": {
     "e2e/enrolment.test.ts": ["a copied certificate is useless without its key"],
-    "ca/core/verify.test.ts": ["is refused if made with a copied certificate"],
+    "ca/core/verify.test.ts": ["refuses a presentation made with a copied certificate"],
   },
   "an account registers devices or claims a scope outside its grant": {
     "contracts/FleetRegistry.test.ts": [
@@ -127,13 +125,13 @@ const LINES: Readonly<Record<string, Tries>> = {
     ],
   },
   "a certificate counts outside its scope": {
-    "ca/core/verify.test.ts": ["is refused outside the certificate's scope"],
+    "ca/core/verify.test.ts": ["refuses a presentation outside the certificate's scope"],
     "e2e/enrolment.test.ts": [
       "is refused if the certificate is not valid, and for a scope that the fleet does not have",
     ],
   },
   "a validator signs bytes that it did not build": {
-    "ca/core/issuance.test.ts": ["returns an order whose every byte follows from the request and the mesh"],
+    "ca/core/issuance.test.ts": ["derives every byte to be signed from the request and the mesh"],
     "committee/core/votes.test.ts": ["refuses votes on a statement that it has not built"],
     "committee/node/signing/signing-requests.test.ts": [
       "a grant exactly as its operator approved it, and for this mesh",
@@ -235,7 +233,7 @@ const LINES: Readonly<Record<string, Tries>> = {
   },
   "a silent machine stays trusted past its deadline": {
     "contracts/AttestationHolds.test.ts": [
-      "begin at a device's deadline, and not a second earlier, without a signature",
+      "lets anyone put a device on hold from the second of its attestation deadline",
     ],
     "attestation/node/holds.test.ts": ["begin when a device is silent past its deadline, without another batch"],
   },
@@ -300,11 +298,9 @@ const LINES: Readonly<Record<string, Tries>> = {
   },
   "a signature of the P-256 issuer alone counts under the first root, or at a validator": {
     "ca/core/issuer/twin.test.ts": [
-      "A twin verifies under the first root, or differs in serial, DNS names, key or lifetime: impossible",
+      "gives a twin the original's serial, DNS names, key and lifetime, but no path to the first root",
     ],
-    "ca/node/callers.test.ts": [
-      "A P-256 leaf without a valid twin renews or revokes anything: impossible on a validator's port",
-    ],
+    "ca/node/callers.test.ts": ["refuses a P-256 client certificate that is not the twin of a valid original"],
     "acme/node/server-revocation.test.ts": [
       "A P-256 leaf without a valid twin renews or revokes anything: impossible by ACME",
     ],

@@ -33,7 +33,7 @@ const beat = (index: number, issued: number, deadline: number, term = 1): Heartb
 const entries = (word: number, mask: bigint): string => solidityPacked(["uint32", "uint256"], [word, mask]);
 
 describe("holds of the AttestationLog", () => {
-  it("begin at a device's deadline, and not a second earlier, without a signature", async () => {
+  it("lets anyone put a device on hold from the second of its attestation deadline", async () => {
     const { mesh, log, now } = await loadFixture(fixture);
     const table = new DeadlineTable().after([
       beat(3, now, now + 100),
@@ -52,7 +52,7 @@ describe("holds of the AttestationLog", () => {
     await expect(enforce(mesh, log, table)).to.be.revertedWithCustomError(log, "NothingToEnforce");
   });
 
-  it("end with a good record, which an earlier proof cannot undo, and leave a registrar's hold alone", async () => {
+  it("lifts only the attestation hold, not the registrar's, after a passing record", async () => {
     const { mesh, log, now } = await loadFixture(fixture);
     const failed = new DeadlineTable().after([beat(3, now, now)]);
     await logDeadlines(mesh, log, failed);
@@ -73,7 +73,7 @@ describe("holds of the AttestationLog", () => {
       .withArgs(0, hexlify(repaired.root));
   });
 
-  it("end with the fleet's policy, and do not return with the next one", async () => {
+  it("lifts attestation holds for good when the fleet's policy is removed", async () => {
     const { mesh, log, now } = await loadFixture(fixture);
     const table = new DeadlineTable().after([beat(3, now, now)]);
     await logDeadlines(mesh, log, table);
@@ -86,7 +86,7 @@ describe("holds of the AttestationLog", () => {
     await expect(enforce(mesh, log, table)).to.be.revertedWithCustomError(log, "NothingToEnforce");
   });
 
-  it("need the deadlines that the swarm signed, for the same word, fleet and term", async () => {
+  it("enforces only attestation deadlines that are proven under the committee's signed root", async () => {
     const { mesh, log, now } = await loadFixture(fixture);
     const table = new DeadlineTable().after([3, 256, 512].map((index) => beat(index, now, now + 900)));
     await logDeadlines(mesh, log, table);
@@ -105,7 +105,7 @@ describe("holds of the AttestationLog", () => {
       .withArgs(65);
   });
 
-  it("are the same devices that members compute, for random deadlines", async () => {
+  it("holds the same devices that members compute, for random deadlines", async () => {
     const { mesh, log, now } = await loadFixture(fixture);
     const below = numbers(22);
     const indexes = [0, 255, ...Array.from({ length: 700 }, () => below(5 * 256))];
@@ -115,7 +115,7 @@ describe("holds of the AttestationLog", () => {
     for (const word of table.words) expect(await log.held(word.word)).to.equal(passedIn(word, await time.latest()));
   });
 
-  it("cost no more than the ceilings", async () => {
+  it("enforces attestation deadlines within the gas ceilings", async () => {
     const { mesh, log, now } = await loadFixture(fixture);
     const table = fullTable(ENFORCED_AT_ONCE + 1, now);
     await logDeadlines(mesh, log, table);
@@ -125,7 +125,7 @@ describe("holds of the AttestationLog", () => {
 });
 
 describe("the AttestationLog's decision on attested validators", () => {
-  it("needs the swarm's signature for the next decision, and a fleet with a policy", async () => {
+  it("requires attested validators only on a new committee decision for a fleet with a policy", async () => {
     const { mesh, log } = await loadFixture(fixture);
     const sign = (fleetId: number, decision: number) =>
       mesh.swarmSign(log, "AttestedValidators", { fleetId, decision, expiry: FAR });

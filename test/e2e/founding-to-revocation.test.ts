@@ -30,7 +30,7 @@ describe("a mesh of four validators", () => {
     await removeScratchFolders();
   });
 
-  it("is founded, certifies two devices, and refuses only the one that is revoked", async () => {
+  it("founds a mesh, certifies two devices, and refuses only the one that is revoked", async () => {
     const [folder, devices] = [join(await scratchFolder(), "mesh"), await scratchFolder()];
     const mesh = await up(["--data", folder, "--rpc", rpc, "--json"]);
     const { explorer, passphraseFile } = JSON.parse(mesh.printed.split("\n").at(-1) as string);

@@ -13,13 +13,13 @@ function sorted(header: Header): Record<string, string> {
 
 describe("block headers", () => {
   for (const [name, header] of Object.entries(HEADERS)) {
-    it(`hashes one of ${name}`, () => {
+    it(`verifies the hash of a block header of ${name}`, () => {
       expect(verifyHeader(sorted(header)).hash).to.equal(header.hash);
       expect(() => verifyHeader({ ...header, stateRoot: `0x${"1".repeat(64)}` })).to.throw(LedgerError, /hash to/);
     });
   }
 
-  it("hashes unknown fields of later forks, under any names, and ignores other properties", () => {
+  it("includes unknown header fields of later forks in the block hash", () => {
     const { blockAccessListHash, slotNumber, ...rest } = headerOf("Amsterdam");
     const renamed = { ...rest, aNumber: slotNumber, bHash: blockAccessListHash, size: "0x1234", milliseconds: "0x19a" };
     expect(verifyHeader(renamed).hash).to.equal(rest["hash"]);

@@ -40,8 +40,8 @@ const measured = (chain: Simulated, options: Partial<PaceOptions> = {}): ReturnT
   return measurePace(endpoint, { finalityBlocks: 0, clock, ...options });
 };
 
-describe("the time that a chain takes to finalise a block", () => {
-  it("is the maximum on a chain with checkpoints, at any time of the measurement", async () => {
+describe("measuring a chain's time to finality", () => {
+  it("measures the worst-case finality of a chain with checkpoints, whenever it starts", async () => {
     // The checkpoint before the last one is final once the last one has begun.
     const checkpoints = (newest: number): number => 32 * (Math.floor(newest / 32) - 2);
     for (const offset of [0, 1, 13, 31]) {
@@ -54,12 +54,12 @@ describe("the time that a chain takes to finalise a block", () => {
     }
   });
 
-  it("is that of the tag on a chain that finalises each block", async () => {
+  it("measures finality by the lag of the finalised block on a chain that finalises each block", async () => {
     const pace = await measured({ blockSeconds: 1, finalised: (newest) => newest - 90 });
     expect(pace).to.deep.equal({ blockSeconds: 1, finalitySeconds: 91 });
   });
 
-  it("is the observed maximum if it changes", async () => {
+  it("reports the longest observed time to finality if that time varies", async () => {
     // The newest blocks at which another block becomes final, and that block.
     const moves = [
       [BEGIN + 7, BEGIN + 4],
@@ -70,19 +70,19 @@ describe("the time that a chain takes to finalise a block", () => {
     expect((await measured({ blockSeconds: 1, finalised })).finalitySeconds).to.equal(13);
   });
 
-  it("is the time of the required blocks if the parameters specify them", async () => {
+  it("derives the time to finality from the number of confirmations, if one is configured", async () => {
     const never = (): number => 0;
     const pace = await measured({ blockSeconds: 2, finalised: never }, { finalityBlocks: 15 });
     expect(pace).to.deep.equal({ blockSeconds: 2, finalitySeconds: 30 });
   });
 
-  it("is measured for blocks that arrive several times a second", async () => {
+  it("measures finality on a chain with several blocks a second", async () => {
     const chain = { blockSeconds: 0.1, finalised: (newest: number) => newest - 90 };
     expect((await measured(chain, { finalityBlocks: 90 })).finalitySeconds).to.equal(9);
     expect((await measured(chain)).finalitySeconds).to.be.within(9, 10);
   });
 
-  it("is an error if the chain finalises nothing", async () => {
+  it("fails if the chain finalises no block for an hour", async () => {
     const error = await measured({ blockSeconds: 12, finalised: () => 7 }).catch((thrown: unknown) => thrown);
     expect(error).to.include({ name: "LedgerError", code: "behind" });
     expect(String(error)).to.include("has not finalised a block for 3600 s");

@@ -22,16 +22,16 @@ function ceremonies(...numbers: readonly bigint[]): KeyCeremony {
 }
 
 describe("the newest key ceremony", () => {
-  it("is read even if another one begins during the request", async () => {
+  it("returns the newest key ceremony even if another one begins during the request", async () => {
     expect(await newestCeremony(ceremonies(3n))).to.deep.equal({ number: 3n, status: { phase: 3n } });
     expect(await newestCeremony(ceremonies(3n, 4n, 5n))).to.deep.equal({ number: 5n, status: { phase: 5n } });
   });
 
-  it("is undefined before the first one", async () => {
+  it("returns undefined before the first key ceremony", async () => {
     expect(await newestCeremony(ceremonies(0n))).to.equal(undefined);
   });
 
-  it("is an error, without endless requests, if the ledger does not respond", async () => {
+  it("fails instead of retrying if the ledger does not return a ceremony's status", async () => {
     const failing = { ...ceremonies(3n), statusOf: () => Promise.reject(new Error("no answer")) };
     const error = await newestCeremony(failing as unknown as KeyCeremony).catch((cause: unknown) => cause);
     expect(String(error)).to.equal("Error: no answer");

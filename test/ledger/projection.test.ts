@@ -101,7 +101,7 @@ describe("projection", () => {
     }
     const genesis = ledgerEvent("anchor", "GenesisAccepted", {});
 
-    it("passes it each event once, and reports a move before the genesis of the new contracts", () => {
+    it("passes each event, and each move to new contracts, to a registered state once and in order", () => {
       const events = [genesis, ledgerEvent("shards", "HolderRemoved", {}), genesis];
       const projection = projected(events, new Projection().register(Recorded).register(Recorded));
       expect(projection.stateOf(Recorded).seen).to.deep.equal([
@@ -112,7 +112,7 @@ describe("projection", () => {
       ]);
     });
 
-    it("refuses a state that would miss events", () => {
+    it("refuses a state that was not registered before the first event", () => {
       expect(() => projected([genesis]).register(Recorded)).to.throw(RangeError, "before the first event");
       expect(() => new Projection().stateOf(Recorded)).to.throw(RangeError, "Recorded is not registered");
     });
@@ -135,7 +135,7 @@ describe("projection", () => {
     );
   });
 
-  it("has the same state for any division of the events into batches, with reads in between", () => {
+  it("reaches the same state however the events are split into batches", () => {
     fc.assert(
       fc.property(stream, fc.array(fc.nat(59), { maxLength: 5 }), (events, cuts) => {
         const last = events.at(-1)?.blockNumber ?? 0;
@@ -152,7 +152,7 @@ describe("projection", () => {
     );
   });
 
-  it("has the same bitmap as a simple model, and two blocks differ only if an effective word does", () => {
+  it("tracks revocations and holds like a reference model, for random events", () => {
     fc.assert(
       fc.property(stream, fc.nat(70), fc.nat(70), (events, a, b) => {
         const projection = projected(events);
@@ -179,7 +179,7 @@ describe("projection", () => {
     );
   });
 
-  it("ignores a hold that was released between two blocks", () => {
+  it("reports no change between two blocks if a hold was placed and released between them", () => {
     const bitmap = new RevocationBitmap();
     bitmap.change(5, entriesOf([[0, 1n]]), ({ revoked, held }, mask) => ({ revoked, held: held | mask }));
     bitmap.change(6, entriesOf([[0, 1n]]), ({ revoked, held }, mask) => ({ revoked, held: held & ~mask }));

@@ -6,8 +6,8 @@ import { INTERFACES } from "../../src/ledger/contracts.js";
 import { ERROR_NOTICES } from "../../src/ledger/error-notices.js";
 import { revertError } from "../../src/ledger/reverts.js";
 
-describe("a contract's refusal", () => {
-  it("has a sentence for every custom error of the contracts, with no other values than the error's", () => {
+describe("messages for contract errors", () => {
+  it("has a message for every custom error of the contracts, which uses only its arguments", () => {
     const missing = new Set<string>();
     for (const { fragments } of Object.values(INTERFACES)) {
       for (const fragment of fragments) {
@@ -23,7 +23,7 @@ describe("a contract's refusal", () => {
     expect([...missing].toSorted()).to.deep.equal(others);
   });
 
-  it("has one sentence with the values, and the name of the error", () => {
+  it("describes a contract error in one sentence with its arguments and its name", () => {
     const { fleets, registry, ceremony, measurement } = INTERFACES;
     const said = (data: string): string => revertError(data, "try it").message;
     expect(said(fleets.encodeErrorResult("ScopeNotGranted", ["grp:x"]))).to.equal(
@@ -52,7 +52,7 @@ describe("a contract's refusal", () => {
     expect(said("0x12345678")).to.equal("the ledger refused to try it: unknown error 0x12345678");
   });
 
-  it("has dates for times, whatever the name of the argument", () => {
+  it("prints timestamps in contract errors as dates", () => {
     const { fleets, registry, rotation, revocations, measurement, shards } = INTERFACES;
     const time = 1_900_000_000;
     for (const data of [

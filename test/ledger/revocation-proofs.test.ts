@@ -22,8 +22,8 @@ function world() {
   return { clock, requests, at, asked: () => requests.map(({ block }) => block) };
 }
 
-describe("callers that need words of the revocation list", () => {
-  it("share the error of a request only at its block", async () => {
+describe("concurrent requests for storage proofs of the revocation list", () => {
+  it("passes the error of a failed proof request only to callers that asked for the same block", async () => {
     const { requests, at, asked } = world();
     const answers = Promise.all([at(1), at(1), at(2)]);
     requests[0]!.reject(new LedgerError("history-missing", "too old"));
@@ -33,7 +33,7 @@ describe("callers that need words of the revocation list", () => {
     expect(await answers).to.deep.equal(["history-missing", "history-missing", 7n]);
   });
 
-  it("wait for a slow endpoint for 2 s in all, and then ask side by side", async () => {
+  it("sends queued proof requests in parallel after waiting 2 s for a slow endpoint", async () => {
     const { clock, requests, at, asked } = world();
     const answers = Promise.all([1, 2, 3, 4].map(at));
     await clock.advance(1_500);

@@ -46,7 +46,7 @@ describe("the sender of transactions", () => {
     expect(Transaction.from(String(sent?.params[0])).gasLimit).to.equal(BigInt(estimate * 1.2));
   });
 
-  it("replaces transactions of an earlier process, and raises the fee only of the first one", async () => {
+  it("cancels a pending transaction of an earlier process without raising the fee of the next one", async () => {
     await chain.rpc("evm_setAutomine", false);
     const wallet = new Wallet(`0x${"42".repeat(32)}`);
     const sent = (): Transaction[] =>

@@ -26,7 +26,7 @@ function clockOf(chain: readonly TimedBlock[], reads: number[] = []): TickClock 
 const gaps = fc.array(fc.integer({ min: 1, max: 100 }), { minLength: 1, maxLength: 200 });
 
 describe("ticks", () => {
-  it("B(k) is the last block not after T_k, in any order of requests", async () => {
+  it("finds a tick's reference block, the last one not after its time, in any order of requests", async () => {
     await fc.assert(
       fc.asyncProperty(gaps, fc.infiniteStream(fc.nat()), async (gaps, order) => {
         const chain = chainOf(gaps);
@@ -44,7 +44,7 @@ describe("ticks", () => {
     );
   });
 
-  it("B(k) never changes as the chain grows", async () => {
+  it("keeps a tick's reference block as the chain grows", async () => {
     await fc.assert(
       fc.asyncProperty(gaps, fc.nat(), async (gaps, cut) => {
         const chain = chainOf(gaps);
@@ -57,7 +57,7 @@ describe("ticks", () => {
     );
   });
 
-  it("B(k) is unknown until a finalised block is later than T_k", async () => {
+  it("refuses to name a tick's reference block until a later block is final", async () => {
     const chain = chainOf([30, 1]);
     const clock = clockOf(chain);
     const refused = await clock.referenceBlock(1, chain[1] as TimedBlock).catch((error: unknown) => error);
@@ -67,7 +67,7 @@ describe("ticks", () => {
     expect(lastKnownTick(PARAMETERS, chain[2] as TimedBlock)).to.equal(1);
   });
 
-  it("stores known results", async () => {
+  it("caches a tick's reference block", async () => {
     const chain = chainOf(Array.from({ length: 1000 }, () => 12));
     const reads: number[] = [];
     const clock = clockOf(chain, reads);
@@ -79,7 +79,7 @@ describe("ticks", () => {
     expect(reads.length).to.equal(before);
   });
 
-  it("reads no block that is more than twice as old as the one that it finds, since nodes drop old ones", async () => {
+  it("searches at most twice as far back as the block that it finds, since nodes prune old ones", async () => {
     const chain = chainOf(Array.from({ length: 20_000 }, () => 2));
     const reads: number[] = [];
     expect(await clockOf(chain, reads).referenceBlock(1_200, chain[20_000] as TimedBlock)).to.equal(18_000);
@@ -93,7 +93,7 @@ describe("ticks", () => {
     expect(Math.min(...reads)).to.equal(968);
   });
 
-  it("a head is due on schedule, or if the list changed between two reference blocks; only the newest one", async () => {
+  it("finds the newest revocation head that is due by schedule or because the list changed", async () => {
     await fc.assert(
       fc.asyncProperty(gaps, fc.array(fc.nat(200), { maxLength: 5 }), fc.nat(30), async (gaps, changes, after) => {
         const chain = chainOf(gaps);
@@ -115,7 +115,7 @@ describe("ticks", () => {
     );
   });
 
-  it("times of a head", () => {
+  it("derives a revocation head's validity and schedule from its tick", () => {
     expect(headTimes(PARAMETERS, 20)).to.deep.equal({ issued: 1600, expires: 3400 });
     expect([0, 19, 20, 40].map((k) => isScheduled(PARAMETERS, k))).to.deep.equal([false, false, true, true]);
   });

@@ -24,7 +24,7 @@ describe("a start without the ledger", () => {
     return { done, told };
   }
 
-  it("waits for it, and reports that once", async () => {
+  it("waits for an unreachable ledger, and reports the wait once", async () => {
     const { done, told } = start([away, away, new LedgerError("timeout", "no answer"), "here"]);
     expect(await done).to.equal("here");
     expect(told).to.deep.equal([away]);
@@ -36,7 +36,7 @@ describe("a start without the ledger", () => {
     expect(told).to.deep.equal([]);
   });
 
-  it("stops on an abort", async () => {
+  it("stops waiting for the ledger when aborted", async () => {
     const stop = new AbortController();
     const { done } = start([away], stop.signal);
     setTimeout(() => stop.abort(), 20);

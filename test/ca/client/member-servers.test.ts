@@ -55,7 +55,7 @@ describe("identification of a member's server", () => {
     };
   }
 
-  it("requires the swarm's certificate for its account, or a self-issued one until it was first seen with that", () => {
+  it("refuses a member's self-signed certificate once it has shown one from the committee", () => {
     const judge = judging();
     expect(judge(bare.certificate)).to.equal("believed");
     expect(judge(certificate())).to.equal("believed");
@@ -67,7 +67,7 @@ describe("identification of a member's server", () => {
     expect(judging({ certified: seen })(bare.certificate), "in another process").to.equal("not-certified");
   });
 
-  it("verifies the signature of a known certificate once for each key, and its validity each time", () => {
+  it("caches the signature check of a member's certificate, but not the check of its expiry", () => {
     let known: X509Trust = { meshId, ...trust };
     let count = 0;
     const verifyEd25519: typeof nativeSignatures.verifyEd25519 = (...all) => {
@@ -89,7 +89,7 @@ describe("identification of a member's server", () => {
     expect(judge(shown)).to.equal("expired");
   });
 
-  it("accepts a self-issued certificate between members after the keys that signed the last one were replaced", () => {
+  it("accepts a self-signed certificate between members again after a recovery of the group keys", () => {
     let known: X509Trust = { meshId, ...trust };
     const { generation, keys } = known;
     const judge = judging({ bareAfterEnd: true, trust: () => known });
@@ -103,7 +103,7 @@ describe("identification of a member's server", () => {
     expect(other(bare.certificate), "to a device").to.equal("not-certified");
   });
 
-  it("accepts a self-issued certificate between members after the last one expired, since the swarm may have been unable to sign", () => {
+  it("accepts a self-signed certificate between members again when the issued one is expiring", () => {
     const judge = judging({ bareAfterEnd: true });
     expect(judge(certificate())).to.equal("believed");
     expect(judge(bare.certificate)).to.equal("not-certified");
@@ -111,7 +111,7 @@ describe("identification of a member's server", () => {
     expect(judge(bare.certificate)).to.equal("believed");
   });
 
-  it("refuses an invalid certificate, whatever the key", () => {
+  it("refuses a member's server that presents an invalid certificate", () => {
     const judge = judging();
     const good = certificate();
     const forged = good.slice();
@@ -134,7 +134,7 @@ describe("identification of a member's server", () => {
     expect(judge(bare.certificate)).to.equal("believed");
   });
 
-  it("uses only the key while there are no group keys", () => {
+  it("identifies a member by its pinned key alone while there are no group keys", () => {
     const judge = judging({ trust: () => undefined });
     expect(judge(bare.certificate)).to.equal("believed");
     expect(judge(certificate({ generation: 2 }))).to.equal("believed");

@@ -28,7 +28,7 @@ const asked = (changes: Partial<Candidacy> = {}, signer = holder, aad = external
   signCandidacy({ ...fields, ...changes }, signer, aad);
 
 describe("a gateway's request to be a candidate", () => {
-  it("is valid if signed by the certified key, with either group key", async () => {
+  it("accepts a candidacy request signed by a gateway's certified key, under either group key", async () => {
     for (const certificate of [issue(gateway), issue(gateway, COSE_ALG.eddsa)]) {
       const { device, ...rest } = verifyCandidacy(await asked({ certificate }), trust, NOW, checks);
       expect(rest).to.deep.equal({ ...fields, certificate });
@@ -38,7 +38,7 @@ describe("a gateway's request to be a candidate", () => {
     verifyCandidacy(await asked({ certificate }, p256Holder()), trust, NOW, checks);
   });
 
-  it("is refused if signed by another key, for another mesh, or changed", async () => {
+  it("refuses a candidacy request that was altered, or signed by another key or for another mesh", async () => {
     for (const stranger of [ed25519Holder("stranger"), p256Holder()]) {
       const encoded = await asked({}, stranger);
       expectRefusal(() => verifyCandidacy(encoded, trust, NOW, checks), "bad-signature");
@@ -51,7 +51,7 @@ describe("a gateway's request to be a candidate", () => {
     expectRefusal(() => verifyCandidacy(encoded, trust, NOW, checks), "bad-signature");
   });
 
-  it("is refused for a device that is not a gateway, and with an expired certificate or one of another mesh", async () => {
+  it("refuses a candidacy request without a valid gateway certificate of this mesh", async () => {
     const refusals = [
       [issue({ deviceClass: DEVICE_CLASS.sensor }), NOW, "wrong-class"],
       [issue(gateway), NOW + 3_000, "expired"],

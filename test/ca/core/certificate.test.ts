@@ -42,7 +42,7 @@ describe("compact certificate", () => {
     ["Ed25519", COSE_ALG.eddsa],
   ] as const) {
     for (const holder of [ed25519Holder(), p256Holder()]) {
-      it(`verifies under the ${name} group key, for a key of type ${holder.key.type}`, () => {
+      it(`verifies a certificate for a key of type ${holder.key.type} under the ${name} group key`, () => {
         const fields = certificateFields({ key: holder.key });
         const certificate = verifyCertificate(issue({ key: holder.key }, algorithm), trust, NOW, checks);
         expect(certificate).to.deep.include({ ...fields, algorithm });
@@ -50,12 +50,12 @@ describe("compact certificate", () => {
     }
   }
 
-  it("has at most 300 bytes with all fields at their maximum", () => {
+  it("fits a compact certificate with the largest fields into 300 bytes", () => {
     expect(issue(widest).length).to.be.at.most(300);
     expect(issue().length).to.be.at.most(240);
   });
 
-  it("has the same payload for the same fields, and decodes to them", () => {
+  it("round-trips the fields of a compact certificate", () => {
     const fields = fc.record({
       notBefore: fc.nat(2 ** 31 - 1),
       expires: fc.integer({ min: 2 ** 31, max: 2 ** 33 }),
@@ -73,7 +73,7 @@ describe("compact certificate", () => {
     );
   });
 
-  it("has a serial that follows from mesh, device, period and k", () => {
+  it("derives a certificate's serial from mesh, device, period and counter", () => {
     const fields = { meshId, index: 1, period: 2, k: 3 };
     const serial = certificateSerial(fields);
     expect(serial).to.have.length(16);
@@ -82,7 +82,7 @@ describe("compact certificate", () => {
     }
   });
 
-  it("is valid from a minute before notBefore to its last second", () => {
+  it("accepts a certificate from a minute before notBefore until its last second", () => {
     const { notBefore, expires } = certificateFields();
     const certificate = issue();
     verifyCertificate(certificate, trust, notBefore - 60, checks);
@@ -91,19 +91,19 @@ describe("compact certificate", () => {
     expectRefusal(() => verifyCertificate(certificate, trust, expires, checks), "expired");
   });
 
-  it("is refused if of another generation", () => {
+  it("refuses a certificate from another generation of the group keys", () => {
     expectRefusal(() => verifyCertificate(issue({ generation: 0 }), trust, NOW, checks), "generation-old");
     expectRefusal(() => verifyCertificate(issue({ generation: 2 }), trust, NOW, checks), "generation-unknown");
   });
 
-  it("is refused if of another mesh, chain or contract", () => {
+  it("refuses a certificate of another mesh, chain or contract", () => {
     for (const algorithm of [COSE_ALG.bls, COSE_ALG.eddsa] as const) {
       const foreign = issue({}, algorithm, seed("another domain"));
       expectRefusal(() => verifyCertificate(foreign, trust, NOW, checks), "bad-signature");
     }
   });
 
-  it("is refused with any byte changed", () => {
+  it("refuses a certificate with any byte changed", () => {
     const certificate = issue({}, COSE_ALG.eddsa);
     for (let at = 0; at < certificate.length; at++) {
       const changed = certificate.slice();
@@ -112,7 +112,7 @@ describe("compact certificate", () => {
     }
   });
 
-  it("cannot be confused with other objects", () => {
+  it("refuses to decode a signed object of another type or algorithm as a certificate", () => {
     const payload = certificatePayload(certificateFields());
     const signature = groupSign(COSE_ALG.eddsa, payload);
     const kinds = [
@@ -124,7 +124,7 @@ describe("compact certificate", () => {
     }
   });
 
-  it("has no data outside the signature", () => {
+  it("refuses a certificate with extra COSE headers or without its tag", () => {
     const message = {
       protectedHeader: new Map([
         [1, COSE_ALG.eddsa],
@@ -218,7 +218,7 @@ describe("compact certificate", () => {
     ],
     ["with a key identifier", [[CLAIM.cnf, new Map([[3, x]])]], "claims.confirmation"],
   ] as [string, [number, CborValue | undefined][], string][]) {
-    it(`with ${what} is refused, naming the field`, () => {
+    it(`refuses a certificate ${what}, naming the field`, () => {
       expectRefusal(() => decodeCertificate(claims(changes)), "malformed", field);
     });
   }

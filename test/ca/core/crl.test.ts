@@ -14,7 +14,7 @@ const serials = (given: ListedDevice, issued: number): string[] =>
 const serial = (period: number, k: number): string => hex(certificateSerial({ meshId, index: 7, period, k }));
 
 describe("entries of a revocation list", () => {
-  it("are all serials of a revoked device that may be unexpired, until the last one expires", () => {
+  it("lists every possibly valid serial of a revoked device in the CRL until the last one expires", () => {
     const listed = serials(device, start);
     expect(listed).to.include.members([serial(996, 0), serial(1_000, 0), serial(1_000, 1)]);
     expect(listed).to.not.include(serial(1_001, 0));
@@ -25,7 +25,7 @@ describe("entries of a revocation list", () => {
     expect(isOnList(device, end + 40, times)).to.equal(false);
   });
 
-  it("never exceed the limit above which fleets are not eligible for X.509", () => {
+  it("keeps a device's CRL entries within the bound that decides whether its fleet gets X.509", () => {
     for (let since = start; since < start + 2_000; since += 61) {
       for (const maximumLifetime of [60, 999, 1_000, 3_000]) {
         const given = { ...device, since, maximumLifetime };
@@ -34,7 +34,7 @@ describe("entries of a revocation list", () => {
     }
   });
 
-  it("mark held devices, and list changes: new, released, and revoked after a hold", () => {
+  it("reflects holds, releases and revocations after a hold in the CRL's entries", () => {
     const held = { ...device, held: true };
     expect([...crlEntries(meshId, [held], start, times)][0]?.reason).to.equal("certificateHold");
     const back = { ...held, index: 8 };
@@ -64,7 +64,7 @@ describe("bits of the revocation list", () => {
   const revoke = (bitmap: RevocationBitmap, block: number, mask: bigint): void =>
     bitmap.change(block, entry(0, mask), ({ revoked, held }, bits) => ({ revoked: revoked | bits, held }));
 
-  it("are returned with the block since which they have been set without interruption", () => {
+  it("returns the block since which each device has been held or revoked without interruption", () => {
     const bitmap = new RevocationBitmap();
     hold(bitmap, 10, 0b11n);
     release(bitmap, 20, 0b01n);
@@ -83,7 +83,7 @@ describe("bits of the revocation list", () => {
     expect(bitmap.listedSince(9, 45)).to.deep.equal([]);
   });
 
-  it("are returned as released with the block since which they were last set, at any block in between", () => {
+  it("returns the devices released between two blocks, each with the start of its last hold", () => {
     const bitmap = new RevocationBitmap();
     hold(bitmap, 10, 0b0111n);
     release(bitmap, 20, 0b0001n);

@@ -32,7 +32,7 @@ function plainRoot(words: number, word: (position: number) => Uint8Array): Uint8
 const bytes32 = fc.uint8Array({ minLength: 32, maxLength: 32 });
 
 describe("tree of the revocation list", () => {
-  it("has root and proofs as defined, after any changes and growth", () => {
+  it("keeps the Merkle root and proofs of the revocation list correct as it changes and grows", () => {
     const step = fc.record({
       grow: fc.nat(90),
       position: fc.nat(),
@@ -66,7 +66,7 @@ describe("tree of the revocation list", () => {
     );
   });
 
-  it("refuses invalid words and positions", () => {
+  it("refuses an invalid word, position or size for the revocation tree", () => {
     const tree = new DrlTree(4);
     expect(() => tree.setWord(4, new Uint8Array(32))).to.throw(RangeError);
     expect(() => tree.setWord(0, new Uint8Array(31))).to.throw(RangeError);
@@ -77,12 +77,12 @@ describe("tree of the revocation list", () => {
 });
 
 describe("proof of non-revocation", () => {
-  it("has at most 520 bytes for 131,072 devices and 620 for 1,048,576, including head and signature", () => {
+  it("fits a signed revocation proof into 520 bytes for 131,072 devices and 620 for 1,048,576", () => {
     expect(listProof({ devices: 131_072 }).length).to.be.at.most(520);
     expect(listProof({ devices: 1_048_576 }).length).to.be.at.most(620);
   });
 
-  it("is returned for listed devices", () => {
+  it("reports exactly the listed devices as revoked", () => {
     const tree = drlTree(1_000, [0, 255, 256, 999]);
     for (const index of [0, 255, 256, 999]) {
       expectRefusal(() => checkNotRevoked(decodeDrlProof(listProof({ tree, index })), index), "revoked");
@@ -90,13 +90,13 @@ describe("proof of non-revocation", () => {
     for (const index of [1, 254, 257, 998]) checkNotRevoked(decodeDrlProof(listProof({ tree, index })), index);
   });
 
-  it("does not cover a device in another word or beyond the list", () => {
+  it("refuses a revocation proof that does not cover the device's index", () => {
     const proof = decodeDrlProof(listProof({ index: 300, devices: 1_000 }));
     expectRefusal(() => checkNotRevoked(proof, 256 * 2), "not-listed");
     expectRefusal(() => checkNotRevoked(proof, 256 * 5), "not-listed");
   });
 
-  it("is invalid with another word or path", () => {
+  it("refuses a revocation proof with an altered word or Merkle path", () => {
     const proof = decodeDrlProof(listProof({ index: 300 }));
     for (const field of ["word", "path"] as const) {
       const changed = { ...proof, [field]: proof[field].map((byte, at) => (at === 5 ? byte ^ 1 : byte)) };
@@ -104,7 +104,7 @@ describe("proof of non-revocation", () => {
     }
   });
 
-  it("has a path of exactly the list's depth, and one encoding", () => {
+  it("decodes a revocation proof only if its path length, list size and times are valid", () => {
     const proof = decodeDrlProof(listProof());
     expect(decodeDrlProof(encodeDrlProof(proof))).to.deep.equal(proof);
     const short = encodeDrlProof({ ...proof, path: proof.path.subarray(32) });
@@ -121,12 +121,12 @@ describe("head of the revocation list", () => {
   const verify = (encoded: Uint8Array, clock: number | undefined = NOW, seen = memory()): unknown =>
     verifyDrlHead(decodeDrlProof(encoded), trust, clock, seen, checks);
 
-  it("verifies under either group key", () => {
+  it("verifies a revocation head under either group key", () => {
     verify(listProof({ devices: 256, index: 0 }));
     verify(listProof({ devices: 256, index: 0, algorithm: COSE_ALG.eddsa }));
   });
 
-  it("is transferred with both signatures", () => {
+  it("round-trips a signed revocation head with and without its Ed25519 signature", () => {
     const { head, signature } = decodeDrlProof(listProof({ devices: 256, index: 0 }));
     for (const ed25519 of [null, new Uint8Array(64)]) {
       const signed = { head, bls: signature, ed25519 };
@@ -135,13 +135,13 @@ describe("head of the revocation list", () => {
   });
 
   const small = { devices: 256, index: 0 };
-  it("is refused if it has expired, or is more than a minute ahead", () => {
+  it("refuses a revocation head that has expired or is more than a minute ahead", () => {
     verify(listProof({ ...small, head: { issued: NOW + 60 } }));
     expectRefusal(() => verify(listProof({ ...small, head: { expires: NOW } })), "head-stale");
     expectRefusal(() => verify(listProof({ ...small, head: { issued: NOW + 61 } })), "head-future");
   });
 
-  it("is refused if of another contract, or with a changed field", () => {
+  it("refuses a revocation head of another contract, or with a changed field", () => {
     const proof = decodeDrlProof(listProof(small));
     const foreign = { ...trust, revocations: seed("another") };
     expectRefusal(() => verifyDrlHead(proof, foreign, NOW, memory(), checks), "bad-signature");
@@ -158,7 +158,7 @@ describe("head of the revocation list", () => {
     }
   });
 
-  it("is refused if older than one seen before, also after a restart", () => {
+  it("refuses a revocation head older than one seen before, also after a restart", () => {
     const stored: HeadMark[] = [];
     const seen = new HeadMemory(undefined, (mark) => stored.push(mark));
     verify(listProof({ ...small, head: { number: 8 } }), NOW, seen);
@@ -173,7 +173,7 @@ describe("head of the revocation list", () => {
     expectRefusal(() => verify(listProof({ ...small, head: { number: 10 } }), NOW, restarted), "head-rollback");
   });
 
-  it("is not stored before its signature is verified", () => {
+  it("does not store a revocation head whose signature is invalid", () => {
     const seen = memory();
     const proof = decodeDrlProof(listProof({ ...small }));
     const forged = { ...proof, head: { ...proof.head, number: 2 ** 40 } };
@@ -181,7 +181,7 @@ describe("head of the revocation list", () => {
     expect(seen.mark).to.equal(undefined);
   });
 
-  it("is verified again with another signature", () => {
+  it("verifies a known revocation head again if it comes with another signature", () => {
     const seen = memory();
     const proof = decodeDrlProof(listProof(small));
     verifyDrlHead(proof, trust, NOW, seen, checks);
@@ -190,7 +190,7 @@ describe("head of the revocation list", () => {
     verifyDrlHead(proof, trust, NOW, seen, { ...checks, bls: { ...checks.bls, verify: () => expect.fail("known") } });
   });
 
-  it("is not accepted if it cannot be stored", () => {
+  it("does not accept a revocation head that it cannot store", () => {
     const full = new HeadMemory(undefined, () => {
       throw new Error("disk full");
     });
@@ -198,7 +198,7 @@ describe("head of the revocation list", () => {
     expect(full.mark).to.equal(undefined);
   });
 
-  it("provides a lower bound of the time to a device without a clock", () => {
+  it("uses the newest revocation head as a lower bound of the time on a device without a clock", () => {
     const seen = memory({ number: 5, issued: NOW });
     const verifyBlind = (encoded: Uint8Array): unknown =>
       verifyDrlHead(decodeDrlProof(encoded), trust, undefined, seen, checks);
@@ -207,7 +207,7 @@ describe("head of the revocation list", () => {
     expect(seen.lowerBound(undefined)).to.equal(NOW + 50_000);
   });
 
-  it("is verified once, whatever the number of devices that present it", () => {
+  it("verifies a revocation head once, however many devices present it", () => {
     let calls = 0;
     const counting = { verify: (...all: Parameters<typeof nobleBls.verify>) => (calls++, nobleBls.verify(...all)) };
     const seen = memory();

@@ -69,7 +69,7 @@ function graphOf(entry: string): Map<string, string> {
 describe("swarmkeep/verify", () => {
   const graph = graphOf(join(root, "src", "api", "verify.ts"));
 
-  it("loads only pure sources, and only packages without input and output", () => {
+  it("imports only sources and packages that do no input or output", () => {
     const names = [...graph.keys()].map((file) => relative(root, file));
     const own = names.filter((name) => name.startsWith("src/") && !name.startsWith("src/api/"));
     expect(own).to.include.members(["src/ca/core/verify.ts", "src/base/encoding/der.ts"]);
@@ -83,7 +83,7 @@ describe("swarmkeep/verify", () => {
       ).to.equal(true);
   });
 
-  it("reaches no network, in Node or in a browser, and no chain library", () => {
+  it("uses no network API and no chain library", () => {
     for (const [file, source] of graph) {
       const code = source.replace(/\/\*[^]*?\*\//g, "").replace(/\/\/.*$/gm, "");
       expect(FORBIDDEN_CALL.exec(code)?.[0], relative(root, file)).to.equal(undefined);
@@ -95,7 +95,7 @@ describe("swarmkeep/verify", () => {
     }
   });
 
-  it("detects a violation: the same search finds Node in the runtime folder", () => {
+  it("detects forbidden imports and calls in code that is known to have them", () => {
     const source = readFileSync(join(root, "src", "base", "runtime", "device-signatures.ts"), "utf8");
     expect(importsOf(source).map(({ specifier }) => specifier)).to.include("node:crypto");
     expect(FORBIDDEN_CALL.test('await fetch("https://example.com")')).to.equal(true);

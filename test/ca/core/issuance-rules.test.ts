@@ -17,7 +17,7 @@ import { FORMS, INDEX, PERIOD, PERIOD_SECONDS, channel, enrolRequest, ledgerWith
 
 for (const form of FORMS) {
   describe(`a certificate request ${form.name}`, () => {
-    it("is refused for a device without a fleet, or in another batch than on the ledger", async () => {
+    it("refuses to enrol a device whose fleet or batch is not on the ledger", async () => {
       expect(await form.enrol()).to.equal("done");
       expect(await form.enrol({ index: 1 })).to.equal("unknown-device");
       for (const change of [{ fleetId: 4 }, { batch: 0 }, { base: 70_000 }, { count: 4 }, { root: seed("other") }]) {
@@ -25,47 +25,47 @@ for (const form of FORMS) {
       }
     });
 
-    it("is refused for a revoked device, enrolling or renewing", async () => {
+    it("refuses enrolment and renewal for a revoked device", async () => {
       const ledger = { ...ledgerWith(), isRevoked: () => true };
       expect(await form.enrol({}, ledger)).to.equal("revoked");
       expect(await form.renew({}, ledger)).to.equal("revoked");
     });
 
-    it("is refused for a join method that the fleet does not permit", async () => {
+    it("refuses a join method that the fleet does not permit", async () => {
       expect(await form.enrol({}, ledgerWith({ joinMethods: JOIN_METHOD.attestation }))).to.equal("join-method");
     });
 
-    it("is refused without a record if the fleet has an appraisal policy", async () => {
+    it("refuses a request without an attestation record if the fleet has an appraisal policy", async () => {
       const ledger = ledgerWith({}, undefined, seed("policy"));
       expect(await form.enrol({}, ledger)).to.equal("attestation-needed");
       expect(await form.renew({}, ledger)).to.equal("attestation-needed");
     });
 
-    it("is refused for a scope outside the fleet's", async () => {
+    it("refuses a request for a scope outside the fleet's scopes", async () => {
       for (const scope of ["grp:plants", "grp:other", "geo:u33"]) {
         expect(await form.enrol({ scope }), scope).to.equal("scope-not-allowed");
       }
     });
 
-    it("is refused with a start far from the current time, another period, or a serial beyond the quota", async () => {
+    it("refuses a request whose start time, period or serial counter is out of range", async () => {
       expect(await form.enrol({ notBefore: NOW + 61 })).to.equal("clock-skew");
       expect(await form.enrol({ notBefore: NOW - 61 })).to.equal("clock-skew");
       expect(await form.enrol({ period: PERIOD + 1 })).to.equal("wrong-period");
       expect(await form.enrol({ k: 4 })).to.equal("quota-exceeded");
     });
 
-    it("can be for the adjacent period within a minute of its end, so that a late block excludes no device", async () => {
+    it("accepts a request for the adjacent period within a minute of the boundary", async () => {
       const end = (PERIOD + 1) * PERIOD_SECONDS;
       expect(await form.enrol({ period: PERIOD + 1 }, ledgerWith({}, end - 59))).to.equal("done");
       expect(await form.enrol({}, ledgerWith({}, end + 59))).to.equal("done");
       expect(await form.enrol({}, ledgerWith({}, end + 61))).to.equal("wrong-period");
     });
 
-    it("is refused in X.509 if a revoked device of the fleet could fill the revocation list", async () => {
+    it("refuses X.509 to a fleet in which one revoked device could fill the CRL", async () => {
       expect(await form.enrol({}, ledgerWith({ maximumLifetime: 31_622_400 }))).to.equal("x509-not-offered");
     });
 
-    it("renews within the fleet's grace period after the expiry, and not later", async () => {
+    it("renews an expired certificate only within the fleet's grace period", async () => {
       expect(await form.renew({ notBefore: NOW - 4_000, expires: NOW - 599 })).to.equal("done");
       expect(await form.renew({ notBefore: NOW - 4_000, expires: NOW - 600 })).to.equal("grace-over");
     });
@@ -100,7 +100,7 @@ describe("a certificate request with an attestation record", () => {
     return codeOf(() => judgeIssuance(encoded, { ...trust, meshId }, ledger, channel, NOW, checks));
   }
 
-  it("is granted if the record is good, new, and about this device and key", async () => {
+  it("enrols only with a passing attestation record for this device, key and policy", async () => {
     expect(await enrol({})).to.equal("done");
     expect(await enrol({ reason: ATTESTATION_REASON.measurement, detail: "pcr4" })).to.equal("not-attested");
     expect(await enrol({ policy: seed("older policy") })).to.equal("attestation-needed");
@@ -109,14 +109,14 @@ describe("a certificate request with an attestation record", () => {
     expect(await enrol({ generation: 2 })).to.equal("generation-unknown");
   });
 
-  it("needs a record of a revocation head that is still valid, which outlasts the certificate", async () => {
+  it("requires an attestation record that is recent and outlasts the certificate", async () => {
     expect(await enrol({ issued: NOW - 959 })).to.equal("done");
     expect(await enrol({ issued: NOW - 960 })).to.equal("attestation-needed");
     expect(await enrol({ expires: NOW + 3_599 })).to.equal("lifetime-too-long");
     expect(await enrol({ expires: NOW })).to.equal("expired");
   });
 
-  it("may only join by attestation if its fleet has an appraisal policy", async () => {
+  it("allows joining by attestation only if the fleet permits it and has an appraisal policy", async () => {
     const joinMethods = JOIN_METHOD.attestation;
     expect(await enrol({}, ledgerWith({ joinMethods }, undefined, policy))).to.equal("done");
     expect(await enrol({}, ledgerWith({ joinMethods }))).to.equal("join-method");

@@ -37,7 +37,7 @@ const refusal = (request: EnrolRequest | RenewRequest, changes: Changes = {}): P
 const current = (changes: Partial<CertificateFields> = {}): Uint8Array => issue({ key: own.key, ...changes });
 
 describe("issuance", () => {
-  it("returns an order whose every byte follows from the request and the mesh", async () => {
+  it("derives every byte to be signed from the request and the mesh", async () => {
     const order = await judge(enrolRequest);
     expect(order.serial).to.deep.equal({ index: INDEX, period: enrolRequest.period, k: 0 });
     const fields = decodeCertificatePayload(order.payload);
@@ -76,7 +76,7 @@ describe("issuance", () => {
     expect(await refusal(listed, { signer: stranger })).to.equal("not-listed");
   });
 
-  it("renews a certificate signed by this validator without verifying the swarm's signature again, and no other one", async () => {
+  it("skips the signature check at renewal only for a certificate that this validator signed", async () => {
     const asked: [number, Uint8Array][] = [];
     const memory = (known: boolean): RequestMemory => ({
       hasSigned(index, message) {
@@ -98,7 +98,7 @@ describe("issuance", () => {
     expect(await refusal(renewal(current()), { memory: memory(true), signer: stranger })).to.equal("bad-signature");
   });
 
-  it("does not renew another device's certificate, or one that the swarm did not sign", async () => {
+  it("refuses to renew another device's certificate, or one that the committee did not sign", async () => {
     expect(await refusal(renewal(current({ index: INDEX + 1 })))).to.equal("not-listed");
     const forged = current();
     forged[forged.length - 1] = (forged.at(-1) ?? 0) ^ 1;

@@ -16,8 +16,8 @@ function inheritedSerials(reports: readonly (readonly IssuedRecord[])[], f: numb
   return confirmed(pages, f).map(claimOf);
 }
 
-describe("counters in a handover", () => {
-  it("contain every certificate of a quorum, whichever f members are unavailable or omit it", () => {
+describe("used serials in a handover", () => {
+  it("inherits every serial that a quorum signed, whichever f members fail to report it", () => {
     const committees = fc.constantFrom(4, 7, 10, 16, 32).chain((n) =>
       fc.record({
         n: fc.constant(n),
@@ -35,14 +35,14 @@ describe("counters in a handover", () => {
     );
   });
 
-  it("contain no serial reported only by f dishonest members", () => {
+  it("inherits no serial that only f dishonest members report", () => {
     const { f } = quorumOf(7);
     const lie = [record(2, 9), record(1, 9)];
     const reports = [lie, lie, ...Array.from({ length: 5 }, () => [record(1, 1)])];
     expect(inheritedSerials(reports, f)).to.deep.equal([record(1, 1)]);
   });
 
-  it("are those that more than f members report, for reports of any length and order", () => {
+  it("inherits exactly the serials that more than f members report, in any order", () => {
     const one = fc.record({ index: fc.integer({ min: 1, max: 6 }), byte: fc.integer({ min: 1, max: 2 }) });
     const reports = fc.array(fc.array(one, { maxLength: 30 }), { minLength: 1, maxLength: 8 });
     fc.assert(
@@ -58,7 +58,7 @@ describe("counters in a handover", () => {
     );
   });
 
-  it("are complete if more than 2f reports have all earlier records, at the beginning of that term or of a later one", () => {
+  it("treats inherited serials as complete only if more than 2f reports cover all earlier terms", () => {
     const names = new Set(["1/2/2", "1/3/3"]);
     const report = (known: string | null) => ({ known });
     const whole = ["1/2/2", "1/3/3", "1/2/2"].map(report);

@@ -85,7 +85,7 @@ async function expectRefused(
 
 describe("issuance request", () => {
   for (const request of [enrol, renew]) {
-    it(`${request.kind === REQUEST_KIND.enrol ? "to enrol" : "to renew"} leads to the same certificate at both sides`, async () => {
+    it(`derives the certificate from a request ${request.kind === REQUEST_KIND.enrol ? "to enrol" : "to renew"}`, async () => {
       const { certificate, renewed, signer } = await check(request);
       const { index, period, k, notBefore, expires, scope, key } = fields;
       const serial = certificateSerial({ meshId, index, period, k });
@@ -96,19 +96,19 @@ describe("issuance request", () => {
       expect(renewed === undefined).to.equal(request.kind === REQUEST_KIND.enrol);
     });
 
-    it(`of kind ${request.kind} is decoded as encoded`, async () => {
+    it(`round-trips a certificate request of kind ${request.kind}`, async () => {
       const signed = decodeRequest(await signRequest(request, holder, externalAad));
       expect(signed.request).to.deep.equal(request);
       expect(hex(encodeRequestPayload(signed.request))).to.equal(hex(signed.payload));
     });
 
-    it(`of kind ${request.kind} is refused if by another key, or for another mesh`, async () => {
+    it(`refuses a request of kind ${request.kind} signed by another key or for another mesh`, async () => {
       await expectRefused("bad-signature", request, ed25519Holder("thief"));
       await expectRefused("bad-signature", request, p256Holder("thief"));
       await expectRefused("bad-signature", request, holder, seed("another mesh"));
     });
 
-    it(`of kind ${request.kind} requires a proof by a certified key that does not sign it`, async () => {
+    it(`requires proof of possession if a request of kind ${request.kind} is for a new key`, async () => {
       const other = { ...request, key: fresh.key };
       await expectRefused("malformed", other);
       const keyProof = fresh.sign(certifiedKeyProof(meshId, 70_000, fresh.key));
@@ -126,25 +126,25 @@ describe("issuance request", () => {
     });
   }
 
-  it("is refused for a device that is not in the manifest", async () => {
+  it("refuses to enrol a device that is not in the manifest", async () => {
     await expectRefused("not-listed", { ...enrol, index: 70_001 });
     await expectRefused("not-listed", { ...enrol, enrolment: { ...enrolment, deviceClass: 1 } });
     const thief = ed25519Holder("thief");
     await expectRefused("not-listed", { ...enrol, key: thief.key, enrolment: { ...enrolment, key: thief.key } }, thief);
   });
 
-  it("is refused with another device's, an older or a forged certificate", async () => {
+  it("refuses renewal with a certificate that is another device's, under old keys, or forged", async () => {
     await expectRefused("not-listed", { ...renew, index: 70_001 });
     await expectRefused("generation-old", { ...renew, certificate: issue({ generation: 0 }) });
     await expectRefused("bad-signature", { ...renew, certificate: issue({}, COSE_ALG.bls, seed("another")) });
   });
 
-  it("to renew after expiry is accepted here: the fleet's grace period decides", async () => {
+  it("leaves it to the fleet's grace period whether an expired certificate is renewed", async () => {
     const expired = issue({ notBefore: NOW - 9_000, expires: NOW - 6_000 });
     expect((await check({ ...renew, certificate: expired })).renewed).to.include({ expires: NOW - 6_000 });
   });
 
-  it("has only the fields of its kind, each within its range", async () => {
+  it("refuses a certificate request with a field that is out of range or of another kind", async () => {
     const wrong = [
       { ...enrol, joinMethod: 3 },
       { ...renew, kind: 3 },

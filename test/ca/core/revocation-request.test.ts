@@ -35,14 +35,14 @@ const fields: DeviceRevocation = {
 };
 
 describe("a device's request to be revoked", () => {
-  it("is valid if signed by the certified key, or by the manifest key", async () => {
+  it("accepts a device's revocation request signed by its certified key or its manifest key", async () => {
     for (const subject of [fields.subject, enrolment]) {
       const encoded = await signDeviceRevocation({ ...fields, subject }, holder, externalAad);
       expect(verifyDeviceRevocation(encoded, trust, checks)).to.deep.equal({ ...fields, subject });
     }
   });
 
-  it("is refused if signed by another key", async () => {
+  it("refuses a device's revocation request signed by another key", async () => {
     for (const stranger of [ed25519Holder("stranger"), p256Holder()]) {
       for (const subject of [fields.subject, enrolment]) {
         const encoded = await signDeviceRevocation({ ...fields, subject }, stranger, externalAad);
@@ -51,19 +51,19 @@ describe("a device's request to be revoked", () => {
     }
   });
 
-  it("is refused for another device than the signer's", async () => {
+  it("refuses a device's request to revoke another device", async () => {
     for (const subject of [fields.subject, enrolment]) {
       const encoded = await signDeviceRevocation({ ...fields, index: 70_001, subject }, holder, externalAad);
       expectRefusal(() => verifyDeviceRevocation(encoded, trust, checks), "not-listed");
     }
   });
 
-  it("is refused for another mesh, chain or contract", async () => {
+  it("refuses a revocation request for another mesh, chain or contract", async () => {
     const encoded = await signDeviceRevocation(fields, holder, seed("another separator"));
     expectRefusal(() => verifyDeviceRevocation(encoded, trust, checks), "bad-signature");
   });
 
-  it("is refused with any byte changed, removed or added", async () => {
+  it("refuses a revocation request with any byte changed, removed or added", async () => {
     const encoded = await signDeviceRevocation({ ...fields, subject: enrolment }, holder, externalAad);
     fc.assert(
       fc.property(fc.nat(encoded.length - 1), fc.integer({ min: 1, max: 255 }), (position, change) => {

@@ -5,7 +5,7 @@ import { MAXIMUM_WORDS, revocationEntries, revocationParts } from "../../../src/
 const range = (count: number, step = 1): number[] => Array.from({ length: count }, (_, i) => i * step);
 
 describe("the parts of a long revocation", () => {
-  it("have all devices in ascending order, without duplicates", () => {
+  it("splits a long revocation into sorted parts without duplicates", () => {
     expect(revocationParts([9, 3, 700, 3], 1_024)).to.deep.equal([[3, 9, 700]]);
     expect(revocationParts([], 1_024)).to.deep.equal([]);
     const dense = revocationParts(range(2_500), 1_024);
@@ -13,7 +13,7 @@ describe("the parts of a long revocation", () => {
     expect(dense.flat()).to.deep.equal(range(2_500));
   });
 
-  it("have at most as many words as a transaction can change", () => {
+  it("limits each part of a revocation to the bitmap words that one transaction can change", () => {
     const scattered = revocationParts(range(1_200, 256), 1_024);
     expect(scattered.map((part) => revocationEntries(part).words.length)).to.deep.equal([512, 512, 176]);
     const mixed = revocationParts([...range(MAXIMUM_WORDS + 1, 256), 1], 1_024);

@@ -68,7 +68,7 @@ describe("a signed message", () => {
   });
 
   for (const [name, holder] of Object.entries({ Ed25519: ed25519Holder(), "P-256": p256Holder() })) {
-    it(`is accepted from a key of ${name}, under both group keys`, async () => {
+    it(`accepts a message signed with a device's ${name} key, under either group key`, async () => {
       for (const algorithm of [COSE_ALG.bls, COSE_ALG.eddsa]) {
         const certificate = issue({ key: holder.key }, algorithm);
         const drlProof = listProof({ algorithm, tree: trees.clear });
@@ -81,7 +81,7 @@ describe("a signed message", () => {
     });
   }
 
-  it("has content of 0 bytes to 1 MiB, and an audience of 1 to 255 bytes", async () => {
+  it("enforces the limits of a message's fields, such as 1 MiB of content", async () => {
     const [audience, drlProof] = ["a".repeat(255), proofAt(NOW)];
     for (const length of [0, MAXIMUM_CONTENT_LENGTH]) {
       const result = verify(await signedMessage({ content: new Uint8Array(length), audience, drlProof }), { audience });
@@ -99,7 +99,7 @@ describe("a signed message", () => {
     }
   });
 
-  it("is refused if it names another algorithm than its key has, even with a valid signature", () => {
+  it("refuses a validly signed message that names another algorithm than its key's", () => {
     const signedAs = (algorithm: SignedMessage["algorithm"]): Uint8Array => {
       const signed = messageToSign({ ...decodeSignedMessage(message), algorithm }, externalAad);
       return changed(message, { algorithm, signature: ed25519Holder().sign(signed) as Uint8Array });
@@ -108,7 +108,7 @@ describe("a signed message", () => {
     expect(verdict(signedAs(COSE_ALG.es256))).to.equal("bad-signature");
   });
 
-  it("is refused if any one byte is changed", async () => {
+  it("refuses a message with any byte changed", async () => {
     const { key, sign } = p256Holder();
     const certificate = issue({ key, index: 5 }, COSE_ALG.eddsa);
     const drlProof = listProof({ index: 5, devices: 512, algorithm: COSE_ALG.eddsa });
@@ -119,7 +119,7 @@ describe("a signed message", () => {
     }
   });
 
-  it("is refused for another audience, scope, mesh, key or certificate", async () => {
+  it("refuses a message for another audience, scope, mesh, key or certificate", async () => {
     expect(verdict(message, { audience: "commands" })).to.equal("wrong-audience");
     expect(verdict(changed(message, { audience: "commands" }), { audience: "commands" })).to.equal("bad-signature");
     expect(verdict(message, { scope: "geo:u34" })).to.equal("out-of-scope");
@@ -135,12 +135,12 @@ describe("a signed message", () => {
     expect(verdict(changed(message, { certificate: ofSameKey, serial }))).to.equal("bad-signature");
   });
 
-  it("puts no control characters of a stranger's audience into a refusal", () => {
+  it("escapes control characters of a message's audience in the error", () => {
     const result = verify(changed(message, { audience: "a\u009b2J\u2028\u202eb" }));
     expect(result.accepted || result.refusal.message).to.contain(String.raw`"a\u009b2J\u2028\u202eb"`);
   });
 
-  it("passes as no other object, and no other object as a message", async () => {
+  it("never confuses a message with another type of signed object", async () => {
     for (const decode of [decodeAnswer, decodePresentation, decodeRequest, decodeDeviceRevocation, decodeCertificate]) {
       expectRefusal(() => decode(message), "malformed");
     }
@@ -155,7 +155,7 @@ describe("a signed message", () => {
     expect(verdict(encodeSignedObject({ typ: 0, algorithm, payload, signature }))).to.equal("wrong-kind");
   });
 
-  it("has one replay key, also with another proof or the other value of s", async () => {
+  it("keeps a message's replay key if its proof is replaced or its signature's s is negated", async () => {
     const { key, sign } = p256Holder();
     const first = await signedMessage({ certificate: issue({ key }), sign });
     const { r, s } = p256.Signature.fromBytes(decodeSignedMessage(first).signature);
@@ -167,8 +167,8 @@ describe("a signed message", () => {
     expect(keys).to.deep.equal([0, 1].map(() => `${INDEX}-${hex(seed("id").slice(16))}`));
   });
 
-  describe("that is verified later", () => {
-    it("is accepted by its time of receipt, after its certificate and its proof have expired", () => {
+  describe("delayed verification", () => {
+    it("judges a message by its time of receipt, even after its certificate and proof have expired", () => {
       for (const now of [NOW + 6 * HOUR, NOW + 400 * 24 * HOUR]) {
         expect(verdict(message, { now, receivedAt: NOW + 899 })).to.equal("accepted");
         expect(verdict(message, { now, receivedAt: NOW + 900 })).to.equal("head-stale");
@@ -176,7 +176,7 @@ describe("a signed message", () => {
       expect(verdict(message, { now: NOW + 6 * HOUR })).to.equal("head-stale");
     });
 
-    it("is accepted with the verifier's proof, if that was valid at the receipt or is newer", () => {
+    it("accepts the verifier's own revocation proof if it was valid at receipt or is newer", () => {
       const now = NOW + 6 * HOUR;
       for (const one of [message, changed(message, { drlProof: undefined })]) {
         expect(verdict(one, { now, drlProof: proofAt(now - 1_199) })).to.equal("accepted");
@@ -190,7 +190,7 @@ describe("a signed message", () => {
       expect(verdict(message, { drlProof: ofOtherWord })).to.equal("not-listed");
     });
 
-    it("is refused from a revoked key, whatever time it names and whichever old proof it has", async () => {
+    it("refuses a revoked device's message even if it is backdated or carries an old proof", async () => {
       // The device is revoked at NOW, and the last head before that expires 1,199 s later.
       const receivedAt = NOW + 1_199;
       for (const signedAt of [notBefore, NOW - 10, receivedAt]) {
@@ -205,12 +205,12 @@ describe("a signed message", () => {
       }
     });
 
-    it("is refused if the verifier's proof lists the device, also if it arrived before the revocation", () => {
+    it("refuses a message received before a revocation that the verifier's own proof shows", () => {
       const later = { now: NOW + 6 * HOUR, receivedAt: NOW, drlProof: proofAt(NOW + HOUR, "revoked") };
       expect(verdict(message, later)).to.equal("revoked");
     });
 
-    it("is accepted after a re-key, if it arrived before the end of the handover period", () => {
+    it("accepts a message under replaced group keys only if it arrived within the handover period", () => {
       const keys = { bls: blstBls.publicKey(seed("next").fill(1, 0, 1)), ed25519: ed25519Holder("next").key.bytes };
       const former = { generation: 1, keys: trust.keys, since: NOW };
       const after = { trust: { ...trust, generation: 2, keys, former }, now: NOW + 3 * HANDOVER_SECONDS };
@@ -224,7 +224,7 @@ describe("a signed message", () => {
     });
   });
 
-  it("needs a time within its certificate's validity, before its receipt, and within the maximum age", async () => {
+  it("requires a signing time within the certificate's validity and the message's maximum age", async () => {
     const at = async (signedAt: number, now: number, maximumAgeSeconds?: number): Promise<string> =>
       verdict(await signedMessage({ signedAt, drlProof: proofAt(now) }), { now, maximumAgeSeconds });
     expect([await at(NOW + 60, NOW), await at(NOW + 61, NOW)]).to.deep.equal(["accepted", "message-future"]);
@@ -235,7 +235,7 @@ describe("a signed message", () => {
     expect(await at(NOW, NOW, NaN)).to.equal("message-stale");
   });
 
-  it("is not verified with a time of receipt in milliseconds, or that is not a number", () => {
+  it("throws if the verifier passes a time in milliseconds or one that is not a number", () => {
     for (const times of [{ receivedAt: 1_000 * NOW }, { receivedAt: NaN }, { now: NaN }, { now: undefined as never }]) {
       expect(() => verify(message, times))
         .to.throw()

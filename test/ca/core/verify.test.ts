@@ -61,7 +61,7 @@ describe("presentation", () => {
       ["Ed25519", ed25519Holder()],
       ["P-256", p256Holder()],
     ] as const) {
-      it(`with a ${name} certificate of a ${keyName} key is accepted, and returns its content`, async () => {
+      it(`accepts a presentation with a certificate signed by ${name} for its ${keyName} key`, async () => {
         const presentation = await present({
           ...device,
           certificate: issue({ key: device.key }, algorithm),
@@ -74,7 +74,7 @@ describe("presentation", () => {
     }
   }
 
-  it("is refused if the answer is for another verifier, challenge or certificate", async () => {
+  it("refuses a presentation that answers for another verifier, challenge or certificate", async () => {
     const presentation = await present();
     expectRefused(presentation, "wrong-challenge", { challenge: seed("another") });
     expectRefused(presentation, "wrong-audience", { audience: "gateway-7" });
@@ -82,13 +82,13 @@ describe("presentation", () => {
     expectRefused(other, "wrong-certificate");
   });
 
-  it("is refused if made with a copied certificate", async () => {
+  it("refuses a presentation made with a copied certificate", async () => {
     expectRefused(await present({ ...ed25519Holder("thief") }), "bad-signature");
     expectRefused(await present({ ...p256Holder("thief") }), "bad-signature");
     expectRefused(await present({ externalAad: seed("another mesh") }), "bad-signature");
   });
 
-  it("is refused with a certificate that is expired, not yet valid or invalid", async () => {
+  it("refuses a presentation whose certificate is expired, not yet valid or invalid", async () => {
     const presentation = await present();
     const long = await present({ drlProof: listProof({ head: { expires: NOW + 9_000 } }) });
     expectRefused(long, "expired", { now: NOW + 3_000 });
@@ -98,7 +98,7 @@ describe("presentation", () => {
     expectRefused(await present({ certificate: issue({}, COSE_ALG.bls, seed("another")) }), "bad-signature");
   });
 
-  it("is refused outside the certificate's scope", async () => {
+  it("refuses a presentation outside the certificate's scope", async () => {
     const presentation = await present();
     for (const scope of ["geo:u", "geo:u33db", "geo:u33dbfc"])
       expect(verify(presentation, { scope }).accepted).to.equal(true);
@@ -107,7 +107,7 @@ describe("presentation", () => {
     expect(verify(presentation, { scope: "geo:u33db", scopeRule: "equal" }).accepted).to.equal(true);
   });
 
-  it("is refused for a revoked device, and with a stale, future or older list", async () => {
+  it("refuses a presentation without a current proof that the device is not revoked", async () => {
     expectRefused(await present({ drlProof: listProof({ listed: [70_000] }) }), "revoked");
     expectRefused(await present({ drlProof: listProof({ devices: 65_536, index: 0 }) }), "not-listed");
     const presentation = await present();
@@ -117,7 +117,7 @@ describe("presentation", () => {
     expectRefused(presentation, "head-rollback", { memory });
   });
 
-  it("is accepted under an expired head only within the verifier's grace, which the result reports", async () => {
+  it("accepts an expired revocation head only within the verifier's grace period", async () => {
     const [presentation, { expires }] = [await present(), decodeDrlProof(listProof()).head];
     const late = { now: expires + 59, graceSeconds: 60 };
     expect(verify(presentation, { graceSeconds: 60 }))
@@ -140,7 +140,7 @@ describe("presentation", () => {
       expect(() => verify(presentation, { graceSeconds })).to.throw(/a grace period must be/);
   });
 
-  it("is refused with a list that its head does not contain", async () => {
+  it("refuses a revocation proof that does not match its signed head", async () => {
     const clean = drlTree(131_072, []);
     const { word, path } = clean.prove(273);
     const genuine = decodeDrlProof(listProof({ listed: [70_000] }));
@@ -149,7 +149,7 @@ describe("presentation", () => {
     expectRefused(await present({ drlProof: encodeDrlProof({ ...genuine, head, word, path }) }), "bad-signature");
   });
 
-  it("is compared with the newest head by a verifier without a clock", async () => {
+  it("takes the time from the newest revocation head if the verifier has no clock", async () => {
     const presentation = await present();
     expect(verify(presentation, { now: undefined }).accepted).to.equal(true);
     const memory = new HeadMemory({ number: 5, issued: NOW + 900 }, () => {});
@@ -158,13 +158,13 @@ describe("presentation", () => {
     expectRefused(await present({ drlProof: late }), "expired", { now: undefined });
   });
 
-  it("is refused at an invalid time", async () => {
+  it("refuses a presentation if the verifier's time is not a number", async () => {
     expectRefused(await present(), "not-yet-valid", { now: NaN });
     const lost = new HeadMemory({ number: 5, issued: NaN }, () => {});
     expectRefused(await present(), "head-stale", { now: undefined, memory: lost });
   });
 
-  it("is refused if its parts are of another kind", async () => {
+  it("refuses a presentation whose parts are malformed or of another type", async () => {
     const good = decodePresentation(await present());
     const payload = encodeCbor([challenge, seed("hash"), ""]);
     const asRequest = await signObject(
@@ -181,7 +181,7 @@ describe("presentation", () => {
     expectRefused(new Uint8Array(), "malformed");
   });
 
-  it("is not created for an invalid challenge", async () => {
+  it("refuses to answer a challenge or audience of invalid length", async () => {
     for (const bad of [
       { challenge: new Uint8Array(15) },
       { challenge: new Uint8Array(65) },

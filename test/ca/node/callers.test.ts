@@ -36,7 +36,7 @@ function memberCertificate(identity: TlsIdentity, changes: object = {}): Uint8Ar
   return signX509(memberCertificateToSign(fields, authority));
 }
 
-describe("a validator's client", () => {
+describe("identification of a validator's clients", () => {
   let signingStatus: SigningStatus;
   let identity: TlsIdentity;
   let stranger: TlsIdentity;
@@ -65,13 +65,13 @@ describe("a validator's client", () => {
     finalise();
   });
 
-  it("is anonymous without a certificate, or with an unregistered key", () => {
+  it("treats a client without a certificate or with an unregistered key as anonymous", () => {
     expect(caller(undefined)).to.deep.equal({ kind: "anyone" });
     expect(caller(stranger.certificate)).to.deep.equal({ kind: "anyone" });
     expect(caller(undefined, "swarmkeep/ffffffffffffffff/7")).to.deep.equal({ kind: "anyone" });
   });
 
-  it("A P-256 leaf without a valid twin renews or revokes anything: impossible on a validator's port", async () => {
+  it("refuses a P-256 client certificate that is not the twin of a valid original", async () => {
     const { older } = await madeTwins(NOW);
     const twin = twinOf(deviceCertificate(), older);
     expect(caller(twin)).to.deep.include({ kind: "device", index: INDEX, by: "certificate" });
@@ -80,7 +80,7 @@ describe("a validator's client", () => {
     }
   });
 
-  it("is a device with its pre-shared key or its certificate, until that expires or the device is revoked or held", () => {
+  it("identifies a device by its pre-shared key, or by a certificate that is still in force", () => {
     const byKey = caller(undefined, preSharedKeyIdentity(meshId, INDEX));
     expect(byKey).to.deep.equal({ kind: "device", index: INDEX, by: "pre-shared-key" });
     const byCertificate = { kind: "device", index: INDEX, by: "certificate", scope: "geo:u33db" };
@@ -105,14 +105,14 @@ describe("a validator's client", () => {
     expect(codeOfCall(() => caller(deviceCertificate()))).to.equal("expired");
   });
 
-  it("is a validator with its registered key: self-issued before it has a certificate, and with the swarm's", () => {
+  it("identifies a validator by its registered key, in a self-signed or an issued certificate", () => {
     const tlsKey = identity.spki;
     const bare = { kind: "validator", account: ACCOUNT, tlsKey, by: "identity-key" };
     expect(caller(identity.certificate)).to.deep.equal(bare);
     expect(caller(memberCertificate(identity))).to.deep.equal({ ...bare, by: "certificate" });
   });
 
-  it("is refused with an invalid certificate, and not treated as anonymous", () => {
+  it("refuses a client with an invalid certificate instead of treating it as anonymous", () => {
     const good = memberCertificate(identity);
     const forged = good.slice();
     forged[forged.length - 1] = (forged.at(-1) as number) ^ 1;
@@ -131,7 +131,7 @@ describe("a validator's client", () => {
     expect(codeOfCall(() => caller(good))).to.equal("ledger-away");
   });
 
-  it("needs one check of its certificate's signature, and another one if the group keys change", () => {
+  it("caches the signature check of a client's certificate until the group keys change", () => {
     let checks = 0;
     const signatures = {
       ...nativeSignatures,
@@ -154,7 +154,7 @@ describe("a validator's client", () => {
     expect(codeOfCall(kind)).to.equal("bad-signature");
   });
 
-  it("gets a validator's capacity only with a valid proof that it is one", () => {
+  it("grants a validator's connection limits only to a client that proves to be one", () => {
     const at = (certificate: Uint8Array | undefined): string | undefined => {
       const peer = { address: "", channelBinding: new Uint8Array(32), certificate, pskIdentity: undefined };
       return validatorAt({ context, ledger: signingStatus, signatures: nativeSignatures, nowSeconds: () => now }, peer);
@@ -166,7 +166,7 @@ describe("a validator's client", () => {
     }
   });
 
-  it("is no longer a validator once the registry has another key for the account", () => {
+  it("stops accepting a validator's old key once the registry has a new one", () => {
     const pin = hexlify(stranger.pin);
     apply("registry", "ValidatorUpdated", { account: ACCOUNT, tlsPin: pin, endpoint: "127.0.0.1:1", scope: "" });
     expect(codeOfCall(() => caller(memberCertificate(identity)))).to.equal("not-a-validator");
@@ -174,7 +174,7 @@ describe("a validator's client", () => {
     expect(caller(stranger.certificate)).to.include({ kind: "validator", by: "identity-key" });
   });
 
-  it("can act as a member only for its own seat, and as a validator only with its key", () => {
+  it("lets only a seat's own validator act as that member", () => {
     const validator = caller(memberCertificate(identity));
     const device = caller(deviceCertificate());
     expect(expectMember(validator, signingStatus, 2)).to.equal(validator);

@@ -29,7 +29,7 @@ import { BASE, FLEET, codesMessage, context, hostNamesMessage, registrar } from 
 const [thief, heir] = ["11", "22"].map((byte) => new Wallet(`0x${byte.repeat(32)}`)) as [Wallet, Wallet];
 const sign = (by: Wallet, digest: Uint8Array): Uint8Array => getBytes(by.signingKey.sign(digest).serialized);
 
-describe("a former registrar's", () => {
+describe("data of a fleet's former registrar", () => {
   let projection: Projection;
   let status: SigningStatus;
   let folder: string;
@@ -43,7 +43,7 @@ describe("a former registrar's", () => {
   });
   after(removeScratchFolders);
 
-  it("codes enrol nobody, and displace no code of the next one, also after a restart", async () => {
+  it("ignores a former registrar's enrolment codes, also after a restart", async () => {
     const { key } = p256Holder("device");
     const book = await CodeStore.open({ folder, context, projection, nowSeconds: () => NOW });
     for (const name of ["a", "b", "c", "d"]) {
@@ -62,7 +62,7 @@ describe("a former registrar's", () => {
     ]).to.deep.equal([["own"], ["own"]]);
   });
 
-  it("channel keys open no channel, whatever their expiry", async () => {
+  it("ignores a former registrar's channel keys, whatever their expiry", async () => {
     const sealer = await openSealer(join(folder, "kdf.json"), "a passphrase of a test", LIGHT_KDF);
     const message = (by: Wallet, fill: number, expiry: number): Uint8Array => {
       const keys = [{ index: BASE, key: new Uint8Array(32).fill(fill) }];
@@ -82,7 +82,7 @@ describe("a former registrar's", () => {
     expect([keyIn(store), keyIn(await open())]).to.deep.equal([2, 2]);
   });
 
-  it("rule on host names ends, and gives way to one with an earlier time", async () => {
+  it("replaces a former registrar's rule on host names, even by one with an earlier time", async () => {
     const book = await RuleStore.ofHostNames({ folder, context, projection, nowSeconds: () => NOW });
     const take = (by: Wallet, issued: number) =>
       book.take(hostNamesMessage({ allowed: [], dropsOthers: true }, { by, issued }));
@@ -93,7 +93,7 @@ describe("a former registrar's", () => {
     expect(book.find(FLEET)?.rule.issued).to.equal(NOW);
   });
 
-  it("ACME accounts give up their room, and a request for room checks few signatures", () => {
+  it("frees the storage of a former registrar's ACME accounts, with few signature checks", () => {
     const { credential } = binding();
     let checked = 0;
     const account = (n: number, index = BASE): History => {
@@ -123,7 +123,7 @@ describe("a former registrar's", () => {
     expect(attempt()).to.deep.equal([true, 100]);
   });
 
-  it("choice of issuer is dropped, also from the disk", async () => {
+  it("deletes a former registrar's choice of issuer, also from the disk", async () => {
     const separator = context.separators.fleets;
     const open = () =>
       FleetIssuers.open({ path: join(folder, "issuers"), separator, projection, nowSeconds: () => NOW });

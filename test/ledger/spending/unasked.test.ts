@@ -10,8 +10,8 @@ const sources = readdirSync("src", { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".ts"))
   .map((name) => ({ name: name.replaceAll(sep, "/"), text: readFileSync(`src/${name}`, "utf8") }));
 
-describe("the transactions that daemons send unasked", () => {
-  it("are the rows of the manual's table", () => {
+describe("the transactions that daemons send automatically", () => {
+  it("lists every kind of automatic transaction in the manual's table", () => {
     const rows = readFileSync("docs/operate/spending.md", "utf8")
       .split("\n")
       .map((line) => line.replaceAll("`", "").slice(2).split(" | "))
@@ -27,7 +27,7 @@ describe("the transactions that daemons send unasked", () => {
     );
   });
 
-  it("are functions of the contracts, each with one purpose, and only the stake's accepts a value", () => {
+  it("gives each automatic contract call one purpose, of which only staking is payable", () => {
     for (const purpose of PURPOSES) {
       for (const [contract, names] of Object.entries(purpose.functions)) {
         for (const name of names) {
@@ -39,7 +39,7 @@ describe("the transactions that daemons send unasked", () => {
     }
   });
 
-  it("are exactly those that the code of a validator encodes", () => {
+  it("declares exactly the contract calls that the validator's code encodes", () => {
     const encoders = sources.filter(
       ({ name, text }) => /^(daemon|\w+\/(node|ledger))\//.test(name) && text.includes("encodeFunctionData"),
     );
@@ -56,7 +56,7 @@ describe("the transactions that daemons send unasked", () => {
     ]);
   });
 
-  it("have no sender without an allowance, outside the code of commands and of development chains", () => {
+  it("puts a spending limit on every transaction sender outside commands and development chains", () => {
     const commands = /^(cli|commands|demo|local|operator\/mesh)\/|^committee\/client\/dev-account|\/deployment\.ts$/;
     const makers = sources.filter(
       ({ name, text }) =>

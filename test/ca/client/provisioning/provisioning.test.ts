@@ -29,11 +29,11 @@ describe("a provisioning file", () => {
   const changed = (name: string, value: unknown): string =>
     JSON.stringify({ ...(JSON.parse(content) as object), [name]: value });
 
-  it("is decoded as it was written", () => {
+  it("round-trips a provisioning file", () => {
     expect(encodeProvisioning(decodeProvisioning(content, FILE))).to.equal(content);
   });
 
-  it("is refused with the invalid field", () => {
+  it("names the invalid field of a provisioning file", () => {
     const wrong: readonly [string, unknown][] = [
       ["format", "swarmkeep-device/2"],
       ["meshId", "00"],
@@ -54,7 +54,7 @@ describe("a provisioning file", () => {
     for (const [name, value] of wrong) expect(fieldOfError(changed(name, value)), name).to.equal(name);
   });
 
-  it("is refused if key, salt, index or path do not match the manifest", () => {
+  it("refuses a provisioning file whose key, salt, index or path does not match the manifest", () => {
     for (const name of ["salt", "manifestRoot", "publicKey"]) {
       expect(fieldOfError(changed(name, "11".repeat(32))), name).to.equal("path");
     }
@@ -63,7 +63,7 @@ describe("a provisioning file", () => {
     expect(fieldOfError(changed("path", ["11"]))).to.equal("path.0");
   });
 
-  it("is refused with a typed error for any other content", () => {
+  it("refuses arbitrary text as a provisioning file with a typed error", () => {
     fc.assert(
       fc.property(fc.oneof(fc.string(), fc.json()), (text) => {
         expect(fieldOfError(text)).to.not.equal(undefined);

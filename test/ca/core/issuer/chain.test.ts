@@ -39,14 +39,14 @@ describe("the issuer chain", () => {
   const signed = async (changes: Partial<IssuerChainFields>, sign = made.first.sign): Promise<string> =>
     verdict((await createIssuerChain({ ...made.chain, ...changes }, sign)).encoded);
 
-  it("verifies under the first root, which certifies nothing in it", () => {
+  it("verifies an issuer chain that the first root signed without issuing its certificates", () => {
     expect(verifyIssuerChain(made.chain.encoded, made.trust, nativeSignatures)).to.deep.equal(made.chain);
     for (const certificate of [made.chain.root, issuer.certificate]) {
       expect(isIssuedBy(certificate, made.first.certificate, nativeSignatures)).to.equal(false);
     }
   });
 
-  it("and a root's CRL keep their bytes if a third party negates s", async () => {
+  it("normalises an issuer chain or root CRL whose ECDSA signature has a negated s", async () => {
     const negated = (signature: Uint8Array) => {
       const { r, s } = p256.Signature.fromBytes(signature);
       return new p256.Signature(r, p256.Point.Fn.neg(s));
@@ -68,7 +68,7 @@ describe("the issuer chain", () => {
     expect(verifyRootCrl(list, root, nativeSignatures).encoded).to.deep.equal(rootCrl.encoded);
   });
 
-  it("is refused with any byte changed, of another mesh, and with a signature of another key or purpose", async () => {
+  it("refuses an issuer chain unless the first root signed exactly these bytes for this mesh", async () => {
     const { encoded } = made.chain;
     for (let at = 0; at < encoded.length; at += 7) {
       expect(verdict(encoded.with(at, (encoded[at] as number) ^ 1)), `byte ${at}`).to.be.oneOf([
@@ -83,7 +83,7 @@ describe("the issuer chain", () => {
     expect(verdict(new Uint8Array(40_000))).to.equal("malformed");
   });
 
-  it("is refused if its parts do not belong together, although the first root signed it", async () => {
+  it("refuses a correctly signed issuer chain whose contents are inconsistent", async () => {
     const { rootCrl, root } = made.chain;
     const stranger = await madeRoot(3, now);
     const entries = [{ serial: issuer.certificate.serial, revoked: now, reason: "compromised" } as const];
@@ -111,7 +111,7 @@ describe("the issuer chain", () => {
     });
   });
 
-  it("is refused if an issuer may certify further CAs", async () => {
+  it("refuses an issuer chain in which an issuer may certify further CAs", async () => {
     const { root } = made.chain;
     const { serial, subject, notBefore, notAfter } = issuer.certificate;
     const { key } = plainKey(101);
@@ -125,7 +125,7 @@ describe("the issuer chain", () => {
     expect(await withExtensions(caExtensions(key, 1, root.subjectKeyId as Uint8Array))).to.equal("wrong-kind");
   });
 
-  it("has a root's CRL of at most 256 entries, which fits its limit", async () => {
+  it("limits a root's CRL to 256 entries, which still fit into the issuer chain", async () => {
     const { certificate, sign } = made.second;
     const entry = { serial: new Uint8Array(16).fill(0xff), revoked: 4_000_000_000, reason: "replaced" } as const;
     const listOf = (length: number) =>

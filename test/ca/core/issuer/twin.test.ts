@@ -27,15 +27,15 @@ import {
 } from "../fixtures.js";
 import { authority, crlTwinOf, madeTwins, replaced, serverDomain, signedAs, twinOf } from "./made-twins.js";
 
-describe("twins", () => {
+describe("P-256 twins", () => {
   let made: Awaited<ReturnType<typeof madeTwins>>;
   before(async () => (made = await madeTwins(NOW)));
   const verify = (twin: Uint8Array, now = NOW) => verifyTwin(twin, made.chain.issuers, now, nativeSignatures);
   const names = (certificate: Uint8Array): string[] =>
     (new X509Certificate(certificate).subjectAltName ?? "").split(", ");
 
-  describe("of certificates", () => {
-    it("lead back to their original, with and without URI name and addresses", () => {
+  describe("certificates", () => {
+    it("recovers the original certificate from its P-256 twin, with or without URI and IP names", () => {
       const bare = { ...authority, crlUrl: undefined };
       const ofEd25519Key = signX509(deviceCertificateToSign(certificateFields(), [], bare));
       for (const original of [...Object.values(made.originals), ofEd25519Key]) {
@@ -49,7 +49,7 @@ describe("twins", () => {
       }
     });
 
-    it("A twin verifies under the first root, or differs in serial, DNS names, key or lifetime: impossible", async () => {
+    it("gives a twin the original's serial, DNS names, key and lifetime, but no path to the first root", async () => {
       const root = await makeRoot();
       const first = [root, await makeCrossCertificate(root)].map((one) => new X509Certificate(one));
       const issuer = new X509Certificate(made.older.certificate.encoded);
@@ -68,7 +68,7 @@ describe("twins", () => {
       }
     });
 
-    it("with a field changed under the issuer's key have no valid original", () => {
+    it("refuses a twin certificate that was altered and signed again with the issuer's key", () => {
       const { tbs, serial, key, notAfter } = decodeX509Certificate(twinOf(made.originals.device, made.older), "twin");
       const judge = (changed: Uint8Array) =>
         verifyDeviceCertificate(
@@ -88,7 +88,7 @@ describe("twins", () => {
       }
     });
 
-    it("are refused with a field that the original does not determine, another issuer's signature, or expired", () => {
+    it("refuses a twin certificate that departs from its original, has the wrong issuer or has expired", () => {
       const twin = twinOf(made.originals.server, made.older);
       const { tbs } = decodeX509Certificate(twin, "twin");
       // The first occurrence is the common name.
@@ -98,7 +98,7 @@ describe("twins", () => {
       expectRefusal(() => verify(twin, NOW + 3_000), "expired");
     });
 
-    it("give a server its first name of at most 64 characters as common name", () => {
+    it("uses a server's first name of at most 64 characters as its twin's common name", () => {
       const [long, short] = [`${"a".repeat(40)}.${serverDomain}`, `b.${serverDomain}`];
       const subjectOf = (...own: string[]): string => {
         const twin = twinOf(signX509(serverCertificateToSign(made.fields.server, own, authority)), made.older);
@@ -108,7 +108,7 @@ describe("twins", () => {
       expect(subjectOf(long)).not.to.include("CN=");
     });
 
-    it("do not exist of the mesh certificate, a cross-certificate, a root or a twin", async () => {
+    it("refuses to make a twin of a CA certificate or of another twin", async () => {
       const root = await makeRoot();
       const cross = await makeCrossCertificate(root);
       for (const other of [signX509(authorityToSign(cross)), cross, root, twinOf(made.originals.device, made.older)]) {
@@ -117,7 +117,7 @@ describe("twins", () => {
     });
   });
 
-  describe("of revocation lists", () => {
+  describe("CRLs", () => {
     const verifyList = (twin: Uint8Array, now = NOW) =>
       verifyCrlTwin(
         twin,
@@ -127,7 +127,7 @@ describe("twins", () => {
       );
     const entries = [{ serial: certificateFields().serial, revoked: NOW - 5, reason: "certificateHold" as const }];
 
-    it("lead back to the complete or delta list, under each issuer", () => {
+    it("recovers the complete or delta CRL from its P-256 twin, under each issuer", () => {
       for (const original of [made.list(), made.list({ entries }), made.list({ entries, base: 3 })]) {
         for (const issuer of [made.older, made.newer]) {
           const verified = verifyList(crlTwinOf(original, issuer));
@@ -139,7 +139,7 @@ describe("twins", () => {
       }
     });
 
-    it("are refused with an entry changed under the issuer's key, another issuer's signature, or expired", () => {
+    it("refuses a twin CRL that was altered, has the wrong issuer or has expired", () => {
       const twin = crlTwinOf(made.list({ entries }), made.older);
       const { tbs } = decodeCrlTwin(twin);
       const other = replaced(tbs, certificateFields().serial.subarray(1), new Uint8Array(15));
@@ -150,7 +150,7 @@ describe("twins", () => {
       expectRefusal(() => verifyList(made.list()), "wrong-kind");
     });
 
-    it("are at the address that twins of certificates name", () => {
+    it("points twin certificates and CRLs to the URLs of their issuer's CRLs", () => {
       const address = `http://pki.example${crlTwinPath(2)}`;
       expect(Buffer.from(twinOf(made.originals.device, made.newer)).includes(address)).to.equal(true);
       const delta = `http://pki.example${crlTwinPath(2, true)}`;

@@ -23,7 +23,7 @@ describe("names in a request", () => {
   const DROPPED: HostNames = { allowed: [], dropsOthers: true };
   const LAMPS: HostNames = { allowed: ["lamp-*.local", "lamp-*"], dropsOthers: false };
 
-  it("are accepted if they are the device's own, without reading the rule", () => {
+  it("accepts a device's own names without reading the fleet's rule on host names", () => {
     const asked = { ...NONE, dns: [...standardNames(label, 7, scope), `a.${own}`], uri: [deviceUri(label, 7, scope)] };
     const rule = (): HostNames => {
       throw new Error("asked for");
@@ -31,7 +31,7 @@ describe("names in a request", () => {
     expect(certifiedNames(asked, { label, index: 7, scope, names: [] }, rule)).to.deep.equal([`a.${own}`]);
   });
 
-  it("are refused without a rule, and omitted if the rule says so", () => {
+  it("refuses names that are not the device's, unless the fleet's rule says to omit them", () => {
     for (const asked of [
       { dns: ["lamp-17.local"] },
       { ip: [Uint8Array.of(192, 0, 2, 1)] },
@@ -44,7 +44,7 @@ describe("names in a request", () => {
     }
   });
 
-  it("are certified below the device's own name if a pattern permits them, so that two devices never share one", () => {
+  it("certifies a permitted host name below the device's own name, so that no two devices share it", () => {
     expect(namesOf({ dns: ["lamp-17", "lamp-17.local"] }, LAMPS)).to.deep.equal([
       `lamp-17.${own}`,
       `lamp-17.local.${own}`,
@@ -60,13 +60,13 @@ describe("names in a request", () => {
     }
   });
 
-  it("of the mesh cannot be permitted by a pattern", () => {
+  it("refuses another device's name in the mesh's domain even if a pattern matches it", () => {
     const everything: HostNames = { allowed: ["*.*.*.*"], dropsOthers: false };
     expect(namesOf({ dns: [deviceName(label, 8)] }, everything)).to.equal("name-not-allowed");
     expect(namesOf({ dns: ["a.b.c.d"] }, everything)).to.deep.equal([`a.b.c.d.${own}`]);
   });
 
-  it("are compared with patterns with one star in a label", () => {
+  it("accepts only well-formed name patterns, with at most one wildcard in a label", () => {
     for (const good of ["*", "lamp-*", "*.plant.example", "*-x.*"]) expect(isNamePattern(good), good).to.equal(true);
     for (const bad of ["", "**", "a*b*", "A*", "lamp_*", "*.swarm.internal", "a..b", "*".repeat(64)]) {
       expect(isNamePattern(bad), bad).to.equal(false);

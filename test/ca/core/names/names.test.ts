@@ -48,7 +48,7 @@ function outcome<T>(work: () => T): T | string {
 }
 
 describe("name spaces", () => {
-  it("have one text and one scope, however they are written", () => {
+  it("normalises each spelling of a domain or IP range to one text and one scope", () => {
     const longest = `${"a".repeat(43)}.b.c.d.e.f.g`;
     const written = {
       "Example.TEST.": "example.test",
@@ -68,7 +68,7 @@ describe("name spaces", () => {
     expect(others.split(" ").flatMap((scope) => nameSpaceOfScope(scope) ?? [])).to.deep.equal([]);
   });
 
-  it("are refused if they are ambiguous, too long, or overlap the mesh's domain", () => {
+  it("refuses a domain or IP range that is ambiguous, too long, or overlaps the mesh's domain", () => {
     const texts =
       "*.a.test a..test .a.test 10.0.0.1/8 010.0.0.1 10.1 a.0x7f 10.0.0.0/33 ::ffff:10.0.0.0/104 ::/0 fe80::1%lo internal " +
       `x.swarm.internal b\u00fccher.test \u212a.test a.b.c.d.e.f.g.h ${"a".repeat(51)}.test `;
@@ -79,7 +79,7 @@ describe("name spaces", () => {
       ).to.equal("bad-domain");
   });
 
-  it("cover names below them and addresses within them", () => {
+  it("matches the names below a domain and the addresses within an IP range", () => {
     const covered = (space: string, names: string): boolean[] => names.split(" ").map((name) => covers(space, name));
     expect(covered("a.test", "a.test *.a.test x.y.a.test")).to.not.include(false);
     expect(covered("a.test", "aa.test test *.test")).to.not.include(true);
@@ -87,7 +87,7 @@ describe("name spaces", () => {
     expect(covered("10.16.0.0/12", "10.32.0.0 10.15.255.255 10.0.0.0/8 a10:: ::ffff:a10:1")).to.not.include(true);
   });
 
-  it("are permitted and withdrawn as a whole, up to a limit", () => {
+  it("permits and withdraws domains only as a whole, up to a limit", () => {
     expect(changedNameSpaces(["b.a.test", "c.test"], { permit: ["a.test", "x.c.test"] })).to.eql(["a.test", "c.test"]);
     expect(changedNameSpaces(["a.test", "c.test"], { withdraw: ["a.test", "d.test"] })).to.eql(["c.test"]);
     expect(codeOfCall(() => changedNameSpaces(["a.test"], { withdraw: ["b.a.test"] }))).to.equal("domain-unknown");
@@ -95,7 +95,7 @@ describe("name spaces", () => {
     expect(codeOfCall(() => changedNameSpaces([], { permit }))).to.equal("too-many-domains");
   });
 
-  it("are ranges only if no validator runs a program that would stop", async () => {
+  it("refuses to permit an IP range while a validator may run a version that cannot read it", async () => {
     const holder = (reason: Error) => ({
       account: "0x01",
       endpoint: "v:1",
@@ -110,19 +110,19 @@ describe("name spaces", () => {
     expect(await codeOf(expectRangesRead([silent], ["10.0.0.0/8"], true))).to.equal("done");
   });
 
-  it("give a validator no host that the root has not named", () => {
+  it("certifies a validator's host only if the root CA has named it", () => {
     const hosts = { dns: ["example.test", "other.test"], ip: [] };
     const named = (host: string) => namedHosts(`${host}:1`, hosts, ["example.test"]).dns.length === 1;
     expect(["example.test", "v.other.test", "www.example.test"].map(named)).to.deep.equal([true, true, false]);
   });
 
-  it("give a validator no name of a device or a server in the mesh's domain", () => {
+  it("gives a validator no name of a device or a server in the mesh's domain", () => {
     const hosts = { dns: ["0a1b2c3d.swarm.internal", "v1.swarm.internal"], ip: [] };
     const endpoints = ["www.shop.grp.0a1b2c3d.swarm.internal:1", "0A1B2C3D.swarm.internal:1", "v1.swarm.internal:1"];
     expect(endpoints.flatMap((endpoint) => namedHosts(endpoint, hosts).dns)).to.deep.equal(["v1.swarm.internal"]);
   });
 
-  it("keep a validator that moves into a grant out of the root's next certificate", () => {
+  it("omits a validator's new host from the root's next certificate if a registrar's grant covers it", () => {
     const hosts = (texts: string) => endpointHosts(texts.split(" ").map((host) => `${host}:1`));
     const { grants } = rightsOf("A", [
       ["A", "shop.example.test", 100],
@@ -135,7 +135,7 @@ describe("name spaces", () => {
 });
 
 describe("grants of names", () => {
-  it("refuse a name with its rule and with those who can change it", () => {
+  it("explains which rule refuses a name, and who can change that rule", () => {
     const rights = rightsOf("A", [
       ["B", "shop.example.test", 100],
       ["A", "example.test", 200],
@@ -150,7 +150,7 @@ describe("grants of names", () => {
     }
   });
 
-  it("are proposed only for names that are permitted and free", () => {
+  it("allows a grant only for names that the root permits and no other registrar holds", () => {
     const given: Given[] = [
       ["B", "shop.example.test", 100],
       ["B", "10.1.0.0/16", 100],
@@ -163,7 +163,7 @@ describe("grants of names", () => {
     expect([taken.every(isFree("B", 99)), taken.every(isFree("A", 100))]).to.deep.equal([true, true]);
   });
 
-  it("never give two registrars valid certificates for one host, whatever the ledger has accepted", () => {
+  it("never gives two registrars valid certificates for one host, even if their grants overlap", () => {
     const spaces = ["example.test", "a.example.test", "b.a.example.test", "10.0.0.0/8", "10.0.0.0/24", "10.0.0.1/32"];
     // For each host, the names that TLS software matches with it.
     const hosts = [["a.example.test", "*.example.test"], ["b.a.example.test", "*.a.example.test"], ["10.0.0.1"]];
@@ -194,7 +194,7 @@ describe("names of a server", () => {
   const many = (count: number, length: number) =>
     Array.from({ length: count }, (_, i) => `${String(i).padEnd(length, "x")}.${"y".repeat(10)}.example.test`);
 
-  it("end with the first of their grants, and have limits", () => {
+  it("accepts well-formed server names within the size limits, until their earliest grant expires", () => {
     expect(endOf("a.shop.grp.m1.swarm.internal")).to.equal(Infinity);
     expect(endOf("a.shop.grp.m1.swarm.internal", "7.example.test", "fd00::1")).to.equal(100);
     expect(endOf(...many(100, 56))).to.equal(200);
@@ -205,7 +205,7 @@ describe("names of a server", () => {
     }
   });
 
-  it("match no host of a validator, except on the client's own machine", () => {
+  it("refuses a server name that matches a validator's host, except for loopback", () => {
     const permitted = ["example.test", "fd00::/8", "localhost", "127.0.0.0/8"];
     const { grants } = rightsOf(
       "A",
@@ -222,7 +222,7 @@ describe("names of a server", () => {
     }
   });
 
-  it("are ordered with their type, and in any spelling", () => {
+  it("normalises the identifiers of an ACME order according to their type", () => {
     const named = (type: string, ...values: string[]) => namesOf(values.map((value) => ({ type, value })));
     expect(named("ip", "FD00:0::1", "fd00::1")).to.deep.equal(["fd00::1"]);
     expect(named("dns", "B.test", "*.a.test", "b.test")).to.deep.equal(["*.a.test", "b.test"]);
@@ -243,7 +243,7 @@ describe("own names of a device", () => {
   const own = (serialNumber: string | undefined, ...patterns: string[]) =>
     ownNamesOf(7, { patterns, serialNumber, rights });
 
-  it("follow from patterns with one placeholder in the first label", () => {
+  it("derives a device's names from patterns with one placeholder in the first label", () => {
     const wrong = "lamp.a.test {index} a.{index}.test {index}-{serial}.a.test *{index}.a.test {index}.swarm.internal";
     expect(wrong.split(" ").filter(isDevicePattern)).to.deep.equal([]);
     const both = ["{serial}.example.test", "lamp-{index}.example.test"];
@@ -251,7 +251,7 @@ describe("own names of a device", () => {
     expect([...own(undefined, ...both).granted]).to.deep.equal([["lamp-7.example.test", 200]]);
   });
 
-  it("are neither another device's, a validator's, nor outside or beyond the grant", () => {
+  it("certifies only names that belong to the device, within its registrar's grant", () => {
     const names = own("V1", "{serial}.example.test", "lamp-{index}.example.test");
     const verdict = (name: string, expires = 200) => outcome(() => expectOwnNames([name], expires, names));
     expect(verdict("lamp-7.example.test")).to.equal(undefined);
@@ -261,7 +261,7 @@ describe("own names of a device", () => {
     expect([...own(undefined, "{index}.other.test").refused.keys()]).to.deep.equal(["7.other.test"]);
   });
 
-  it("have serial numbers from a table, and no two the same name", async () => {
+  it("imports a table of serial numbers only if it is well-formed and yields distinct names", async () => {
     const read = (text: string) => readSerialTable({ path: "serials", content: Buffer.from(text) });
     const table = await read('\ufeffindex;serial\r\n7;"A,1"\r\n8; B 2\r\n9;\r\n');
     expect([...mergeSerials(new Map([[9, "C"]]), table)].join(" ")).to.equal("7,A,1 8,B 2");

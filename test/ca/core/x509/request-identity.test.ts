@@ -8,7 +8,7 @@ import { checks, ed25519Holder, p256Holder } from "../fixtures.js";
 const identityOf = (csr: Uint8Array): Uint8Array => requestIdentity(decodeCertificateRequest(csr));
 
 describe("the identity of a certificate request", () => {
-  it("is the same for both forms of an ECDSA signature", () => {
+  it("identifies a CSR as the same under both forms of its ECDSA signature", () => {
     const csr = makeCsr(p256Holder());
     const flipped = flipSignature(csr);
     expect(flipped).to.not.deep.equal(csr);
@@ -16,7 +16,7 @@ describe("the identity of a certificate request", () => {
     expect(identityOf(flipped)).to.deep.equal(identityOf(csr));
   });
 
-  it("differs for another key, and for other names", () => {
+  it("distinguishes CSRs with different keys or names", () => {
     const requests = [
       makeCsr(p256Holder()),
       makeCsr(p256Holder("other")),

@@ -43,7 +43,7 @@ describe("fleets' choices of issuer in a validator", () => {
   });
   after(removeScratchFolders);
 
-  it("apply to the fleet's devices alone, survive a restart, and give way only to a later one", async () => {
+  it("applies a fleet's latest choice of issuer to its devices alone, also after a restart", async () => {
     await Promise.all([take(signed()), take(signed({ issued: NOW - 1, issuer: "ed25519" }))]);
     book = await open();
     expect([257, 513, 9_999].map((index) => book.ofDevice(index)?.issuer)).to.deep.equal([
@@ -55,7 +55,7 @@ describe("fleets' choices of issuer in a validator", () => {
     expect((await take(signed())).issuer).to.equal("ed25519");
   });
 
-  it("are encoded once for all who ask, and again after a change or a restart", async () => {
+  it("serves the fleets' current choices of issuer from a cached encoding", async () => {
     const all = async (): Promise<Uint8Array> => {
       const route = book.routes(() => undefined).find((one) => one.method === "GET" && !one.path.includes(":"));
       return (await (route as Route).handle({} as Exchange)).body;
@@ -67,14 +67,14 @@ describe("fleets' choices of issuer in a validator", () => {
     expect(await all()).to.deep.equal(encodeFleetIssuers([signed()]));
   });
 
-  it("are the same in all members if two have the same time", async () => {
+  it("breaks a tie between two choices of issuer regardless of their order of arrival", async () => {
     const [one, other] = [signed(), signed({ uriName: true })];
     await take(one);
     expect(await take(other)).to.deep.equal(other);
     expect(await take(one)).to.deep.equal(other);
   });
 
-  it("are refused if another account signed them, a field was changed, or their time is ahead", async () => {
+  it("refuses a choice of issuer that the registrar did not sign or that is dated in the future", async () => {
     const changed = [{ uriName: true }, { issuer: "ed25519" }, { issued: NOW + 1 }, { fleetId: 2 }] as const;
     for (const choice of [
       signed({}, stranger),
@@ -87,7 +87,7 @@ describe("fleets' choices of issuer in a validator", () => {
     expect(book.ofDevice(257)).to.equal(undefined);
   });
 
-  it("are learned from other members, whose invalid ones change nothing", async () => {
+  it("copies only valid choices of issuer from other members", async () => {
     const theirs = [
       signed({ issued: NOW + 5, issuer: "ed25519" }, stranger),
       signed(),
@@ -99,7 +99,7 @@ describe("fleets' choices of issuer in a validator", () => {
     expect([257, 513].map((index) => book.ofDevice(index)?.issuer)).to.deep.equal(["p256", "p256"]);
   });
 
-  it("are limited for each registrar, which can still change its own and keeps no other from choosing", async () => {
+  it("limits the stored choices of issuer for each registrar separately", async () => {
     const own = Array.from({ length: MAXIMUM_OF_REGISTRAR + 1 }, (_, i) => 10 + i);
     for (const fleetId of own) {
       registerFleet(projection, { fleetId, base: 256 * fleetId, count: 1, registrar: registrar.address });

@@ -35,7 +35,7 @@ describe("a document of a root in validators", () => {
 
   const open = (name: string) => RootDocument.open(kind, join(folder, name));
 
-  it("keeps the newest valid version through a restart, in whatever order they arrive", async () => {
+  it("keeps the newest valid issuer chain across a restart, in any order of arrival", async () => {
     const store = await open("a");
     const changes: number[] = [];
     store.onChange(({ sequence }) => changes.push(sequence));
@@ -47,7 +47,7 @@ describe("a document of a root in validators", () => {
     expect(await codeOf(open("a"))).to.equal("root-document-damaged");
   });
 
-  it("is kept by a restore, unless it was signed under a clock that was ahead", async () => {
+  it("keeps the issuer chain through a restore, unless it is dated in the future", async () => {
     const earlier = await scratchFolder();
     await writeFile(join(earlier, kind.file), newer.encoded);
     const document = await open(kind.file);
@@ -61,7 +61,7 @@ describe("a document of a root in validators", () => {
     }
   });
 
-  it("has its end and a failed handover in health and metrics, and nothing in a mesh without it", async () => {
+  it("reports the P-256 issuer's expiry and warnings in health and metrics, if there is one", async () => {
     const metrics = createMetrics(false);
     const state = { chain: undefined as IssuerChain | undefined, now, warnings: [] as string[] };
     const health = issuerHealth(metrics, {

@@ -20,7 +20,7 @@ const open = async (folder?: string) => closedLater(await IssuedStore.open(folde
 describe("records of a validator's certificates", () => {
   after(removeScratchFolders);
 
-  it("allow one for each serial and form, and the same one again", async () => {
+  it("reserves a serial for only one certificate in each form", async () => {
     const book = await open();
     await book.claim(serial, message("first"));
     await book.claim(serial, message("first"));
@@ -34,7 +34,7 @@ describe("records of a validator's certificates", () => {
     await book.claim({ ...serial, k: 1 }, message("second"));
   });
 
-  it("return the next serial that is free in both forms, also while a claim waits for the disk", async () => {
+  it("returns the next serial that is free in both forms, counting claims not yet on disk", async () => {
     const book = await open();
     for (const k of [0, 1, 4]) await book.claim({ ...serial, k }, message(`${k}`));
     await book.claim({ ...serial, k: 2 }, message("x509"), FORM.x509);
@@ -47,7 +47,7 @@ describe("records of a validator's certificates", () => {
     expect(next()).to.deep.equal([301, 0, 0]);
   });
 
-  it("give a serial to one of two concurrent requests, and list only that one", async () => {
+  it("gives a serial to only one of two concurrent requests", async () => {
     const book = await open();
     const claim = (text: string) =>
       book.claim(serial, message(text), FORM.compact, factsOf(5, 0, text === "a" ? 1 : 2));
@@ -56,7 +56,7 @@ describe("records of a validator's certificates", () => {
     expect(book.certificates.ofDevice(5).map((entry) => certificateOf(entry).notBefore)).to.deep.equal([1]);
   });
 
-  it("are kept after a restart, and found by device and content until their period ends", async () => {
+  it("remembers signed certificates across a restart, until their period ends", async () => {
     const folder = await scratchFolder();
     const before = await open(folder);
     await before.claim(serial, message("first"));
@@ -84,7 +84,7 @@ describe("records of a validator's certificates", () => {
     expect(book.store.statement("SELECT 1 FROM claims").all()).to.have.length(1);
   });
 
-  it("of the previous committee block their serials, and do not count as own signatures", async () => {
+  it("blocks serials inherited from the previous committee without counting them as its own", async () => {
     const book = await open();
     await book.claim(serial, message("own"));
     const second = { ...serial, k: 1 };
@@ -99,7 +99,7 @@ describe("records of a validator's certificates", () => {
     ]);
   });
 
-  describe("in the journal of a release", () => {
+  describe("the journal of an older version", () => {
     /** Returns a folder with an own record of each form, one that was taken over, and that of a member. */
     async function released(): Promise<string> {
       const folder = await scratchFolder();
@@ -135,13 +135,13 @@ describe("records of a validator's certificates", () => {
       expect(lengths, "one record, on which a release stops").to.deep.equal([21]);
     }
 
-    it("are migrated once", async () => {
+    it("migrates an older version's journal of serials once", async () => {
       const folder = await released();
       await expectMigrated(folder);
       await expectMigrated(folder);
     });
 
-    it("are migrated after a crash before the mark was written, or before the old segments were removed", async () => {
+    it("completes the journal's migration after a crash", async () => {
       for (const keepsMark of [false, true]) {
         const [folder, old] = [await released(), await released()];
         await (await open(folder)).close();
@@ -152,7 +152,7 @@ describe("records of a validator's certificates", () => {
       }
     });
 
-    it("are missed if the database is gone, or a record is damaged", async () => {
+    it("refuses to open if the migrated database is missing or a journal record is damaged", async () => {
       const folder = await released();
       await (await open(folder)).close();
       await rm(join(folder, "issued.sqlite"));

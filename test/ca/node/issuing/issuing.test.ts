@@ -14,12 +14,12 @@ describe("a validator that gets a certificate request", () => {
 
   const request = (which: number): Uint8Array => validator.requests[which] as Uint8Array;
 
-  it("sends a device of Swarmkeep 0.1.0 only the response", async () => {
+  it("answers a device of Swarmkeep 0.1.0 without advance FROST commitments", async () => {
     const { compact, x509 } = decodeIssueAnswer(await validator.issue(request(0)), true);
     expect([compact.seat, x509?.seat]).to.deep.equal([1, 1]);
   });
 
-  it("sends others commitments for the next certificate, and with these a share immediately", async () => {
+  it("sends FROST commitments for the next certificate to a device that asks for them", async () => {
     const first = decodeAheadAnswer(await validator.issue(request(1), ""), true);
     expect(first.shares).to.deep.equal([]);
     expect(first.next).to.have.length(1);
@@ -32,7 +32,7 @@ describe("a validator that gets a certificate request", () => {
     expect(second.next).to.have.length(1);
   });
 
-  it("refuses an invalid list of sessions", async () => {
+  it("refuses a certificate request with a malformed list of signing sessions", async () => {
     const error: unknown = await validator.issue(request(2), "AAAA").catch((reason: unknown) => reason);
     expect(error).to.be.instanceOf(Refusal).and.to.have.property("code", "malformed");
   });

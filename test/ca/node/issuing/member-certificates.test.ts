@@ -65,7 +65,7 @@ describe("the credentials of a validator", () => {
       onShown: ({ chain }) => told.push(chain),
     });
 
-  it("are its stored certificate from the start on, and a self-issued one again shortly before that expires", async () => {
+  it("presents its stored certificate until shortly before expiry, then a self-signed one", async () => {
     const stored = certificateOf(identity);
     await writeFile(path, stored);
     const own = await open();
@@ -81,7 +81,7 @@ describe("the credentials of a validator", () => {
     expect(told, "to those who ask").to.deep.equal([[stored], [identity.certificate]]);
   });
 
-  it("are its certificate with the authority's, in office and out of it, once it has that", async () => {
+  it("adds the cross-certificate to its TLS chain once it knows the committee", async () => {
     const crossCertificate = await makeCrossCertificate(await makeRoot());
     const projection = new Projection();
     const signingStatus = new SigningStatus(projection);
@@ -101,7 +101,7 @@ describe("the credentials of a validator", () => {
     expect(told).to.deep.equal([[stored], [stored, crossCertificate]]);
   });
 
-  it("are certified only for the account of the asking seat, and for its registered key", async () => {
+  it("signs a member certificate only for the requesting seat's account and registered key", async () => {
     const projection = new Projection();
     const apply = applierTo(projection);
     apply("anchor", "GenesisAccepted", { meshId: hexlify(meshId), parameters: { certificatePeriodSeconds: 3_600n } });
@@ -139,7 +139,7 @@ describe("the credentials of a validator", () => {
     expect(codes).to.deep.equal(["done", "not-a-member", "not-a-member"]);
   });
 
-  it("are a self-issued certificate after the keys that signed the last one were replaced", async () => {
+  it("presents a self-signed certificate after a recovery of the group keys", async () => {
     const stored = certificateOf(identity);
     await writeFile(path, stored);
     const own = await open();
@@ -154,7 +154,7 @@ describe("the credentials of a validator", () => {
     expect((await open()).credentials.chain, "after a restart").to.deep.equal([identity.certificate]);
   });
 
-  it("are a self-issued certificate if it has none, or one that is expired, damaged or of another key", async () => {
+  it("presents a self-signed certificate if it has no usable stored one", async () => {
     const bare = async (): Promise<void> => {
       expect((await open()).credentials).to.deep.equal({ key: identity.key, chain: [identity.certificate] });
     };

@@ -12,7 +12,7 @@ import { type EstWorld, context, estWorld } from "../../../est/node/est-world.js
 import { fourMembers } from "../four-members.js";
 import { issue } from "../../../../src/ca/node/issuing/agent-requests.js";
 
-describe("a device that was put off until its period had ended", () => {
+describe("a request that overload delayed beyond its period", () => {
   const holder = ed25519Holder("put off");
   let world: EstWorld;
   before(async () => void (world = await estWorld([holder])));
@@ -21,7 +21,7 @@ describe("a device that was put off until its period had ended", () => {
     await removeScratchFolders();
   });
 
-  it("is told once that the member is overloaded, and then the current period", async () => {
+  it("reports overload once more to a deferred device before refusing its outdated period", async () => {
     const csr = await world.manifestRequest(0);
     const listed = enrolmentOf(decodeCertificateRequest(csr)) ?? expect.fail("no enrolment");
     const channel = { binding: new Uint8Array(32), device: undefined };

@@ -45,8 +45,8 @@ function world() {
   return { state, proofs, prove, status };
 }
 
-describe("words of the revocation list, proven", () => {
-  it("are proven once for four blocks, each separately", async () => {
+describe("storage proofs of the revocation list", () => {
+  it("reuses the storage proof of a revocation word for four blocks", async () => {
     const { proofs, prove } = world();
     for (const block of [1, 2, 4]) expect(await prove(5, block)).to.equal("proven");
     expect(await prove(300, 4)).to.equal("proven");
@@ -54,7 +54,7 @@ describe("words of the revocation list, proven", () => {
     expect(proofs).to.deep.equal([1, 4, 5]);
   });
 
-  it("show for each device whether it is revoked or held", async () => {
+  it("refuses a device that the storage proof shows as revoked or held", async () => {
     const { state, prove } = world();
     state.word = { revoked: 1n << 5n, held: 1n << 6n };
     expect(await Promise.all([5, 6, 7].map((index) => prove(index, 1)))).to.deep.equal([
@@ -64,7 +64,7 @@ describe("words of the revocation list, proven", () => {
     ]);
   });
 
-  it("do not stand for a device whose revocation became final while they were awaited", async () => {
+  it("refuses a device whose revocation became final while its proof was being fetched", async () => {
     const { prove, status } = world();
     const proving = [prove(5, 1), prove(6, 1)];
     const entry = `0x${"0".repeat(70)}20`;
@@ -73,7 +73,7 @@ describe("words of the revocation list, proven", () => {
     expect(await Promise.all(proving)).to.deep.equal(["revoked", "proven"]);
   });
 
-  it("are reused while the ledger is unavailable, for a head's lifetime at most", async () => {
+  it("reuses a storage proof for at most a head's lifetime while the ledger is unavailable", async () => {
     const { state, proofs, prove } = world();
     state.word = { revoked: 1n << 6n, held: 0n };
     expect(await prove(5, 1)).to.equal("proven");
@@ -88,7 +88,7 @@ describe("words of the revocation list, proven", () => {
     expect(proofs).to.deep.equal([1, 3 + LIFETIME + 4]);
   });
 
-  it("are not reused if a proof is invalid, which shows a dishonest endpoint", async () => {
+  it("does not fall back to a cached proof when the endpoint returns an invalid one", async () => {
     const { state, prove } = world();
     expect(await prove(5, 1)).to.equal("proven");
     state.fault = new LedgerError("bad-proof", "wrong");

@@ -50,7 +50,7 @@ const [PROVEN, NAMED] = [
 describe("the sender of a refused request", () => {
   after(removeScratchFolders);
 
-  it("of the own protocol is proven only by the device's signature for this connection, or by its channel", async () => {
+  it("counts a refused request's sender as proven only by its signature or TLS identity", async () => {
     const sent = async (changes: Partial<EnrolRequest>, holder = own, on = channel) =>
       requesterOf(await signRequest({ ...enrolRequest, ...changes }, holder, externalAad), on, {
         trust: estRules.trust,
@@ -73,7 +73,7 @@ describe("the sender of a refused request", () => {
     expect(requesterOf(Uint8Array.of(1), channel, { trust: estRules.trust, ledger, checks })).to.equal(undefined);
   });
 
-  it("of EST is not proven by a copy of the device's certificate", async () => {
+  it("does not count a copied certificate as proof of who sent an EST request", async () => {
     const fields = certificateFields({ index: INDEX, key: own.key, notBefore: NOW - 90_000, expires: NOW - 80_000 });
     const certificate = signX509(deviceCertificateToSign(fields, [], authority));
     const rules = { ...estRules, ledger };
@@ -82,7 +82,7 @@ describe("the sender of a refused request", () => {
     expect(estRequesterOf(await plainRequest(stranger), {}, rules)).to.equal(undefined);
   });
 
-  it("is stored with the refusal of an EST server, and a signer stores the certificate", async () => {
+  it("records refused and signed EST requests with their device and protocol", async () => {
     const holder = ed25519Holder("ways");
     const world = await estWorld([holder]);
     try {

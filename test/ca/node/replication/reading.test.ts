@@ -56,7 +56,7 @@ describe("reading another validator's records", () => {
     ]);
   }
 
-  it("fetches several pages, and afterwards only the group and the record that changed", async () => {
+  it("fetches only the changed records after a first full replication", async () => {
     await other.put(notes(3_000));
     await read();
     expect([own.size, own.digest()]).to.deep.equal([3_000, other.digest()]);
@@ -68,13 +68,13 @@ describe("reading another validator's records", () => {
     expect(Math.max(...answers)).to.be.below(1_000);
   });
 
-  it("gets records of the greatest length in several answers", async () => {
+  it("splits records of the maximum size across several responses", async () => {
     await other.put(notes(5, `1 ${"x".repeat(messages.REPLICATION_LIMITS.recordBytes - 4)}`));
     await read();
     expect([own.size, answers.length]).to.deep.equal([5, 4]);
   });
 
-  it("fails, and shows no record, while the disk fails", async () => {
+  it("exposes no replicated record that it could not write to disk", async () => {
     await other.put(notes(3));
     const { write } = own.files;
     own.files.write = () => Promise.reject(new Error("disk"));
@@ -89,7 +89,7 @@ describe("reading another validator's records", () => {
     ["no records", Array(64).fill(null)],
     ["the same records again", notes(64)],
   ] as const) {
-    it(`rests if the source keeps sending ${what}`, async () => {
+    it(`throttles replication from a peer that keeps sending ${what}`, async () => {
       const rests: number[] = [];
       const intake = new Intake(
         own,
@@ -102,7 +102,7 @@ describe("reading another validator's records", () => {
     });
   }
 
-  it("rests if the source keeps raising the ranks of known records", async () => {
+  it("throttles replication from a peer that keeps superseding known records", async () => {
     const rests: number[] = [];
     const intake = new Intake(
       own,
@@ -113,7 +113,7 @@ describe("reading another validator's records", () => {
     expect(rests).to.deep.equal([19 * 2 * 64]);
   });
 
-  it("ends if the source repeats a page", async () => {
+  it("aborts replication from a peer that repeats a page", async () => {
     await other.put(notes(3_000));
     let page: Promise<Uint8Array> | undefined;
     const repeating: Ask = (path, body) =>
@@ -121,7 +121,7 @@ describe("reading another validator's records", () => {
     expect(await codeOf(read(repeating))).to.equal("malformed");
   });
 
-  it("gets a valid record behind many invalid ones, and a kind behind one that fails", async () => {
+  it("continues replication past invalid records and past a store that fails", async () => {
     other.kind.check = () => undefined;
     await other.put([...notes(2_000, "1 forged"), Buffer.from("valid 1")]);
     const failing = newStore();
@@ -139,7 +139,7 @@ describe("reading another validator's records", () => {
     expect([own.all().map(({ key }) => key), intakes[1]?.isClean]).to.deep.equal([["valid"], false]);
   });
 
-  it("is refused for an unknown kind", async () => {
+  it("refuses a request for an unknown kind of record", async () => {
     const request = messages.encodeFetchRequest({ kind: "constructor", ids: [new Uint8Array(16)] });
     expect(await codeOf(honest(CA_PATH.replicationRecords, request))).to.equal("malformed");
   });

@@ -19,8 +19,8 @@ function inOffice(isOnProbation: boolean, newest: bigint): Projection {
 const scheduled = (number: number) => ({ number, scheduled: true });
 const urgent = (number: number) => ({ number, scheduled: false });
 
-describe("a head is posted to the ledger", () => {
-  it("at the operator's interval if it is scheduled, and never if it is urgent", () => {
+describe("posting revocation heads to the ledger", () => {
+  it("posts only scheduled revocation heads, at the configured interval", () => {
     const serving = inOffice(false, 30n);
     const posted = (postEvery: number) =>
       [35, 40, 45, 50].filter((number) => goesToLedger(scheduled(number), serving, TICKS, postEvery));
@@ -30,7 +30,7 @@ describe("a head is posted to the ledger", () => {
     expect(goesToLedger(urgent(41), serving, TICKS, 1)).to.equal(false);
   });
 
-  it("during a probation from the required one on, also if it is urgent, whatever the interval", () => {
+  it("posts every head that can end a committee's probation, whatever the interval", () => {
     const probation = inOffice(true, 30n);
     for (const head of [scheduled(40), urgent(41), urgent(44), scheduled(45)]) {
       expect(goesToLedger(head, probation, TICKS, 0), String(head.number)).to.equal(true);
@@ -40,13 +40,13 @@ describe("a head is posted to the ledger", () => {
     }
   });
 
-  it("at the normal interval again after the probation", () => {
+  it("stops posting urgent heads once the probation has ended", () => {
     expect(goesToLedger(urgent(42), inOffice(true, 40n), TICKS, 0)).to.equal(false);
   });
 });
 
-describe("members post in turn", () => {
-  it("with two blocks, and at least three seconds, between two members", () => {
+describe("turns for posting", () => {
+  it("spaces the members' turns to post by two blocks, and by at least three seconds", () => {
     // A local chain, Ethereum with some empty slots, and a mesh that began in this block.
     expect(postingTurn(100, 100)).to.equal(3_000);
     expect(postingTurn(12_600, 1_000)).to.equal(25_200);

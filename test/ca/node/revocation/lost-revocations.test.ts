@@ -165,7 +165,7 @@ describe("validators on a chain that has lost final blocks", () => {
     ["is shorter", 5],
     ["has other blocks there", 50],
   ] as const) {
-    it(`list the lost revocations and sign only these, if it ${where}`, async () => {
+    it(`signs only the lost revocations until they are restored, if the chain ${where}`, async () => {
       await new Branch(1, 20, [1, 2]).set("revoke", 1, 2, 300).start(folders);
       // A restart before the remedy forgets nothing.
       await new Branch(2, number, [1, 2]).set("revoke", 1).start(folders);
@@ -181,7 +181,7 @@ describe("validators on a chain that has lost final blocks", () => {
     });
   }
 
-  it("wait for the registrar to repeat a hold, which it may release afterwards", async () => {
+  it("suspends signing until the registrar repeats a hold that the chain lost", async () => {
     await new Branch(1, 20).set("hold", 7).start(folders);
     const chain = await (await new Branch(2, 5).start(folders)).step(20);
     expect(chain.members[0]?.status.silence).to.contain("the hold of devices 7");
@@ -192,7 +192,7 @@ describe("validators on a chain that has lost final blocks", () => {
     expect((await new Branch(2, 30).start(folders)).speaking).to.deep.equal(ALL);
   });
 
-  it("do not take a hold for lost that was released while they were stopped", async () => {
+  it("does not report a hold as lost that was released while the validator was stopped", async () => {
     await new Branch(1, 20).set("hold", 7).start(folders);
     const chain = await new Branch(1, 50).start(folders);
     expect(chain.speaking).to.deep.equal(ALL);
@@ -203,7 +203,7 @@ describe("validators on a chain that has lost final blocks", () => {
     expect((await pruned.start(folders)).speaking, "at a node without that block").to.deep.equal(ALL);
   });
 
-  it("spare other devices at the indexes of a lost batch, and revoke its own if it returns", async () => {
+  it("ties a lost revocation to the device's batch, not to an index that was reused", async () => {
     await new Branch(1, 20, [1, 2]).set("revoke", 300).start(folders);
     await new Branch(2, 5, [1]).start(folders);
     const chain = await new Branch(2, 50, [1, 3]).start(folders);
@@ -215,7 +215,7 @@ describe("validators on a chain that has lost final blocks", () => {
     expect((await chain.step()).sent).to.deep.equal([revocationOf(556)]);
   });
 
-  it("take turns, and revoke nothing that fewer than a quorum have seen", async () => {
+  it("repeats a lost revocation only if a quorum has seen it", async () => {
     await new Branch(1, 20).set("revoke", 2).start(folders.slice(1));
     const chain = await new Branch(2, 5).start(folders);
     expect([chain.speaking, chain.sent]).to.deep.equal([[true, false, false, false], []]);
@@ -229,7 +229,7 @@ describe("validators on a chain that has lost final blocks", () => {
     expect(await codeOf(chain.ask(2, encodeCbor([[], NOW + 60])))).to.equal("malformed");
   });
 
-  it("do not start with a damaged record", async () => {
+  it("refuses to start with a damaged file of revocations", async () => {
     await writeFile(join(folders[0] as string, "revocations.cbor"), "x");
     expect(await codeOf(new Branch(1, 20).start(folders))).to.equal("revocations-file-damaged");
   });

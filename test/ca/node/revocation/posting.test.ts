@@ -32,7 +32,7 @@ describe("posting heads as needed", () => {
   }
 
   for (const chain of Object.keys(CHAINS) as (keyof typeof CHAINS)[]) {
-    it(`never lets the head on ${chain} expire, and posts no more than that takes`, () => {
+    it(`posts just enough revocation heads that the one on ${chain} never expires`, () => {
       const mesh = meshOn(chain);
       const { headSeconds, headLifetimeSeconds } = mesh.parameters;
       const interval = postingInterval(mesh, "auto");
@@ -43,13 +43,13 @@ describe("posting heads as needed", () => {
     });
   }
 
-  it("posts a change at once, and counts from there", () => {
+  it("posts a changed revocation list at once, and restarts the interval from there", () => {
     expect(day(meshOn("ethereum"), 1_152, 1_350, [2_430]).slice(0, 4)).to.deep.equal([1_800, 2_430, 4_200, 6_000]);
     const same = { root: Uint8Array.of(0), words: 1, expires: START + 3_600 };
     expect(isHeadNeeded({ ...same, words: 2, issued: START + 30 }, same, meshOn("ethereum"), 0)).to.equal(true);
   });
 
-  it("posts more often while finality is slow, and on a chain that it does not know", () => {
+  it("posts heads more often while finality is slow or the chain is unknown", () => {
     expect(day(meshOn("ethereum"), 2_000, 2_030)).to.have.length(72);
     expect(day(meshOn("gnosis", 777n), 10, 900)).to.have.length(144);
   });

@@ -64,7 +64,7 @@ async function listOf(
 }
 
 describe("certificate revocation lists of a validator", () => {
-  it("contain the serials of a revoked device if its fleet is eligible for X.509", async () => {
+  it("lists a revoked device's serials in the CRL if its fleet is eligible for X.509", async () => {
     const projection = await projectionOf([8n]);
     const empty = (await listOf(projection)) as Uint8Array;
     revoke(projection, 3);
@@ -72,7 +72,7 @@ describe("certificate revocation lists of a validator", () => {
     expect(list.length).to.be.at.least(empty.length + 8 * 16);
   });
 
-  it("have the serials of thousands of certificates in order", async () => {
+  it("lists thousands of serials in the CRL in order", async () => {
     const projection = await projectionOf([8n]);
     const indexes = Array.from({ length: 128 }, (_, i) => 2 * i + 1);
     for (const index of indexes) revoke(projection, index);
@@ -88,7 +88,7 @@ describe("certificate revocation lists of a validator", () => {
     expect(entries.map(({ serial }) => hex(serial))).to.deep.equal(serials);
   });
 
-  it("contain none of other fleets, whatever their quota, since one device would fill them", async () => {
+  it("omits from the CRL a fleet whose quota is too large for X.509", async () => {
     const projection = await projectionOf([8n, U16]);
     revoke(projection, 3);
     const list = await listOf(projection);
@@ -96,7 +96,7 @@ describe("certificate revocation lists of a validator", () => {
     expect(await listOf(projection)).to.deep.equal(list);
   });
 
-  it("contain changes of a device that was held and released since the base, which lists in between contain", async () => {
+  it("marks a device as removed in the delta CRL if it was held and released since the base", async () => {
     const projection = await projectionOf([8n]);
     const entry = toBeHex(0, 4) + toBeHex(1n << 3n, 32).slice(2);
     projection.bitmap.change(15, entry, (before, mask) => ({ ...before, held: before.held | mask }));
@@ -111,7 +111,7 @@ describe("certificate revocation lists of a validator", () => {
 });
 
 describe("the second format of revocation lists", () => {
-  it("begins with the root's announcement, and no later certificate ends it", async () => {
+  it("switches to the second CRL format for good once the root announces it", async () => {
     const projection = await projectionOf([4n]);
     registerFleet(projection, { fleetId: 2, base: 256, count: 1, policy: { maximumLifetime: 365 * 86_400, quota: 4 } });
     for (const index of [0, 256]) revoke(projection, index);

@@ -62,7 +62,7 @@ describe("revocation lists over HTTP", () => {
   const get = (path: string, headers: Record<string, string> = {}, method = "GET"): Promise<Response> =>
     fetch(`http://127.0.0.1:${plain.port}${path}`, { headers, method });
 
-  it("delay an expired list for a while if a valid head shows that the next one is due", async () => {
+  it("waits briefly for a CRL that is due instead of serving the expired one", async () => {
     const [clock, head] = [new FakeClock(1_000 * (NOW + 1_000)), { expires: NOW }];
     const routes = revocationRoutes({ files, heads: { newest: { head } }, roots: {} } as never, clock);
     const request = { conditions: {}, parameters: {}, query: new Map() } as never;
@@ -79,7 +79,7 @@ describe("revocation lists over HTTP", () => {
     expect(await waiting).to.deep.equal(list(1_000));
   });
 
-  it("have an expiry and a cache lifetime, and are the DER that the swarm signed", async () => {
+  it("serves the signed CRL as DER with cache headers", async () => {
     await files.put("crl", list(7));
     const answer = await get(CA_PATH.crl);
     expect(answer.status).to.equal(200);
@@ -96,7 +96,7 @@ describe("revocation lists over HTTP", () => {
     expect(head.headers.get("content-length")).to.equal(String(list(7).length));
   });
 
-  it("are sent again only if they changed: by entity tag, or by date", async () => {
+  it("answers a conditional request for an unchanged CRL with 304", async () => {
     await files.put("crl", list(7));
     const etag = (await get(CA_PATH.crl)).headers.get("etag") as string;
     const statusOf = async (headers: Record<string, string>): Promise<number> => {
@@ -118,7 +118,7 @@ describe("revocation lists over HTTP", () => {
     expect(await statusOf({ "if-none-match": etag })).to.equal(200);
   });
 
-  it("are available over TLS with the same headers and conditions", async () => {
+  it("serves CRLs over TLS with the same cache headers and conditional requests", async () => {
     await files.put("crl", list(7));
     const { server } = await serve({ routes: fileRoutes(files).map((route) => ({ ...route, method: "GET" })) });
     const ask = (more: string): Promise<string> =>
@@ -130,7 +130,7 @@ describe("revocation lists over HTTP", () => {
     expect(await ask(`if-none-match: ${etag}\r\n`)).to.match(/^HTTP\/1.1 304/);
   });
 
-  it("have a separate path for their changes, with the list to which they apply", async () => {
+  it("serves the delta CRL at its own path", async () => {
     const missing = await get(CA_PATH.deltaCrl);
     expect(missing.status).to.equal(503);
     expect(Number(missing.headers.get("retry-after"))).to.be.above(0);
@@ -140,7 +140,7 @@ describe("revocation lists over HTTP", () => {
     expect((await get(CA_PATH.crl)).status, "the complete one is not there yet").to.equal(503);
   });
 
-  it("are never replaced by older ones, and kept after a restart; damaged ones are reported", async () => {
+  it("keeps the newest CRL on disk, and checks the file at a restart", async () => {
     await files.put("crl", list(8));
     await files.put("crl", list(7));
     expect(files.get("crl")?.number).to.equal(8);
@@ -153,7 +153,7 @@ describe("revocation lists over HTTP", () => {
     expect((error as Error).message).to.contain(path);
   });
 
-  it("are the only content of the plain port, which has no other path or method, and limits requests", async () => {
+  it("refuses other paths, other methods and excess requests on the plain HTTP port", async () => {
     await files.put("crl", list(7));
     expect((await get("/v1/status")).status).to.equal(404);
     expect((await get(CA_PATH.crl, {}, "DELETE")).status).to.equal(405);

@@ -30,11 +30,11 @@ async function withhold(mesh: KeyMesh): Promise<{ record: SignedIssuerRecord; ho
   return { record, honest: mesh.office.filter((member) => member !== proposer) as never };
 }
 
-describe("a record that its proposer shows only to the operator", () => {
+describe("an issuer key's record that its proposer withholds from the other members", () => {
   const open = keyMeshes();
 
   for (const isPosted of [true, false]) {
-    it(isPosted ? "signs once the operator has posted it to one honest member" : "does not without that", async () => {
+    it(`${isPosted ? "signs once" : "does not sign until"} the operator posts a withheld key record`, async () => {
       const mesh = await open(KeyMesh.start());
       const { record, honest } = await withhold(mesh);
       if (isPosted) await post(honest[0], record);
@@ -47,7 +47,7 @@ describe("a record that its proposer shows only to the operator", () => {
     });
   }
 
-  it("is refused if it is forged, its shares are erased, or its number is certified", async () => {
+  it("refuses a posted issuer key record that is forged or out of date", async () => {
     const mesh = await open(KeyMesh.start());
     const { record, honest } = await withhold(mesh);
     const forged = { ...record, commitments: record.commitments.toReversed() };
