@@ -4,7 +4,7 @@ import { Command, CommanderError } from "commander";
 
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { packageVersion } from "../base/runtime/version.js";
-import { acceptFormerSpellings } from "./former-spellings.js";
+import { acceptFormerSpellings } from "./compat/former-spellings.js";
 import { type GlobalOptions, asSwarmkeepError, loaded, renderError, usageError } from "../terminal/command.js";
 
 /** Interface of a command group's file. */

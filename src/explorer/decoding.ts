@@ -6,7 +6,7 @@
 import { EventFragment, FunctionFragment, type Interface, type ParamType, type Result } from "ethers";
 
 import { type AnyContractName, INTERFACES, type MeshAddresses } from "../ledger/contracts.js";
-import type { Release } from "../ledger/release.js";
+import type { Release } from "../ledger/compat/release.js";
 import { type CallReader, type LogReader, type Shown, callReader, logReader, argumentName } from "./abi.js";
 import type { Args, Json } from "./json.js";
 

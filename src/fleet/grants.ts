@@ -6,7 +6,7 @@ import { ZeroAddress } from "ethers";
 
 import { INTERFACES } from "../ledger/contracts.js";
 import type { Fleet, Grant, Projection } from "../ledger/projection.js";
-import { GRANT_COUNTING, RELEASES } from "../ledger/release.js";
+import { GRANT_COUNTING, RELEASES } from "../ledger/compat/release.js";
 import type { Receipt, TransactionSender } from "../ledger/sender.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { parseCount } from "../base/runtime/option-values.js";

@@ -10,7 +10,7 @@ import { type Provider, ZeroAddress, ZeroHash, dataLength, dataSlice, toNumber }
 import { inParallel } from "../base/runtime/in-parallel.js";
 import { INTERFACES, type MeshAddresses, type MeshContracts, contractsAt } from "./contracts.js";
 import { LedgerError } from "./errors.js";
-import { RELEASES, type Release, releaseOf } from "./release.js";
+import { RELEASES, type Release, releaseOf } from "./compat/release.js";
 import type { Call } from "./sender.js";
 import { MeshRecords } from "./mesh-records.js";
 import { RECENT_BLOCKS } from "./node-history.js";

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { expect } from "chai";
 
-import { FORMER_COMMANDS, FORMER_FLAGS } from "../../src/cli/former-spellings.js";
+import { FORMER_COMMANDS, FORMER_FLAGS } from "../../src/cli/compat/former-spellings.js";
 import { commandsFrom, examplesOf, helpOf, optionsOf, wordsOf } from "../../src/cli/help/help.js";
 import { wholeProgram } from "../../src/cli/program.js";
 import { parsed, shellWords } from "./parsed.js";

@@ -4,7 +4,7 @@ import { posix, sep } from "node:path";
 
 import { expect } from "chai";
 
-import { FORMER_COMMANDS } from "../../src/cli/former-spellings.js";
+import { FORMER_COMMANDS } from "../../src/cli/compat/former-spellings.js";
 import { parsed, shellWords } from "../cli/parsed.js";
 import { missingTargets } from "../package/targets.js";
 

@@ -10,7 +10,7 @@ import type { Clock } from "../../base/runtime/clock.js";
 import { FairQueue, WorkQueue } from "../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { InOfficeParts } from "../../committee/node/published.js";
-import { type Ability, abilitiesFor, abilitiesForNames, expectAble } from "../../ca/node/issuing/abilities.js";
+import { type Ability, abilitiesFor, abilitiesForNames, expectAble } from "../../ca/node/compat/abilities.js";
 import { collectCertificate, isRefusal, withQuotaRetry } from "../../ca/node/issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../../ca/node/issuing/issuing.js";
 import { namesInRequest } from "./identifiers.js";

@@ -25,7 +25,7 @@ import {
   encodeRevokedCertificates,
   revocationToSign,
 } from "../../ca/core/revoked-certificates.js";
-import { expectAllAble } from "../../ca/node/issuing/abilities.js";
+import { expectAllAble } from "../../ca/node/compat/abilities.js";
 import { reliableError } from "../../ca/node/issuing/collecting.js";
 import type { RevokedStore } from "../../ca/node/revocation/revoked-store.js";
 import {

@@ -5,7 +5,7 @@
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import { type Validators, askPatiently } from "../../ca/client/swarm-signature.js";
-import { committeeOutdated, revisionIn } from "../core/member-revision.js";
+import { committeeOutdated, revisionIn } from "../core/compat/member-revision.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
 import {
   TRIAL_PAGE_BYTES,
@@ -15,7 +15,7 @@ import {
   encodeTrialRequest,
 } from "../core/policy-trial.js";
 import type { AttestationPolicy } from "../evidence/policy.js";
-import { laterParts, revisionOfPolicy } from "../evidence/revision.js";
+import { laterParts, revisionOfPolicy } from "../evidence/compat/revision.js";
 import { agreedByMoreThan } from "../../base/statements/quorum.js";
 
 type Committee = Pick<Validators, "members" | "client" | "quorum">;

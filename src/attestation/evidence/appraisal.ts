@@ -16,7 +16,7 @@ import { type Claims, ENDORSEMENT_AUTHORITY, type EvidenceKind } from "./evidenc
 import { judge } from "./findings.js";
 import { evidenceKind } from "./kinds.js";
 import { type AttestationPolicy, decodePolicy, policyDigest } from "./policy.js";
-import { type Revision, revisionOfPolicy } from "./revision.js";
+import { type Revision, revisionOfPolicy } from "./compat/revision.js";
 import { type ActivationTrust, verifyActivation } from "./tpm/activation.js";
 
 /** Digest of the CBOR array [[name, value], ...] by ascending name. */

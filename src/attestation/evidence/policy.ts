@@ -12,7 +12,7 @@ import { boolean, bytes, expectAscending, extendedTuple, list, text, tuple, uint
 import { malformed } from "../../base/encoding/refusal.js";
 import { compareBytes, equalBytes } from "../../base/crypto/bytes.js";
 import { type BootRules, bootRulesValue, readBootRules } from "./boot/rules.js";
-import { laterPartsOfKind } from "./revision.js";
+import { laterPartsOfKind } from "./compat/revision.js";
 
 /**
  * Limits of an attestation record's validity in seconds. It starts at the time of a revocation head, which may be half

@@ -8,7 +8,7 @@ import {
   notInOffice,
 } from "../../committee/node/published.js";
 import { isAttestedValidator } from "../ledger/attested-validators.js";
-import { CommitteeRevisions } from "./committee-revisions.js";
+import { CommitteeRevisions } from "./compat/committee-revisions.js";
 import { VerdictChecks } from "./verdict-checks.js";
 import { verdictRoutes } from "./verdict-routes.js";
 import type { IssuingHost } from "../../ca/node/published.js";

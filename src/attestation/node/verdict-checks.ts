@@ -8,8 +8,8 @@ import { randomInt } from "node:crypto";
 import { sha256 } from "@noble/hashes/sha2.js";
 
 import { type Appraisal, appraised } from "../evidence/appraisal.js";
-import { REVISION } from "../evidence/revision.js";
-import type { CommitteeRevisions } from "./committee-revisions.js";
+import { REVISION } from "../evidence/compat/revision.js";
+import type { CommitteeRevisions } from "./compat/committee-revisions.js";
 import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { expectToken } from "../../base/net/server-errors.js";

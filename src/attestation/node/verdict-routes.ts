@@ -1,7 +1,7 @@
 /** The routes on which a validator appraises evidence (docs/protocol/attestation.md, section 22). */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { countForAddress } from "../../base/net/request-rate.js";
-import { REVISION } from "../evidence/revision.js";
+import { REVISION } from "../evidence/compat/revision.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { MAXIMUM_ACTIVATION_REQUEST } from "../evidence/tpm/activation.js";
 import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";

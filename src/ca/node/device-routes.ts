@@ -7,7 +7,7 @@ import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { AHEAD } from "../core/ahead.js";
 import { PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
 import { WITH_CONDITION, encodeStatusReport } from "../../committee/core/condition.js";
-import { versionHeaders } from "../../committee/core/member-version.js";
+import { versionHeaders } from "../../committee/core/compat/member-version.js";
 import { packageVersion } from "../../base/runtime/version.js";
 import { CA_PATH } from "../core/paths.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
@@ -16,7 +16,7 @@ import { type RevokingOptions, coSignRevocation, submitRevocation } from "./revo
 import { bundleRoute, revocationRoutes } from "./public-routes.js";
 import { HealthStatements } from "./issuing/transparency.js";
 import type { Stores } from "./stores.js";
-import { abilitiesRoute } from "./issuing/abilities.js";
+import { abilitiesRoute } from "./compat/abilities.js";
 import { knownAuthority } from "./issuing/authority.js";
 import { decodeRequest } from "../core/request.js";
 import { isRefusal } from "./issuing/collecting.js";

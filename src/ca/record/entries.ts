@@ -5,7 +5,7 @@
  * text, which compares and counts faster than arrays of bytes.
  */
 import type { SwarmkeepError } from "../../base/statements/errors.js";
-import type { IssuedRecord } from "../core/issued-serials.js";
+import type { IssuedRecord } from "../core/compat/issued-serials.js";
 
 /** Bytes of an entry in each table. */
 export const ENTRY_BYTES = { claims: 48, certificates: 65, refusals: 512 } as const;

@@ -18,7 +18,7 @@ import {
   policyInState,
 } from "../../attestation/client/attestation-log.js";
 import { expectCommitteeJudges } from "../../attestation/client/policy-rollout.js";
-import { revisionOfPolicy } from "../../attestation/evidence/revision.js";
+import { revisionOfPolicy } from "../../attestation/evidence/compat/revision.js";
 import * as v from "../../base/encoding/schema.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { PUBLIC_FILE, readIfPresent } from "../../base/runtime/atomic-file.js";

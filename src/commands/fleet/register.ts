@@ -23,7 +23,7 @@ import {
 } from "../../fleet/registrar.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import { type MeshLedger, withLedger, withSender } from "../../committee/client/ledger.js";
-import { GRANT_COUNTING } from "../../ledger/release.js";
+import { GRANT_COUNTING } from "../../ledger/compat/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { checkedScope, parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { visibleText } from "../../base/statements/text.js";

@@ -22,7 +22,7 @@ import { foundMesh } from "../../operator/mesh/founding.js";
 import { expectMembers, parseMember, parseRegistrar } from "../../operator/mesh/genesis.js";
 import { type Terminal, agrees, confirmHolders, keyHolders } from "../../operator/mesh/key-holders.js";
 import { costOfDay, gasPriceOf } from "../../committee/client/running-costs.js";
-import { areValidatorsUpdated } from "../../operator/names/validator-versions.js";
+import { areValidatorsUpdated } from "../../operator/compat/validator-versions.js";
 
 const WAIT = { minimum: 1, maximum: 30 * 86_400 } as const;
 const CRL_URL = [

@@ -14,11 +14,11 @@ import {
 } from "../../ledger/contracts.js";
 import type { Endpoint } from "../../ledger/endpoint.js";
 import { LedgerError } from "../../ledger/errors.js";
-import { falseNaming } from "../../ledger/false-naming.js";
+import { falseNaming } from "../../ledger/compat/false-naming.js";
 import { newestState, storedAddresses } from "../../ledger/moves/stored-state.js";
 import { checkSuccessor } from "../../ledger/moves/successor-check.js";
 import { type Places, placesOf } from "../../ledger/places.js";
-import { RELEASES, type Release, releaseOf } from "../../ledger/release.js";
+import { RELEASES, type Release, releaseOf } from "../../ledger/compat/release.js";
 import { TransactionSender } from "../../ledger/sender.js";
 import { SharedSender } from "../../ledger/shared-sender.js";
 import type { Allowance } from "../../ledger/spending/allowance.js";

@@ -25,7 +25,7 @@ import { type HostNames, REFUSED } from "../../ca/core/names/host-names.js";
 import { judgeProofs, judgeEst, repeatableFrom } from "../core/est-issuance.js";
 import { type EstRules, presentedCertificate, signedCertificate } from "../core/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../core/est-request.js";
-import { type Ability, abilitiesFor, tooFewToSign } from "../../ca/node/issuing/abilities.js";
+import { type Ability, abilitiesFor, tooFewToSign } from "../../ca/node/compat/abilities.js";
 import { neededAuthority } from "../../ca/node/issuing/authority.js";
 import { type FrostTopic, type InOfficeParts, committeeTrust } from "../../committee/node/published.js";
 import {

@@ -13,7 +13,7 @@ import { INTERFACES } from "../contracts.js";
 import { LedgerError } from "../errors.js";
 import { reportsPruning } from "../pruning.js";
 import { ANCHOR_SLOTS } from "../storage-layout.js";
-import { RELEASES, releaseOf } from "../release.js";
+import { RELEASES, releaseOf } from "../compat/release.js";
 import { TrustAnchor__factory } from "../../../typechain-types/factories/TrustAnchor__factory.js";
 
 /** A mesh and the node from which it is read. */

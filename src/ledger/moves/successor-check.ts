@@ -7,7 +7,7 @@ import { AbiCoder, type Provider, dataSlice, getAddress, keccak256 } from "ether
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { USUAL_RANGE } from "../block-ranges.js";
 import { CONTRACT_NAMES, type MeshAddresses } from "../contracts.js";
-import { RELEASES, type Release, releaseOf } from "../release.js";
+import { RELEASES, type Release, releaseOf } from "../compat/release.js";
 import { ANCHOR_SLOTS } from "../storage-layout.js";
 import { type CodeAt, knownCode } from "./known-code.js";
 import {

@@ -31,7 +31,7 @@ import type { IssuerRevocationReason, RevokedIssuer } from "../../ca/core/issuer
 import { RENEWAL_SECONDS, newestIssuer, replacedFrom } from "../../ca/core/issuer/root-deadlines.js";
 import { DRAFT_SECONDS, DocumentPublisher } from "./document-publisher.js";
 import type { Published } from "./document-holders.js";
-import { signWithFirstKey } from "./first-key.js";
+import { signWithFirstKey } from "../compat/first-key.js";
 import { generatedKey } from "./issuer-key.js";
 import type { CertifiedKeys, OperatedMesh } from "./operated-mesh.js";
 import { lifetimeOf, rootList } from "./root-lists.js";

@@ -28,7 +28,7 @@ import { readMeshState } from "../../committee/client/mesh-state.js";
 import { crossCertificatesBy, rootsOf } from "../../ca/client/roots/ledger-roots.js";
 import { expectInForce, halvesOf, readRoots } from "./root-state.js";
 import { isRenewal } from "../../ca/core/roots/root-steps.js";
-import { RELEASES } from "../../ledger/release.js";
+import { RELEASES } from "../../ledger/compat/release.js";
 import { meshDomain, meshLabel } from "../../base/encoding/x509/x509-names.js";
 
 /** Returns the newest generation and its keys from the ledger. @throws SwarmkeepError `no-group-keys` */

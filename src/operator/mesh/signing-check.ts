@@ -18,7 +18,7 @@ import {
   isOfHandover,
   isWell,
 } from "../../committee/core/condition.js";
-import { reportedVersion } from "../../committee/core/member-version.js";
+import { reportedVersion } from "../../committee/core/compat/member-version.js";
 
 const TIMEOUT_MILLISECONDS = 10_000;
 /** Maximum number of validators that are asked, those in office first: an open mesh may have thousands. */

@@ -19,7 +19,7 @@ import type { DocumentHolder } from "../issuer/document-holders.js";
 import { type ChainChange, IssuerOperator } from "../issuer/issuer-operator.js";
 import { type OperatedMesh, operatedMesh } from "../issuer/operated-mesh.js";
 import type { RootOwner } from "../issuer/second-root.js";
-import { expectUpdated, knowsOwnNames, knowsSecondListFormat } from "./validator-versions.js";
+import { expectUpdated, knowsOwnNames, knowsSecondListFormat } from "../compat/validator-versions.js";
 import { announcesSecondListFormat } from "../../ca/core/x509/list-format.js";
 
 export interface NameChange {

@@ -2,7 +2,7 @@ import { expect } from "chai";
 
 import { EVIDENCE_KINDS } from "../../../src/attestation/evidence/kinds.js";
 import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
-import { revisionOfPolicy } from "../../../src/attestation/evidence/revision.js";
+import { revisionOfPolicy } from "../../../src/attestation/evidence/compat/revision.js";
 
 describe("the revision of a policy", () => {
   it("is later than the first with a new name, for every kind but software", () => {

@@ -14,7 +14,7 @@ import { encodePolicy, policyDigest } from "../../../src/attestation/evidence/po
 import { formatPolicyFile } from "../../../src/attestation/evidence/policy-file.js";
 import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { coSignAttestation } from "../../../src/attestation/node/attesting.js";
-import { CommitteeRevisions } from "../../../src/attestation/node/committee-revisions.js";
+import { CommitteeRevisions } from "../../../src/attestation/node/compat/committee-revisions.js";
 import { LastClaims, trialRoute } from "../../../src/attestation/node/policy-trials.js";
 import { VerdictChecks, verdictCheckRoute } from "../../../src/attestation/node/verdict-checks.js";
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";

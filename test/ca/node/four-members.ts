@@ -5,7 +5,7 @@ import { systemClock } from "../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
-import { abilitiesRoute } from "../../../src/ca/node/issuing/abilities.js";
+import { abilitiesRoute } from "../../../src/ca/node/compat/abilities.js";
 import {
   PATH,
   decodeFrostSignRequest,

@@ -34,7 +34,7 @@ import { type EstRequest, decodeEstRequest, encodeEstRequest } from "../../../sr
 import { decodeHostNameRule, encodeHostNameRule } from "../../../src/ca/core/names/host-name-rule.js";
 import * as serials from "../../../src/ca/core/names/device-page.js";
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
-import * as counters from "../../../src/ca/core/issued-serials.js";
+import * as counters from "../../../src/ca/core/compat/issued-serials.js";
 import * as batch from "../../../src/committee/core/frost-batch.js";
 import * as member from "../../../src/committee/core/member-messages.js";
 import * as probe from "../../../src/committee/core/probe.js";

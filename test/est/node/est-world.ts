@@ -41,7 +41,7 @@ import { statementDigest } from "../../../src/base/statements/eip712.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
-import { abilitiesRoute } from "../../../src/ca/node/issuing/abilities.js";
+import { abilitiesRoute } from "../../../src/ca/node/compat/abilities.js";
 import { EstService } from "../../../src/est/node/service.js";
 import type { Inheritance } from "../../../src/ca/node/issuing/inheritance.js";
 import type { IssuingOptions } from "../../../src/ca/node/issuing/issuing.js";

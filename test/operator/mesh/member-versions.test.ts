@@ -10,7 +10,7 @@ import { silentLogger } from "../../../src/base/runtime/log.js";
 import { packageVersion } from "../../../src/base/runtime/version.js";
 import { type Reply, askValidators } from "../../../src/operator/mesh/signing-check.js";
 import { PATH, encodeStatus } from "../../../src/committee/core/api.js";
-import { versionHeaders } from "../../../src/committee/core/member-version.js";
+import { versionHeaders } from "../../../src/committee/core/compat/member-version.js";
 
 const LEDGER = { time: 9_000, finalisedBlock: 7, blockTime: 8_990, certificatePeriodSeconds: 60, headNumber: 3 };
 const STATUS = { ...LEDGER, generation: 1, epoch: 5, seat: 2 };

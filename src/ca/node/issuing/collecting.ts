@@ -17,7 +17,7 @@ import {
   judgeOwnRequest,
 } from "../../../committee/node/published.js";
 import { signedBySwarm } from "../../core/x509/x509-authority.js";
-import { type Ability, expectAble, tooFewToSign } from "./abilities.js";
+import { type Ability, expectAble, tooFewToSign } from "../compat/abilities.js";
 import { type CertificateSlot, RETRY_RULE, isUsedError, slotIn, slotKey } from "./certificate-slot.js";
 
 /** Limit for the serials that are tried in a row. */

@@ -13,7 +13,7 @@ import { Pace, ownTurn } from "../../../base/runtime/pace.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { type Quorum, quorumOf } from "../../../base/statements/quorum.js";
 import { type Peers, type SigningStatus, officeName, seatOf } from "../../../committee/node/published.js";
-import { isChainWhole } from "../../core/issued-serials.js";
+import { isChainWhole } from "../../core/compat/issued-serials.js";
 import {
   END_OF_INDEXES,
   type Entry,

@@ -15,7 +15,7 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { type SigningStatus, officeName } from "../../../committee/node/published.js";
 import type { DeviceSerial } from "../../core/issuance-rules.js";
-import { MAXIMUM_SERIALS, decodeSerialsRequest, encodeSerialsAnswer } from "../../core/issued-serials.js";
+import { MAXIMUM_SERIALS, decodeSerialsRequest, encodeSerialsAnswer } from "../../core/compat/issued-serials.js";
 import { END_OF_INDEXES, type Entry, claimEntry, claimOf } from "../../record/entries.js";
 import { type HandoverRequest, type RecordPage, decodeHandoverRequest, encodeRecordPage } from "../../record/pages.js";
 import { Handover, type HandoverOptions, firstPeriodAt } from "./handover.js";

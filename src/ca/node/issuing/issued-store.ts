@@ -28,7 +28,7 @@ import type { DeviceRange } from "../../record/pages.js";
 import { type CertificateFacts, CertificateLog, entryOfFacts } from "../record/certificate-log.js";
 import { ALL_DEVICES, EntryTable, type Filter, type Slice, given, inSlices, keyOf } from "../record/entry-table.js";
 import { RefusalLog } from "../record/refusal-log.js";
-import { type JournalSlice, migrateJournal } from "./issued-journal.js";
+import { type JournalSlice, migrateJournal } from "../compat/issued-journal.js";
 
 /** The two forms of a certificate. A serial can be claimed once for each form. */
 export const FORM = { compact: 0, x509: 1 } as const;

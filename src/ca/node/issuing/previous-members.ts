@@ -14,7 +14,7 @@ import {
   MAXIMUM_SERIALS_BYTES,
   decodeSerialsAnswer,
   encodeSerialsRequest,
-} from "../../core/issued-serials.js";
+} from "../../core/compat/issued-serials.js";
 import { CA_PATH } from "../../core/paths.js";
 import { claimEntry } from "../../record/entries.js";
 import type { RecordSource } from "../../record/merging.js";

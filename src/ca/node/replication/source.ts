@@ -10,7 +10,7 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { Peers } from "../../../committee/node/published.js";
 import { CA_PATH } from "../../core/paths.js";
 import { REPLICATION_LIMITS, type RecordSummary, decodeRecordSummary } from "../../core/replication.js";
-import { OLDER_ANSWER_BYTES, OlderValidator } from "./older-validator.js";
+import { OLDER_ANSWER_BYTES, OlderValidator } from "../compat/older-validator.js";
 import { type Ask, Intake, readRecords } from "./reading.js";
 import type { RecordStore } from "./record-store.js";
 

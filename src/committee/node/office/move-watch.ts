@@ -9,7 +9,7 @@ import type { Provider } from "ethers";
 import { INTERFACES, type MeshAddresses, contractsAt } from "../../../ledger/contracts.js";
 import { LedgerError } from "../../../ledger/errors.js";
 import type { Move } from "../../../ledger/places.js";
-import { RELEASES, releaseOf } from "../../../ledger/release.js";
+import { RELEASES, releaseOf } from "../../../ledger/compat/release.js";
 import type { BlockPosition } from "../chain/repeated-sender.js";
 import { LateCopying } from "./late-copying.js";
 import { type MembershipOptions, register } from "./membership.js";

@@ -18,7 +18,7 @@ import { type Parameter as Definition, oneOf } from "../../parameters.js";
 import { type Query, badParameter, notFound } from "../../query.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { knownCode } from "../../../ledger/moves/known-code.js";
-import { NEWEST_RELEASE } from "../../../ledger/release.js";
+import { NEWEST_RELEASE } from "../../../ledger/compat/release.js";
 import { sourcesOf } from "./sources.js";
 import { expectationOf } from "./types.js";
 import {

@@ -10,7 +10,7 @@ import { meshNames } from "../../names/mesh-names.js";
 import { expectGrantable, nameSpaceOfScope, scopeOfNameSpace } from "../../../ca/core/names/name-grants.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { parseAddress } from "../../../ledger/address.js";
-import { GRANT_COUNTING } from "../../../ledger/release.js";
+import { GRANT_COUNTING } from "../../../ledger/compat/release.js";
 import { checkedScope, parseCount } from "../../../base/runtime/option-values.js";
 import { isScope } from "../../../base/statements/scope.js";
 import { when } from "../../../base/statements/time.js";

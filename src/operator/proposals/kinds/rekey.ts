@@ -1,5 +1,5 @@
 /** Re-keys: the committee generates new group keys. */
-import { RELEASES } from "../../../ledger/release.js";
+import { RELEASES } from "../../../ledger/compat/release.js";
 import { when } from "../../../base/statements/time.js";
 import { type MeshLedger, namingNotes } from "../../../committee/client/ledger.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, outdated } from "../proposal-kind.js";

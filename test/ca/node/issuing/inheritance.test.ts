@@ -11,7 +11,7 @@ import {
   decodeSerialsRequest,
   encodeSerialsAnswer,
   encodeSerialsRequest,
-} from "../../../../src/ca/core/issued-serials.js";
+} from "../../../../src/ca/core/compat/issued-serials.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { MAXIMUM_RELAYED } from "../../../../src/ca/node/issuing/handover.js";
 import { END_OF_INDEXES, claimEntry, claimOf, hexOf, refusalEntry } from "../../../../src/ca/record/entries.js";

@@ -24,7 +24,7 @@ import {
   revocationTopic,
   revokeServer,
 } from "../../../../src/acme/node/revoking.js";
-import { abilitiesRoute } from "../../../../src/ca/node/issuing/abilities.js";
+import { abilitiesRoute } from "../../../../src/ca/node/compat/abilities.js";
 import { replicationRoutes } from "../../../../src/ca/node/replication/serving.js";
 import { FrostObjects, type FrostObjectsOptions } from "../../../../src/ca/node/revocation/frost-objects.js";
 import { RevocationFiles } from "../../../../src/ca/node/revocation/revocation-files.js";

@@ -1,7 +1,7 @@
 /** Asks members which revision of the appraisal rules they implement (docs/protocol/attestation.md, section 22.11). */
-import { decodeCbor } from "../../base/encoding/cbor.js";
-import { uint } from "../../base/encoding/reader.js";
-import { SwarmkeepError, refused } from "../../base/statements/errors.js";
+import { decodeCbor } from "../../../base/encoding/cbor.js";
+import { uint } from "../../../base/encoding/reader.js";
+import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 
 /**
  * Reads the revision from a member's response. Returns 1 if the member runs an older version without this route, and

@@ -3,10 +3,10 @@
  * once more than f members have signed it, so without this check a few updated members could put a device on hold with
  * a verdict that no quorum signed.
  */
-import type { Peers } from "../../committee/node/published.js";
-import { quorumOf } from "../../base/statements/quorum.js";
-import { committeeOutdated, revisionIn } from "../core/member-revision.js";
-import { ATTESTATION_PATH } from "../core/paths.js";
+import type { Peers } from "../../../committee/node/published.js";
+import { quorumOf } from "../../../base/statements/quorum.js";
+import { committeeOutdated, revisionIn } from "../../core/compat/member-revision.js";
+import { ATTESTATION_PATH } from "../../core/paths.js";
 
 /** Seconds after which members are asked again. */
 const REFRESH_SECONDS = 10;

@@ -6,8 +6,8 @@ import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.j
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { openRootOf } from "../mesh/root-ca.js";
-import type { OperatedMesh } from "./operated-mesh.js";
-import type { RootOwner } from "./second-root.js";
+import type { OperatedMesh } from "../issuer/operated-mesh.js";
+import type { RootOwner } from "../issuer/second-root.js";
 
 /**
  * Signs with the mesh's original root key. Returns undefined unless that key was replaced without being stolen, is

@@ -2,7 +2,7 @@
  * Revisions of the appraisal rules (docs/protocol/attestation.md, section 22.11). A later revision never changes an
  * earlier revision's verdict: it only supports more kinds of evidence and policies.
  */
-import { type BootRules, bootRulesValue } from "./boot/rules.js";
+import { type BootRules, bootRulesValue } from "../boot/rules.js";
 
 /**
  * The policy fields that determine the required revision. They are declared here because `policy.ts` imports this file.

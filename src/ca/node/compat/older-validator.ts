@@ -9,8 +9,8 @@ import { FLEET_ISSUER_PATH } from "../../core/issuer/fleet-issuer.js";
 import { pageOf } from "../../core/names/device-page.js";
 import { CA_PATH } from "../../core/paths.js";
 import { MAXIMUM_REVOKED_LENGTH } from "../../core/revoked-certificates.js";
-import type { Ask, Intake } from "./reading.js";
-import { splitRecordList } from "./record-files.js";
+import type { Ask, Intake } from "../replication/reading.js";
+import { splitRecordList } from "../replication/record-files.js";
 
 /** The longest answer is the list of revoked certificates. */
 export const OLDER_ANSWER_BYTES = MAXIMUM_REVOKED_LENGTH;
