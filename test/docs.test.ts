@@ -34,14 +34,9 @@ function pathsOfRoutes(): string[] {
 }
 
 const read = (page: string): string => readFileSync(join(project, page), "utf8");
-/** All sections of the protocol, in the order of their numbers. */
-const protocol = readdirSync(join(project, "docs", "protocol"))
-  .flatMap((name) =>
-    read(join("docs", "protocol", name))
-      .split(/^(?=## )/m)
-      .slice(1),
-  )
-  .toSorted((one, other) => parseInt(one.slice(3)) - parseInt(other.slice(3)))
+/** The text of all pages of the protocol. The basic formats come first, since `rowOf` returns the first match. */
+const protocol = [...new Set(["statements.md", "certificates.md", ...readdirSync(join(project, "docs", "protocol"))])]
+  .map((name) => read(join("docs", "protocol", name)))
   .join("\n");
 
 /** Returns the cells of all table rows without code marks; `\|` is part of a cell. */
@@ -57,12 +52,6 @@ function rowOf(first: string): string[] {
 }
 
 describe("docs/protocol", () => {
-  it("opens with a map of all its sections", () => {
-    const sections = [...protocol.matchAll(/^## (\d+) /gm)].map(([, number]) => number);
-    const map = read("docs/protocol/README.md");
-    expect([...map.matchAll(/\[(\d+)\]\([\w-]+\.md#\1-/g)].map(([, number]) => number)).to.deep.equal(sections);
-  });
-
   it("has exactly the EIP-712 types of the code", () => {
     for (const [name, fields] of Object.entries(STATEMENTS)) expect(rowOf(name)[2], name).to.equal(fields);
     const typed = rows.filter(

@@ -1,5 +1,5 @@
 /*
- * A device that enrols and renews through a CoAP gateway (docs/protocol/README.md, section 25). It does not trust the gateway:
+ * A device that enrols and renews through a CoAP gateway (docs/protocol/constrained-devices.md). It does not trust the gateway:
  * it verifies its certificate up to the root whose fingerprint it got at the factory.
  */
 #include <stdio.h>

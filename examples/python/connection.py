@@ -1,4 +1,7 @@
-"""HTTP over TLS 1.3 to a validator, with its authentication and the channel binding (protocol, sections 7 and 9)."""
+"""HTTP over TLS 1.3 to a validator, with its authentication and the channel binding.
+
+See docs/protocol/http.md, section 1; docs/protocol/certificates.md, section 3.
+"""
 
 import http.client
 import io

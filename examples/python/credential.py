@@ -1,4 +1,7 @@
-"""Compact certificate and revocation proof (protocol, sections 3.6, 3.7 and 6.1)."""
+"""Compact certificate and revocation proof.
+
+See docs/protocol/certificates.md, section 2.1; docs/protocol/ledger.md, sections 1.6 and 1.7.
+"""
 
 from dataclasses import dataclass
 from hashlib import sha256

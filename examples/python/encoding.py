@@ -1,4 +1,4 @@
-"""Deterministic CBOR and COSE_Sign1 (protocol, section 2.2)."""
+"""Deterministic CBOR and COSE_Sign1 (docs/protocol/statements.md, section 2.2)."""
 
 import cbor2
 from cryptography.exceptions import InvalidSignature

@@ -1,4 +1,7 @@
-"""Requests a certificate from t validators, and combines their signature shares (protocol, section 7)."""
+"""Requests a certificate from t validators, and combines their signature shares.
+
+See docs/protocol/certificates.md, section 3.
+"""
 
 from hashlib import sha256
 
@@ -13,7 +16,7 @@ ROUNDS = 8
 
 
 def quorum(seats):
-    """Returns f and t of section 1."""
+    """Returns f and t of docs/protocol/statements.md, section 1."""
     faulty = (seats - 1) // 3
     return faulty, (seats + faulty) // 2 + 1
 

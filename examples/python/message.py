@@ -1,4 +1,7 @@
-"""Verification of a signed message, with the revocation proof that it contains (protocol, section 6.5)."""
+"""Verification of a signed message, with the revocation proof that it contains.
+
+See docs/protocol/certificates.md, section 2.5.
+"""
 
 import cbor2
 

@@ -1,4 +1,4 @@
-"""Answers a challenge, and judges the answer of another device offline (protocol, section 6.1)."""
+"""Answers a challenge, and judges the answer of another device offline (docs/protocol/certificates.md, section 2.1)."""
 
 from hashlib import sha256
 
@@ -38,7 +38,7 @@ def judge(presentation, trust, challenge, audience, scope, now, newest_head=0):
 
 
 def contains(outer, inner):
-    """Scopes of section 3.3: a prefix for `geo:`, a folder for `grp:`."""
+    """Scopes of docs/protocol/ledger.md, section 1.3: a prefix for `geo:`, a folder for `grp:`."""
     if outer == inner:
         return True
     return inner.startswith(outer if outer.startswith("geo:") else outer + "/")

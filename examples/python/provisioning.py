@@ -1,4 +1,4 @@
-"""Reads the file that the factory delivers with a device (protocol, section 3.5)."""
+"""Reads the file that the factory delivers with a device (docs/protocol/ledger.md, section 1.5)."""
 
 import json
 from dataclasses import dataclass
@@ -27,7 +27,10 @@ class Provisioning:
 
 
 def read_provisioning(data):
-    """Returns the values of the file; `manifest` is key 11 of a request to enrol (section 7)."""
+    """Returns the values of the file; `manifest` is key 11 of a request to enrol.
+
+    See docs/protocol/certificates.md, section 3.
+    """
     try:
         file = json.loads(data)
         if file["format"] != "swarmkeep-device/1" or file["keyType"] != "ed25519":

@@ -1,4 +1,7 @@
-"""Trust bundle: root certificate, certified group keys and members (protocol, sections 2.1 and 5)."""
+"""Trust bundle: root certificate, certified group keys and members.
+
+See docs/protocol/certificates.md, section 1; docs/protocol/statements.md, section 2.1.
+"""
 
 from dataclasses import dataclass
 from datetime import datetime, timezone

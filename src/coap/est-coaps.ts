@@ -1,5 +1,5 @@
 /**
- * The resources of EST-coaps (RFC 9148; docs/protocol/constrained-devices.md, section 25.3). The checks here only spare
+ * The resources of EST-coaps (RFC 9148; docs/protocol/constrained-devices.md, section 3). The checks here only spare
  * validators requests that they would refuse, and keep a device from using the gateway for others: validators do not
  * rely on them.
  */

@@ -1,5 +1,5 @@
 /**
- * The gateway's client of validators' EST ports (docs/protocol/est.md, section 14.1). It has no identity of its own.
+ * The gateway's client of validators' EST ports (docs/protocol/est.md, section 1). It has no identity of its own.
  */
 import { X509Certificate } from "node:crypto";
 import { setMaxListeners } from "node:events";

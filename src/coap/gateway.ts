@@ -1,5 +1,5 @@
 /**
- * A CoAP gateway (docs/protocol/constrained-devices.md, section 25): connects the DTLS server, CoAP, the resources and
+ * A CoAP gateway (docs/protocol/constrained-devices.md): connects the DTLS server, CoAP, the resources and
  * the validators.
  */
 import { MAXIMUM_CSR_LENGTH } from "../ca/core/x509/pkcs10.js";

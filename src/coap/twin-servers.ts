@@ -1,5 +1,5 @@
 /**
- * Twins for a gateway's devices (docs/protocol/issuer.md, section 27.5). The gateway asks on the port of the Ed25519
+ * Twins for a gateway's devices (docs/protocol/issuer.md, section 5). The gateway asks on the port of the Ed25519
  * issuer, and accepts only the twin of an original that it has verified: it never trusts the P-256 issuer alone.
  */
 import { equalBytes } from "../base/crypto/bytes.js";

@@ -1,4 +1,4 @@
-/** Announces a validator on the local networks that its settings name (docs/protocol/local-network.md, section 24). */
+/** Announces a validator on the local networks that its settings name (docs/protocol/local-network.md). */
 import type { Endpoint } from "../base/net/endpoint.js";
 import type { Offer } from "../base/net/mdns/announcing.js";
 import type { Link } from "../base/net/mdns/links.js";

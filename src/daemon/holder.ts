@@ -1,6 +1,6 @@
 /**
  * The holder daemon, which runs on a gateway-class device and only stores shards (docs/protocol/shards.md, section
- * 20.8). It follows the ledger as a validator does, serves the fleets whose registrars have added it, and signs
+ * 8). It follows the ledger as a validator does, serves the fleets whose registrars have added it, and signs
  * nothing.
  */
 import { equalBytes } from "../base/crypto/bytes.js";

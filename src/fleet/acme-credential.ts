@@ -1,4 +1,4 @@
-/** Credentials with which ACME clients create accounts (docs/protocol/acme.md, section 23.1). */
+/** Credentials with which ACME clients create accounts (docs/protocol/acme.md, section 1). */
 import { randomBytes } from "node:crypto";
 
 import { keccak_256 } from "@noble/hashes/sha3.js";

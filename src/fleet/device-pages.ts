@@ -1,5 +1,5 @@
 /**
- * Signs and uploads pages of per-device values, such as serial numbers (docs/protocol/est.md, section 14.6). Changing
+ * Signs and uploads pages of per-device values, such as serial numbers (docs/protocol/est.md, section 6). Changing
  * one value means signing its whole page again, and validators serve pages only to each other. The registrar therefore
  * keeps its own copy of all values.
  */

@@ -1,5 +1,5 @@
 /**
- * One-time codes (docs/protocol/est.md, section 14.3): a registrar creates one for a device and a key, and sends its
+ * One-time codes (docs/protocol/est.md, section 3): a registrar creates one for a device and a key, and sends its
  * hash to validators.
  */
 import { randomBytes } from "node:crypto";

@@ -1,4 +1,4 @@
-/** Uploads the keys of a batch's factory certificates to the validators (docs/protocol/est.md, section 14.2). */
+/** Uploads the keys of a batch's factory certificates to the validators (docs/protocol/est.md, section 2). */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import { encodeCbor } from "../base/encoding/cbor.js";

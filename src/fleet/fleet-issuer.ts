@@ -1,5 +1,5 @@
 /**
- * A fleet's choice of issuer (docs/protocol/issuer.md, section 27.6), signed by the registrar. Validators apply the
+ * A fleet's choice of issuer (docs/protocol/issuer.md, section 6), signed by the registrar. Validators apply the
  * newest.
  */
 import { recoverAddress } from "ethers";

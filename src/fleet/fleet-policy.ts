@@ -26,7 +26,7 @@ export async function policyOf(ledger: MeshLedger, fleetId: number): Promise<Fle
 }
 
 /**
- * Checks that the fleet's devices can have X.509 certificates (docs/protocol/certificates.md, section 8.1).
+ * Checks that the fleet's devices can have X.509 certificates (docs/protocol/certificates.md, section 4.1).
  * @throws SwarmkeepError `x509-not-offered`, with the numbers
  */
 export async function expectX509(ledger: MeshLedger, policy: FleetPolicy): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * A registrar's view of the certificates and refusals of one fleet (docs/protocol/committee.md, section 13.7). Each
+ * A registrar's view of the certificates and refusals of one fleet (docs/protocol/committee.md, section 2.7). Each
  * answer is merged from the records of at least n - f members of the committee in office.
  */
 import { hexToBytes } from "@noble/hashes/utils.js";

@@ -1,5 +1,5 @@
 /**
- * Derives a CoAP gateway's channel keys (docs/protocol/constrained-devices.md, section 25.1) from the deliveries of a
+ * Derives a CoAP gateway's channel keys (docs/protocol/constrained-devices.md, section 1) from the deliveries of a
  * batch.
  */
 import { readPreSharedKey } from "../ca/client/provisioning/keystore.js";

@@ -1,5 +1,5 @@
 /**
- * A fleet's rule on host names (docs/protocol/est.md, section 14.5), signed by the registrar. Validators apply the
+ * A fleet's rule on host names (docs/protocol/est.md, section 5), signed by the registrar. Validators apply the
  * newest.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";

@@ -1,4 +1,4 @@
-/** Serial numbers of a fleet's devices (docs/protocol/est.md, section 14.6). */
+/** Serial numbers of a fleet's devices (docs/protocol/est.md, section 6). */
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { quotedText } from "../base/statements/text.js";
 import type { MeshLedger } from "../committee/client/ledger.js";

@@ -1,5 +1,5 @@
 /**
- * Tracks the attestation requirements set in the contracts (docs/protocol/attestation.md, sections 22.4 and 22.8).
+ * Tracks the attestation requirements set in the contracts (docs/protocol/attestation.md, sections 4 and 8).
  * Every projection of the ledger includes them. Without them, a program would compute candidate weights that differ
  * from the `Rotation` contract's, and would certify devices that must be attested first.
  */

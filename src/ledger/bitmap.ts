@@ -1,5 +1,5 @@
 /**
- * The revocation bitmap and its history (docs/protocol/ledger.md, section 3.6). Each device has one bit, in words of
+ * The revocation bitmap and its history (docs/protocol/ledger.md, section 1.6). Each device has one bit, in words of
  * 256 bits. A device is "listed" if it is revoked or on hold, and the "effective" word has a bit set for each listed
  * device.
  */
@@ -15,7 +15,7 @@ export interface RevocationWord {
 
 /**
  * A word with the holds of the AttestationLog, which registrars cannot change (docs/protocol/attestation.md, section
- * 22.7).
+ * 7).
  */
 interface ListedWord extends RevocationWord {
   readonly unattested: bigint;

@@ -1,6 +1,6 @@
 /**
  * Verifies the mesh's event logs before a running member applies them to its state (docs/protocol/ledger.md, section
- * 10). Logs in recent blocks are proven by the blocks' receipts. Older logs come from `eth_getLogs`, and are accepted
+ * 2). Logs in recent blocks are proven by the blocks' receipts. Older logs come from `eth_getLogs`, and are accepted
  * only if applying them to a copy of the state gives the contracts' proven storage.
  */
 import { BlockRanges } from "./block-ranges.js";

@@ -1,6 +1,6 @@
 /**
  * Reads a dealing from the transaction that posted it, and checks it against the hashes of its event
- * (docs/protocol/committee.md, section 4.2).
+ * (docs/protocol/committee.md, section 1.2).
  */
 import { AbiCoder, type FunctionFragment, concat, dataSlice, keccak256 } from "ethers";
 

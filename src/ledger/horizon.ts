@@ -1,5 +1,5 @@
 /**
- * Computes how much history the ledger state keeps (docs/protocol/ledger.md, section 10.2). The limits depend only on
+ * Computes how much history the ledger state keeps (docs/protocol/ledger.md, section 2.2). The limits depend only on
  * the finalised chain and only move forward, so all members reach the same state however often they prune.
  */
 

@@ -1,7 +1,7 @@
 /**
  * During a move to new contracts, finds the records (candidates, revocations, holds and shard maps) that changed at the
  * old contracts after they were copied, and builds the calls that copy them again (docs/protocol/ledger.md, section
- * 3.9). The old contracts keep accepting changes and have no change counter, so their events identify the records to
+ * 1.9). The old contracts keep accepting changes and have no change counter, so their events identify the records to
  * compare. Values are read from one node without proofs: the contracts copy directly from each other, so a wrong
  * response can only delay a copy or waste gas.
  */

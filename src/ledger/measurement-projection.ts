@@ -1,6 +1,6 @@
 /**
  * Tracks the committee's measurements from contract events: the rounds, each candidate's quality and each member's
- * reputation (docs/protocol/committee.md, section 15). A "class" is a grade from 0 to 15.
+ * reputation (docs/protocol/committee.md, section 3). A "class" is a grade from 0 to 15.
  */
 import { keepLast, refill } from "../base/collections/maps.js";
 import { CLASSES, classAt } from "../base/statements/classes.js";

@@ -1,7 +1,7 @@
 /**
  * Tracks the contract sets ("places") that a mesh has used, oldest first. Deployed contracts are immutable, so a mesh
  * upgrades by moving: the committee names the next trust anchor, and the new contracts take over
- * (docs/protocol/ledger.md, section 3.9). The mesh file always names the first anchor, from which all others are found.
+ * (docs/protocol/ledger.md, section 1.9). The mesh file always names the first anchor, from which all others are found.
  */
 import { type ContractRunner, ZeroAddress } from "ethers";
 

@@ -125,7 +125,7 @@ export class Projection {
     for (const state of this.#parts.values()) state.apply(event);
   }
 
-  /** Discards history that no member needs any more (docs/protocol/ledger.md, section 10.2). */
+  /** Discards history that no member needs any more (docs/protocol/ledger.md, section 2.2). */
   prune(horizon: Horizon): void {
     // Keep history back to the oldest kept ceremony, because replaying it needs the committee and rules from its start.
     const from = Math.min(horizon.block, horizon.officesFrom, pruneCeremonies(this.ceremonies, this.takeovers.at(-1)));

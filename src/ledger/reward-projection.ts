@@ -1,6 +1,6 @@
 /**
  * The reward pool, computed from its events: payments, earnings and unclaimed amounts (docs/protocol/committee.md,
- * section 15). All amounts are wei.
+ * section 3). All amounts are wei.
  */
 import { keepLast } from "../base/collections/maps.js";
 import type { LedgerEvent } from "./events.js";

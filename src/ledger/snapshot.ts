@@ -1,6 +1,6 @@
 /**
  * A snapshot is the state of a mesh at a finalised block. It contains everything that a starting process would
- * otherwise read from old logs, transactions and headers (docs/protocol/ledger.md, section 10.2). Daemons store it on
+ * otherwise read from old logs, transactions and headers (docs/protocol/ledger.md, section 2.2). Daemons store it on
  * disk, and the committee signs the same bytes for processes that have no snapshot yet.
  */
 import { createHash } from "node:crypto";

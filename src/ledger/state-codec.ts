@@ -1,5 +1,5 @@
 /**
- * The state of a projection as deterministic CBOR (docs/protocol/ledger.md, section 10.2). Equal states have equal
+ * The state of a projection as deterministic CBOR (docs/protocol/ledger.md, section 2.2). Equal states have equal
  * bytes: fields are sorted, and lists, maps and sets have the order that the events gave them.
  */
 import { hexToBytes } from "@noble/hashes/utils.js";

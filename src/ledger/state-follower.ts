@@ -1,6 +1,6 @@
 /**
  * Keeps the ledger state (the projection) at the finalised block without replaying all history
- * (docs/protocol/ledger.md, section 10.2). It starts from one of three origins: the local snapshot file, a snapshot
+ * (docs/protocol/ledger.md, section 2.2). It starts from one of three origins: the local snapshot file, a snapshot
  * signed by the committee, or the node's event history. The first origin whose result matches the contracts' proven
  * storage is used. It then follows the chain, prunes the projection and updates the file.
  */

@@ -1,5 +1,5 @@
 /**
- * Ticks: the clock by which all members make the same heads and checkpoints (docs/protocol/ledger.md, section 3.7).
+ * Ticks: the clock by which all members make the same heads and checkpoints (docs/protocol/ledger.md, section 1.7).
  * Tick k is at T_k = start + k * tickSeconds. Its reference block B(k) is the last block with timestamp <= T_k, which
  * is known once a finalised block is later than T_k. The machine's clock is not used.
  */

@@ -205,7 +205,7 @@ export async function genesisOf(
 }
 
 /**
- * Returns the digest that the root CA signs, computed from docs/protocol/README.md: each part is the hash of its ABI encoding.
+ * Returns the digest that the root CA signs, computed from docs/protocol: each part is the hash of its ABI encoding.
  */
 export async function genesisDigest(mesh: Mesh, genesis: Genesis): Promise<Uint8Array> {
   const parts = TrustAnchor__factory.createInterface().getFunction("submitGenesis").inputs[0]?.components ?? [];

@@ -1,5 +1,5 @@
 /**
- * A small mesh in one process, with real shares from a dealer. Its validators follow section 7 of
+ * A small mesh in one process, with real shares from a dealer. Its validators follow section 3 of
  * docs/protocol/certificates.md, or deviate from it as a test specifies.
  */
 import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign, type KeyObject } from "node:crypto";

@@ -34,7 +34,7 @@ function read(name: string) {
   };
 }
 
-describe("the examples of docs/protocol/README.md", () => {
+describe("the examples of docs/protocol", () => {
   it("match the code (`npm run docs` updates them)", async () => {
     const made = await examples();
     const files = readdirSync(folder).filter((name) => name.endsWith(".json"));

@@ -1,5 +1,5 @@
 /**
- * Scenario: the Python client in examples/python, written from docs/protocol/README.md, works with validators and with this
+ * Scenario: the Python client in examples/python, written from docs/protocol, works with validators and with this
  * library's devices. Skipped with a message if its packages are not installed.
  */
 import { spawnSync } from "node:child_process";

@@ -198,7 +198,7 @@ export const POLICY = {
   evidence: [
     "object",
     REQUIRED,
-    "an object for each accepted [kind of evidence](../protocol/attestation.md#221-evidence), such as `tpm2`",
+    "an object for each accepted [kind of evidence](../protocol/attestation.md#1-evidence), such as `tpm2`",
   ],
   "evidence.KIND.measurements": ["object", REQUIRED, "approved values by the name of the measurement"],
   "evidence.KIND.minimumVersions": ["object", NONE, "lowest security versions by name"],

@@ -1,5 +1,5 @@
 /**
- * Messages of ACME between members (docs/protocol/acme.md, section 23), and the credential with which a registrar
+ * Messages of ACME between members (docs/protocol/acme.md), and the credential with which a registrar
  * permits an account. Each member verifies accounts, challenges and orders itself.
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";

@@ -1,5 +1,5 @@
 /**
- * Key identifiers and secrets of external account bindings (docs/protocol/acme.md, section 23.1). A validator has to
+ * Key identifiers and secrets of external account bindings (docs/protocol/acme.md, section 1). A validator has to
  * know the secret to verify a binding, but stores nothing, and clients log their key identifier and their account's
  * URL. So the secret is encapsulated to the group key, as in Boneh and Franklin's identity-based encryption: the
  * committee's signature over an identity is the key that decrypts for it.

@@ -1,6 +1,6 @@
 /**
  * Records of ACME accounts and certificates that members keep, and the messages that pass them on
- * (docs/protocol/acme.md, section 23.5). A record consists of what a client or the committee has signed, so that it can
+ * (docs/protocol/acme.md, section 5). A record consists of what a client or the committee has signed, so that it can
  * be taken from any validator.
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";

@@ -1,6 +1,6 @@
 /**
  * Verifies external account bindings, which authorise new accounts (RFC 8555, section 7.3.4; docs/protocol/acme.md,
- * section 23.1).
+ * section 1).
  */
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import type { Bls } from "../../base/crypto/bls.js";

@@ -1,5 +1,5 @@
 /**
- * Credentials of registrars, and the keys that are bound to them (docs/protocol/acme.md, section 23.1). The ledger
+ * Credentials of registrars, and the keys that are bound to them (docs/protocol/acme.md, section 1). The ledger
  * suffices to verify both.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";

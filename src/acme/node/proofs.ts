@@ -1,6 +1,6 @@
 /**
  * Proofs that accounts control names, as this member has verified them itself, and its part in certificates for them
- * (docs/protocol/acme.md, sections 23.2 and 23.3). State is lost on exit: the client then has to order again.
+ * (docs/protocol/acme.md, sections 2 and 3). State is lost on exit: the client then has to order again.
  */
 import { verifyCertificateRequest, type CertificateRequest } from "../../ca/core/x509/pkcs10.js";
 import { certificateSerial } from "../../ca/core/certificate.js";

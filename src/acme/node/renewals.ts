@@ -1,5 +1,5 @@
 /**
- * Renewal information (RFC 9773), and certificates that can be given out again (docs/protocol/acme.md, section 23.4).
+ * Renewal information (RFC 9773), and certificates that can be given out again (docs/protocol/acme.md, section 4).
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";

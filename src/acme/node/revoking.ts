@@ -1,5 +1,5 @@
 /**
- * Revocation for ACME clients (docs/protocol/certificates.md, section 8.3; docs/protocol/acme.md, section 23.4). The
+ * Revocation for ACME clients (docs/protocol/certificates.md, section 4.3; docs/protocol/acme.md, section 4). The
  * committee signs a revocation record for one certificate, or revokes the whole device if the key is compromised. This
  * file has both the coordinator's and the signer's side.
  */

@@ -1,4 +1,4 @@
-/** ACME directory of a validator (RFC 8555; docs/protocol/acme.md, section 23), on the port of EST. */
+/** ACME directory of a validator (RFC 8555; docs/protocol/acme.md), on the port of EST. */
 import { pem } from "../../base/encoding/pem.js";
 import type { Answer, Route } from "../../base/net/server.js";
 import type { AcmeChallengeType } from "../core/acme.js";

@@ -1,5 +1,5 @@
 /**
- * A client's request to revoke a server's certificate (RFC 8555, section 7.6; docs/protocol/acme.md, section 23.4),
+ * A client's request to revoke a server's certificate (RFC 8555, section 7.6; docs/protocol/acme.md, section 4),
  * which each member verifies before it signs the record of the certificate, or the revocation of the device.
  */
 import { createPublicKey } from "node:crypto";

@@ -1,5 +1,5 @@
 /**
- * ACME on a validator (docs/protocol/acme.md, section 23): its proofs and signatures for members, and its own
+ * ACME on a validator (docs/protocol/acme.md): its proofs and signatures for members, and its own
  * directory.
  */
 import { setMaxListeners } from "node:events";

@@ -1,5 +1,5 @@
 /**
- * The account behind a URL (docs/protocol/acme.md, section 23.1). The URL contains its first credential and key, which
+ * The account behind a URL (docs/protocol/acme.md, section 1). The URL contains its first credential and key, which
  * suffice until the credential expires; all that has changed since is in the account's record.
  */
 import { hexToBytes } from "@noble/hashes/utils.js";

@@ -1,7 +1,7 @@
 /**
  * Builds the transactions that hold devices whose attestation deadline has passed, and release those that have attested
  * successfully since. Any account may send them, so enforcement does not depend on the committee
- * (docs/protocol/attestation.md, section 22.7).
+ * (docs/protocol/attestation.md, section 7).
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { ZeroHash } from "ethers";

@@ -1,6 +1,6 @@
 /**
  * Reports the attestation of one device, from the deadlines whose root is on the ledger (docs/protocol/attestation.md,
- * section 22.7).
+ * section 7).
  */
 import { ZeroHash } from "ethers";
 

@@ -1,6 +1,6 @@
 /**
  * Checks that a registrar runs against the committee before changing a fleet's appraisal policy
- * (docs/protocol/attestation.md, sections 22.11 and 22.12).
+ * (docs/protocol/attestation.md, sections 11 and 12).
  */
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";

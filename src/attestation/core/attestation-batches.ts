@@ -1,5 +1,5 @@
 /**
- * Messages between members about batches of attestation records (docs/protocol/attestation.md, section 22.4). Records
+ * Messages between members about batches of attestation records (docs/protocol/attestation.md, section 4). Records
  * are sent as the payloads that members sign. A batch here is a set of attestation records whose Merkle root one
  * transaction appends to the log.
  */

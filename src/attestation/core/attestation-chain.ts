@@ -1,6 +1,6 @@
 /**
  * Batches of attestation records, whose Merkle roots are on the ledger in a hash chain (docs/protocol/attestation.md,
- * section 22.4). The digest that the swarm signs for a batch is the head of the log after it, so that each head covers
+ * section 4). The digest that the swarm signs for a batch is the head of the log after it, so that each head covers
  * all earlier ones. "Head" here means the log's newest hash, not a revocation head.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,5 +1,5 @@
 /**
- * The times by which devices have to attest again (docs/protocol/attestation.md, section 22.7). Each batch of records
+ * The times by which devices have to attest again (docs/protocol/attestation.md, section 7). Each batch of records
  * on the ledger has the Merkle root of this table, so that anybody can prove to the contract that a device has failed,
  * is overdue or has recovered. The table is divided into words of 256 devices. A heartbeat is the update that one
  * attestation record makes to it.

@@ -1,5 +1,5 @@
 /**
- * A machine's request for an attestation record (docs/protocol/attestation.md, section 22.3). The evidence is bound to
+ * A machine's request for an attestation record (docs/protocol/attestation.md, section 3). The evidence is bound to
  * `attestationNonce`. The machine signs the evidence's digest, so that nobody else can submit evidence in its name. It
  * signs with its certified key, or with its manifest key if it has no certificate yet.
  */

@@ -1,4 +1,4 @@
-/** Paths of attestation's routes (docs/protocol/http.md, section 9). */
+/** Paths of attestation's routes (docs/protocol/http.md, section 1). */
 export const ATTESTATION_PATH = {
   verdict: "/v1/attestation",
   /** Activates the attestation key of a TPM (src/attestation/evidence/tpm/activation.ts). */

@@ -1,5 +1,5 @@
 /**
- * Messages of a registrar's trial of a policy (docs/protocol/attestation.md, section 22.12). In a trial, members
+ * Messages of a registrar's trial of a policy (docs/protocol/attestation.md, section 12). In a trial, members
  * appraise the devices' latest evidence against an appraisal policy that is not set yet.
  */
 import { ATTESTATION_REASON, type AttestationVerdict } from "../../ca/core/attestation-record.js";

@@ -1,6 +1,6 @@
 /**
  * The request with which a member asks a peer to appraise evidence, so that their verdicts can be compared
- * (docs/protocol/attestation.md, section 22.9).
+ * (docs/protocol/attestation.md, section 9).
  */
 import { MAXIMUM_ATTESTATION_LENGTH, MAXIMUM_EVIDENCE_LENGTH, MAXIMUM_POLICY_LENGTH } from "./attestation-request.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";

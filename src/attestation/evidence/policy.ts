@@ -1,6 +1,6 @@
 /**
  * Appraisal policies define which evidence a machine must present and which software it may run. All members use the
- * same encoded policy, which records identify by its SHA-256 (docs/protocol/attestation.md, section 22.2). Revision 1
+ * same encoded policy, which records identify by its SHA-256 (docs/protocol/attestation.md, section 2). Revision 1
  * means the appraisal rules of Swarmkeep 0.2.0 and earlier.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,4 +1,4 @@
-/** Reads and sets the key for anonymous credentials (docs/protocol/anonymous-credentials.md, section 26.1). */
+/** Reads and sets the key for anonymous credentials (docs/protocol/anonymous-credentials.md, section 1). */
 import { AnonymousCredentials__factory } from "../../../typechain-types/factories/AnonymousCredentials__factory.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { thirds } from "../core/anonymous/credential.js";

@@ -1,6 +1,6 @@
 /**
  * Compares devices' attestation deadlines with their holds on the ledger, and builds the call that corrects the holds
- * (docs/protocol/attestation.md, section 22.7).
+ * (docs/protocol/attestation.md, section 7).
  */
 import { bytesToNumberBE, chunks } from "../../base/crypto/bytes.js";
 import { type DeadlineTable, type DeadlineWord, passedIn } from "../core/attestation-deadlines.js";

@@ -1,6 +1,6 @@
 /**
  * The log of attestation records from its events: its newest batches, and fleets' appraisal policies
- * (docs/protocol/attestation.md, section 22.4). Holds are in the revocation bitmap, and the rules that bind every
+ * (docs/protocol/attestation.md, section 4). Holds are in the revocation bitmap, and the rules that bind every
  * validator in `AttestationRules`. A batch here is a set of attestation records whose Merkle root one transaction
  * appends to the log.
  */

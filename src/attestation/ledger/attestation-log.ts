@@ -1,5 +1,5 @@
 /**
- * Reads the log of attestation records (docs/protocol/attestation.md, section 22.4). State is proven under the state
+ * Reads the log of attestation records (docs/protocol/attestation.md, section 4). State is proven under the state
  * root of a final block, and events are checked against it, so that a single endpoint is enough. A batch here is a set
  * of attestation records whose Merkle root one transaction appends to the log. "Head" here means the log's newest hash,
  * not a revocation head.
@@ -144,7 +144,7 @@ export interface FleetAppraisalPolicy {
   /** SHA-256 of the policy, 32 bytes. */
   readonly digest: Uint8Array;
   /**
-   * The CBOR-encoded policy (docs/protocol/attestation.md, section 22.2). The registrar may have set bytes that are not
+   * The CBOR-encoded policy (docs/protocol/attestation.md, section 2). The registrar may have set bytes that are not
    * a policy.
    */
   readonly encoded: Uint8Array;

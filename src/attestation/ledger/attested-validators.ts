@@ -1,5 +1,5 @@
 /**
- * Eligibility check for meshes that require attested validators (docs/protocol/attestation.md, section 22.8). Members
+ * Eligibility check for meshes that require attested validators (docs/protocol/attestation.md, section 8). Members
  * apply it in addition to the draw. The draw excludes a validator that missed its attestation deadline only once its
  * device is on hold, and in older contracts not at all.
  */

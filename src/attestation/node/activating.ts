@@ -1,5 +1,5 @@
 /**
- * Activates attestation keys of TPMs (docs/protocol/attestation.md, section 22.5): this member challenges the TPM by
+ * Activates attestation keys of TPMs (docs/protocol/attestation.md, section 5): this member challenges the TPM by
  * itself, and signs once the machine has decrypted its secret. Nothing is stored between the two requests.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";

@@ -1,6 +1,6 @@
 /**
  * Appraises a device's evidence and returns this member's partial signature over the record
- * (docs/protocol/attestation.md, section 22.3). Each member appraises independently, and only partial signatures over
+ * (docs/protocol/attestation.md, section 3). Each member appraises independently, and only partial signatures over
  * identical verdicts can be combined.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

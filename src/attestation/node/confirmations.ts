@@ -1,6 +1,6 @@
 /**
  * Finds candidates that have passed attestation, but still need a `confirmCandidates` transaction before the draw
- * treats them as attested (docs/protocol/attestation.md, section 22.8).
+ * treats them as attested (docs/protocol/attestation.md, section 8).
  */
 import { WORD_BITS } from "../../ca/core/drl.js";
 import { confirmCall } from "../ledger/attestation-holds.js";

@@ -1,6 +1,6 @@
 /**
  * Holds devices that have failed or are overdue, and releases those that have recovered (docs/protocol/attestation.md,
- * section 22.7). Confirms attested candidates for the draw. Any account may send the transactions; members take turns
+ * section 7). Confirms attested candidates for the draw. Any account may send the transactions; members take turns
  * after each batch of attestation records and in each scheduled interval of the attestation log, so that nobody else
  * has to.
  */

@@ -1,6 +1,6 @@
 /**
  * Divides the limited capacity for attestation records among the tenants of a mesh (docs/protocol/attestation.md,
- * section 22.4): equally among registrars, and a registrar's part equally among its fleets, so that registering more
+ * section 4): equally among registrars, and a registrar's part equally among its fleets, so that registering more
  * fleets gains nothing.
  */
 import type { Projection } from "../../ledger/projection.js";

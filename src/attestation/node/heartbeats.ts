@@ -1,6 +1,6 @@
 /**
  * Which attestation records move the deadline of their device, and how far (docs/protocol/attestation.md, section
- * 22.7).
+ * 7).
  */
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import type { Projection } from "../../ledger/projection.js";

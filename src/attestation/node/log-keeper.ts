@@ -1,5 +1,5 @@
 /**
- * Keeps the log of attestation records (docs/protocol/attestation.md, section 22.4). At regular times of the chain, one
+ * Keeps the log of attestation records (docs/protocol/attestation.md, section 4). At regular times of the chain, one
  * member in turn collects the records that the committee has signed, has a batch of them signed, and sends it to the
  * ledger. The ledger decides between batches for the same number, so members sign every correct one and need no
  * agreement. A batch here is a set of attestation records whose Merkle root one transaction appends to the log.

@@ -1,5 +1,5 @@
 /**
- * HTTP routes for the log of attestation records (docs/protocol/http.md, section 9). Only leaves and deadlines are
+ * HTTP routes for the log of attestation records (docs/protocol/http.md, section 1). Only leaves and deadlines are
  * public.
  */
 import { addressKey } from "../../base/net/addresses.js";

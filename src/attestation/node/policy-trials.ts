@@ -1,6 +1,6 @@
 /**
  * Appraises the latest evidence of a fleet's devices against a policy that the registrar has not set yet
- * (docs/protocol/attestation.md, section 22.12).
+ * (docs/protocol/attestation.md, section 12).
  */
 import { addressKey } from "../../base/net/addresses.js";
 import { expectToken } from "../../base/net/server-errors.js";

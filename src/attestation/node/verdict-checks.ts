@@ -1,6 +1,6 @@
 /**
  * Checks that the other members appraise evidence correctly, which affects their reputation
- * (docs/protocol/attestation.md, section 22.9). Machines collect partial signatures themselves, so a member sees its
+ * (docs/protocol/attestation.md, section 9). Machines collect partial signatures themselves, so a member sees its
  * peers' verdicts only by requesting them. Revision 1 means the appraisal rules of Swarmkeep 0.2.0 and earlier.
  */
 import { randomInt } from "node:crypto";

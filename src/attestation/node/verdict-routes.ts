@@ -1,4 +1,4 @@
-/** The routes on which a validator appraises evidence (docs/protocol/attestation.md, section 22). */
+/** The routes on which a validator appraises evidence (docs/protocol/attestation.md). */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { countForAddress } from "../../base/net/request-rate.js";
 import { REVISION } from "../evidence/compat/revision.js";

@@ -1,6 +1,6 @@
 /**
  * Decides which of its signed attestation records a member proposes for the attestation log's next batch, and which
- * ones it discards (docs/protocol/attestation.md, section 22.4).
+ * ones it discards (docs/protocol/attestation.md, section 4).
  */
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import type { Projection } from "../../ledger/projection.js";

@@ -1,6 +1,6 @@
 /**
  * A dealing: one dealer's contribution to both keys, as the bytes that it posts (docs/protocol/committee.md, section
- * 4.2).
+ * 1.2).
  *
  * The dealer shares f (G1) and h (Ed25519) of degree t - 1, commits to their coefficients (Feldman 1987), and seals
  * f(j), h(j) to each receiver j's one-time key with its own one-time key E = e*G. It proves that it knows e, and for

@@ -1,6 +1,6 @@
 /**
- * Merkle trees in which an odd node is promoted unchanged (docs/protocol/ledger.md, section 3.5;
- * docs/protocol/committee.md, section 4). Hashes of leaves and nodes start with different bytes, so that a node cannot
+ * Merkle trees in which an odd node is promoted unchanged (docs/protocol/ledger.md, section 1.5;
+ * docs/protocol/committee.md, section 1). Hashes of leaves and nodes start with different bytes, so that a node cannot
  * pass as a leaf (RFC 6962, section 2.1).
  */
 import { concatBytes } from "@noble/hashes/utils.js";

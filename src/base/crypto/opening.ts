@@ -1,5 +1,5 @@
 /**
- * Opens one sealed share for the contract (docs/protocol/committee.md, section 4.3): the receiver reveals S = k*E and
+ * Opens one sealed share for the contract (docs/protocol/committee.md, section 1.3): the receiver reveals S = k*E and
  * proves that log_G K = log_E S (Chaum and Pedersen 1992), so it can only show the share that it really received.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";

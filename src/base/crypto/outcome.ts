@@ -1,5 +1,5 @@
 /**
- * The outcome of a ceremony (docs/protocol/committee.md, section 4.4). Anyone can derive the group keys, the
+ * The outcome of a ceremony (docs/protocol/committee.md, section 1.4). Anyone can derive the group keys, the
  * verification keys and the hash that members acknowledge from the "counted" dealings, which are those that the
  * contract uses for the result. Each member also combines its own shares from them.
  */

@@ -1,5 +1,5 @@
 /**
- * Sealed shares (docs/protocol/committee.md, section 4.2): a receiver's two shares, encrypted with a one-time pad that
+ * Sealed shares (docs/protocol/committee.md, section 1.2): a receiver's two shares, encrypted with a one-time pad that
  * HKDF-SHA-256 (RFC 5869) derives from a Diffie-Hellman value in G1. There is no authentication tag, since the dealer's
  * commitments expose a wrong share. If a receiver complains and reveals the Diffie-Hellman value, the contract decrypts
  * the shares itself, which it could not do with an authenticated cipher.

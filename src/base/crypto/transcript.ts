@@ -1,5 +1,5 @@
 /**
- * Context of the proofs in a ceremony, and their Fiat-Shamir challenges (docs/protocol/committee.md, section 4). A
+ * Context of the proofs in a ceremony, and their Fiat-Shamir challenges (docs/protocol/committee.md, section 1). A
  * proof is valid for one mesh, contract, ceremony, attempt and seat only.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";

@@ -1,5 +1,5 @@
 /**
- * The key types that can be certified for third-party software (docs/protocol/certificates.md, section 6.2): the device
+ * The key types that can be certified for third-party software (docs/protocol/certificates.md, section 2.2): the device
  * key types Ed25519 and P-256, plus P-384 (RFC 5480) and RSA (RFC 3279). P-384 and RSA keys sign only TLS handshakes
  * and certificate requests, never Swarmkeep's own messages.
  */

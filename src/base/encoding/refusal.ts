@@ -83,7 +83,7 @@ const ADVICE: Readonly<Record<RefusalCode, string>> = {
   "wrong-class": "Use a gateway-class device; the class is set in the registrar's manifest.",
   "out-of-scope": "Request a certificate whose scope covers the required one.",
   "name-not-allowed":
-    "Request only names below the device's own, or for a server below its scope's domain (docs/protocol/certificates.md, section 6.3; docs/protocol/acme.md, section 23).",
+    "Request only names below the device's own, or for a server below its scope's domain (docs/protocol/certificates.md, section 2.3; docs/protocol/acme.md).",
 };
 
 export interface RefusalOptions {

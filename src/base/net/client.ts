@@ -1,7 +1,7 @@
 /**
  * HTTP client for a validator's server, small enough for a device: no certificate authorities, redirects or cookies.
  * The body of a request may depend on its connection, so that the device can sign the connection's channel binding
- * (docs/protocol/certificates.md, section 7).
+ * (docs/protocol/certificates.md, section 3).
  */
 import { setMaxListeners } from "node:events";
 

@@ -1,4 +1,4 @@
-/** Encoding of errors: CBOR {1: code, 2: message, 3: advice, 4: details} (docs/protocol/http.md, section 9). */
+/** Encoding of errors: CBOR {1: code, 2: message, 3: advice, 4: details} (docs/protocol/http.md, section 1). */
 import { type CborValue, decodeCbor, encodeCbor } from "../encoding/cbor.js";
 import { type ErrorKind, type ErrorOptions, SwarmkeepError } from "../statements/errors.js";
 

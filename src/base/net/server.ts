@@ -169,7 +169,7 @@ export interface ServerOptions {
   readonly profile?: TlsProfile;
   /** Enables `Peer.handshake`, at the cost of passing all traffic through JavaScript. */
   readonly recordsHandshakes?: boolean;
-  /** Encoding of errors; CBOR (docs/protocol/http.md, section 9) if not given. */
+  /** Encoding of errors; CBOR (docs/protocol/http.md, section 1) if not given. */
   readonly errors?: ErrorFormat;
 }
 
@@ -258,7 +258,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
       status: 404,
       kind: "usage",
       code: "not-found",
-      advice: "Check the path and the method in docs/protocol/http.md, section 9.",
+      advice: "Check the path and the method in docs/protocol/http.md, section 1.",
     });
   });
   app.setErrorHandler((raised, request, reply) => {

@@ -1,4 +1,4 @@
-/** Asks a neighbour (docs/protocol/local-network.md, section 24.3) or a proxy to relay a connection. */
+/** Asks a neighbour (docs/protocol/local-network.md, section 3) or a proxy to relay a connection. */
 import { type ClientRequest, request as requestPlain } from "node:http";
 import { request } from "node:https";
 import type { Socket } from "node:net";

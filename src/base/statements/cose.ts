@@ -1,6 +1,6 @@
 /**
  * Constants of the COSE and CWT profile (docs/protocol/statements.md, section 2.2; docs/protocol/certificates.md,
- * section 6).
+ * section 2).
  */
 
 /** COSE algorithms (RFC 9053). BLS has no registered number, so it uses one from the private range (below -65536). */

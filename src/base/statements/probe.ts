@@ -1,6 +1,6 @@
 /**
  * Constants for the probe with which members measure a candidate's performance (docs/protocol/committee.md, section
- * 15.1).
+ * 3.1).
  */
 export const PROBE = {
   /** Length of a challenge, of the work's result, and of the input of each step. */

@@ -1,5 +1,5 @@
 /**
- * Scopes, in which certificates are valid (docs/protocol/ledger.md, section 3.3; `contracts/libraries/Scope.sol`):
+ * Scopes, in which certificates are valid (docs/protocol/ledger.md, section 1.3; `contracts/libraries/Scope.sol`):
  * `geo:` and a geohash prefix, or `grp:` and a path of segments.
  */
 const GEO = /^geo:[0-9b-hjkmnp-z]{1,12}$/;

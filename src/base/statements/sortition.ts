@@ -1,5 +1,5 @@
 /**
- * Constants of the draw (docs/protocol/committee.md, section 13; a test compares them with
+ * Constants of the draw (docs/protocol/committee.md, section 2; a test compares them with
  * `contracts/libraries/SumTree.sol`).
  */
 export const SORTITION = {

@@ -14,8 +14,8 @@ export const DST = {
 } as const;
 
 /**
- * Prefixes of hashes and `info` strings of HKDF (docs/protocol/committee.md, sections 4 and 13 and 15;
- * docs/protocol/certificates.md, sections 6 and 7).
+ * Prefixes of hashes and `info` strings of HKDF (docs/protocol/committee.md, sections 1 and 2 and 3;
+ * docs/protocol/certificates.md, sections 2 and 3).
  */
 export const TAG = {
   dealingProof: "swarmkeep/dealing-proof/v1",
@@ -41,7 +41,10 @@ export const TAG = {
   manifestKey: "swarmkeep/manifest-key/v1",
   draw: "swarmkeep/draw/v1",
   probeWork: "swarmkeep/probe-work/v1",
-  /** Shards (section 20): values derived from the generator's master, the device's root, and the rebuilt seed. */
+  /**
+   * Shards (docs/protocol/shards.md): values derived from the generator's master, the device's root, and the rebuilt
+   * seed.
+   */
   shardMaster: "swarmkeep/shard-master/v1",
   shardRatchet: "swarmkeep/shard-ratchet/v1",
   shardDevice: "swarmkeep/shard-device/v1",
@@ -62,7 +65,8 @@ export const TAG = {
   openingChain: "swarmkeep/opening-chain/v1",
   retainedKeys: "swarmkeep/retained-keys/v1",
   /**
-   * Custody (section 21): hashes of a plan, a transcript, a dealer's dealings and a record, and custodians' signatures.
+   * Custody (docs/protocol/custody.md): hashes of a plan, a transcript, a dealer's dealings and a record, and
+   * custodians' signatures.
    */
   custodyPlan: "swarmkeep/custody-plan/v1",
   custodyLabel: "swarmkeep/custody-label/v1",
@@ -93,9 +97,12 @@ export const TAG = {
   custodyMac: "swarmkeep/custody-mac/v1",
   /** `info` of HPKE for data that is encrypted to an X25519 custody key. */
   custodyData: "swarmkeep/custody-data/v1",
-  /** Data to which evidence of a machine is bound (section 22). */
+  /** Data to which evidence of a machine is bound (docs/protocol/attestation.md). */
   attestationNonce: "swarmkeep/attestation-nonce/v1",
-  /** Anonymous credentials (section 26): the dealing of their key, their issuance, and proofs. */
+  /**
+   * Anonymous credentials (docs/protocol/anonymous-credentials.md): the dealing of their key, their issuance, and
+   * proofs.
+   */
   credentialRound: "swarmkeep/credential-round/v1",
   credentialContribution: "swarmkeep/credential-contribution/v1",
   credentialClaim: "swarmkeep/credential-claim/v1",
@@ -105,7 +112,10 @@ export const TAG = {
   /** Disclosure of single measurements. */
   claimSalt: "swarmkeep/claim-salt/v1",
   claimCommitment: "swarmkeep/claim-commitment/v1",
-  /** Threshold ECDSA (section 27.1): prefix of all its hashes, and the tag of its second generator. */
+  /**
+   * Threshold ECDSA (docs/protocol/issuer.md, section 1): prefix of all its hashes, and the tag of its second
+   * generator.
+   */
   thresholdEcdsa: "swarmkeep/threshold-ecdsa/v1",
   /** Not part of the protocol: files on the local disk. */
   sealedFile: "swarmkeep/sealed-file/v1",

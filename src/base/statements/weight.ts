@@ -1,5 +1,5 @@
 /**
- * Weight of a candidate in the draw: stake x measured quality x reputation (docs/protocol/committee.md, section 13.4).
+ * Weight of a candidate in the draw: stake x measured quality x reputation (docs/protocol/committee.md, section 2.4).
  * A test compares it with `contracts/libraries/CandidateWeight.sol`.
  */
 import { CLASSES } from "./classes.js";

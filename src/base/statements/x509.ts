@@ -1,4 +1,4 @@
-/** Constants of the X.509 profile (docs/protocol/certificates.md, section 6.2). */
+/** Constants of the X.509 profile (docs/protocol/certificates.md, section 2.2). */
 
 /**
  * Object identifiers of Swarmkeep's extensions: UUIDs in Microsoft's arc for them, seven numbers each, which need no
@@ -47,7 +47,8 @@ export const MAXIMUM_SERVER_LENGTH = 10_240;
 
 /**
  * Maximum number of serials that a CRL may have to list for one revoked device. Fleets whose lifetime, quota and period
- * lead to more get no X.509 certificates, which limits the size of the CRL (section 8.1).
+ * lead to more get no X.509 certificates, which limits the size of the CRL
+ * (docs/protocol/certificates.md, section 4.1).
  */
 export const MAXIMUM_SERIALS_PER_DEVICE = 256;
 

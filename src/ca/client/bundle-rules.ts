@@ -1,5 +1,5 @@
 /**
- * Rules for when a device replaces its trust bundle by another valid one (docs/protocol/certificates.md, section 5).
+ * Rules for when a device replaces its trust bundle by another valid one (docs/protocol/certificates.md, section 1).
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 

@@ -1,5 +1,5 @@
 /**
- * Verifies that a server is the expected member (docs/protocol/http.md, section 9). Its TLS key must match the pin in
+ * Verifies that a server is the expected member (docs/protocol/http.md, section 1). Its TLS key must match the pin in
  * the registry or the committee list, and its certificate must be issued by the committee for its account; a
  * self-issued certificate is accepted only until the member first had one from the committee.
  */

@@ -1,5 +1,5 @@
 /**
- * FROST without its first round trip (docs/protocol/certificates.md, section 7): members commit to nonces before they
+ * FROST without its first round trip (docs/protocol/certificates.md, section 3): members commit to nonces before they
  * know the message (RFC 9591 permits it), so that a device with such commitments of t members gets their signature
  * shares in the response to its request. It gets them with the first trust bundle, and with each certificate for the
  * next one.

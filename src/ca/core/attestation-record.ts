@@ -1,6 +1,6 @@
 /**
  * The record of a machine's attestation: what the members of the committee judged, signed by the committee
- * (docs/protocol/attestation.md, section 22.3). It is a CWT with the claims of an Entity Attestation Token (RFC 9711),
+ * (docs/protocol/attestation.md, section 3). It is a CWT with the claims of an Entity Attestation Token (RFC 9711),
  * and verifies offline.
  */
 import { CLAIM, CLOCK_SKEW_SECONDS, COSE_ALG, COSE_TYP } from "../../base/statements/cose.js";

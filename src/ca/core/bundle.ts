@@ -1,6 +1,6 @@
 /**
  * The trust bundle: everything that a device needs to verify other devices of its mesh offline
- * (docs/protocol/certificates.md, section 5). The device pins the root certificate; all other content is signed by the
+ * (docs/protocol/certificates.md, section 1). The device pins the root certificate; all other content is signed by the
  * root or the committee, so a bundle may come from any source.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,5 +1,5 @@
 /**
- * A gateway's request for admission as a candidate for the committee (docs/protocol/certificates.md, section 8.2). It
+ * A gateway's request for admission as a candidate for the committee (docs/protocol/certificates.md, section 4.2). It
  * contains the account that will stake and the gateway's certificate, and is signed by the certified key.
  */
 import { COSE_ALG, COSE_TYP, DEVICE_CLASS, type DeviceAlgorithm } from "../../base/statements/cose.js";

@@ -1,6 +1,6 @@
 /**
  * The compact certificate: a CWT (RFC 8392) with the holder's key (RFC 8747) in a COSE_Sign1 under a group key
- * (docs/protocol/certificates.md, section 6). The device and the validators build the same payload from the same
+ * (docs/protocol/certificates.md, section 2). The device and the validators build the same payload from the same
  * fields.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,6 +1,6 @@
 /**
  * The committee-signed list of the committee, by which devices find and authenticate validators without reading the
- * ledger (docs/protocol/certificates.md, section 5). It is a deterministic function of a block, so all members sign the
+ * ledger (docs/protocol/certificates.md, section 1). It is a deterministic function of a block, so all members sign the
  * same bytes.
  */
 import { utf8ToBytes } from "@noble/hashes/utils.js";

@@ -1,5 +1,5 @@
 /**
- * Content of a certificate revocation list (docs/protocol/certificates.md, section 8.1), as a function of the ledger at
+ * Content of a certificate revocation list (docs/protocol/certificates.md, section 4.1), as a function of the ledger at
  * a head's block.
  *
  * No record of issued certificates is needed: the possible serials of a device follow from its index, the period and

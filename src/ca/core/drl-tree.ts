@@ -1,5 +1,5 @@
 /**
- * The Merkle tree over the words of the revocation list (docs/protocol/ledger.md, section 3.7), with updates and proofs
+ * The Merkle tree over the words of the revocation list (docs/protocol/ledger.md, section 1.7), with updates and proofs
  * for single words.
  *
  * Leaves are hashed with their position, so empty regions have no common hash. Only the levels above groups of 64

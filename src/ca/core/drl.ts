@@ -1,6 +1,6 @@
 /**
  * Heads of the distributed revocation list (DRL) and proofs under them, which a device staples to its certificate
- * (docs/protocol/ledger.md, sections 3.6 and 3.7; docs/protocol/certificates.md, section 6).
+ * (docs/protocol/ledger.md, sections 1.6 and 1.7; docs/protocol/certificates.md, section 2).
  */
 import { concatBytes } from "@noble/hashes/utils.js";
 

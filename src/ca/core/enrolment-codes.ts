@@ -1,5 +1,5 @@
 /**
- * One-time codes (docs/protocol/est.md, section 14.3) that a registrar sends to validators, so that a device without
+ * One-time codes (docs/protocol/est.md, section 3) that a registrar sends to validators, so that a device without
  * Swarmkeep's software can enrol once with a code that a person types. Validators get only the code's hash, and the
  * code is valid for one key: anyone who intercepts it, including a validator, cannot enrol another key with it. In a
  * batch that was provisioned with `--first-boot est`, however, a code enrols any key.

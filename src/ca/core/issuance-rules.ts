@@ -1,5 +1,5 @@
 /**
- * Rules for signing certificates (docs/protocol/certificates.md, section 7), from a fleet's policy and the finalised
+ * Rules for signing certificates (docs/protocol/certificates.md, section 3), from a fleet's policy and the finalised
  * ledger. They apply to both forms of a request, the compact one (`issuance.ts`) and that of EST clients
  * (`est-issuance.ts`), and get the same `IssuanceContext` for both.
  */
@@ -27,7 +27,7 @@ export interface TermLimits {
   readonly quota: number;
 }
 
-/** Limits that a fleet's registrar has set for its devices (docs/protocol/ledger.md, section 3.4). */
+/** Limits that a fleet's registrar has set for its devices (docs/protocol/ledger.md, section 1.4). */
 export interface FleetPolicy extends TermLimits {
   readonly scopes: readonly string[];
   /** Bits of `JOIN_METHOD`. */
@@ -175,7 +175,7 @@ export function checkPolicy({
 }
 
 /**
- * The error includes the policy's digest, by which the device fetches the policy (docs/protocol/http.md, section 9).
+ * The error includes the policy's digest, by which the device fetches the policy (docs/protocol/http.md, section 1).
  */
 function attestationNeeded(problem: string, appraisal: Uint8Array): Error {
   return refused(

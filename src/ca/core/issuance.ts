@@ -1,6 +1,6 @@
 /**
  * Decides whether a validator signs a certificate that a device requests in the compact form
- * (docs/protocol/certificates.md, section 7), as one function of the request, the finalised ledger and the connection.
+ * (docs/protocol/certificates.md, section 3), as one function of the request, the finalised ledger and the connection.
  * Every field of the signed bytes is built here, none is copied from the request.
  */
 import { verifyAttestationRecord } from "./attestation-record.js";

@@ -1,6 +1,6 @@
 /**
  * Manifests: the Merkle tree over a fleet's devices, whose root is on the ledger (docs/protocol/ledger.md, section
- * 3.5). Each device stores its own entry and path, so the ledger reveals no device.
+ * 1.5). Each device stores its own entry and path, so the ledger reveals no device.
  */
 import { CryptoError } from "../../base/crypto/errors.js";
 import { chunks, equalBytes, toBytes } from "../../base/crypto/bytes.js";

@@ -1,4 +1,4 @@
-/** Bodies of the CA's routes (docs/protocol/http.md, section 9): deterministic CBOR with strict decoders. */
+/** Bodies of the CA's routes (docs/protocol/http.md, section 1): deterministic CBOR with strict decoders. */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
@@ -46,7 +46,10 @@ export function decodeIssueAnswer(encoded: Uint8Array, hasX509: boolean): IssueA
 /** Maximum number of devices in one revocation request. */
 export const MAXIMUM_REVOKED_AT_ONCE = 1_024;
 
-/** A revocation request by the fleet's registrar (RevocationRequest, section 2.1) or by the device itself (COSE). */
+/**
+ * A revocation request by the fleet's registrar (RevocationRequest, docs/protocol/statements.md, section 2.1) or by the
+ * device itself (COSE).
+ */
 export type RevokeRequest =
   | {
       readonly by: "registrar";
@@ -58,7 +61,7 @@ export type RevokeRequest =
       readonly signature: Uint8Array;
     }
   | { readonly by: "device"; readonly request: Uint8Array }
-  /** An ACME client's signed request (section 23.4), and the expiry that its validator chose. */
+  /** An ACME client's signed request (docs/protocol/acme.md, section 4), and the expiry that its validator chose. */
   | { readonly by: "server"; readonly request: Uint8Array; readonly expiry: number };
 
 const readRevoke = map({

@@ -1,4 +1,4 @@
-/** Paths of the CA's routes (docs/protocol/http.md, section 9). */
+/** Paths of the CA's routes (docs/protocol/http.md, section 1). */
 export const CA_PATH = {
   bundle: "/v1/bundle",
   drlHead: "/v1/drl/head",

@@ -1,5 +1,5 @@
 /**
- * Joining by pre-shared key (docs/protocol/certificates.md, section 7). Device and factory know the complete key; each
+ * Joining by pre-shared key (docs/protocol/certificates.md, section 3). Device and factory know the complete key; each
  * validator gets a key derived from it, which secures its channel with the device but cannot enrol one.
  */
 import { hkdf } from "@noble/hashes/hkdf.js";
@@ -19,7 +19,7 @@ export function validatorPreSharedKey(preSharedKey: Uint8Array, meshId: Uint8Arr
 
 /**
  * Returns the key of the DTLS channel between the device and the CoAP gateway with this name
- * (docs/protocol/constrained-devices.md, section 25.1): 128 bits as 32 hexadecimal characters, since clients such as
+ * (docs/protocol/constrained-devices.md, section 1): 128 bits as 32 hexadecimal characters, since clients such as
  * coap-client take a key only as text.
  */
 export function gatewayPreSharedKey(preSharedKey: Uint8Array, meshId: Uint8Array, gateway: string): Uint8Array {

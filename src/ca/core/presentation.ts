@@ -1,6 +1,6 @@
 /**
  * A presentation: a device's certificate, a revocation proof, and a signature by the certified key over the verifier's
- * challenge (docs/protocol/certificates.md, section 6). `verifyPresentation` verifies it.
+ * challenge (docs/protocol/certificates.md, section 2). `verifyPresentation` verifies it.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";

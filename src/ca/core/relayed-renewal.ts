@@ -1,6 +1,6 @@
 /**
  * Messages of a renewal through one member, the coordinator, which relays the device's request to the other signers
- * (docs/protocol/certificates.md, section 7.3).
+ * (docs/protocol/certificates.md, section 3.3).
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 

@@ -1,5 +1,5 @@
 /**
- * The request for a certificate (docs/protocol/certificates.md, section 7): every field of the requested certificate,
+ * The request for a certificate (docs/protocol/certificates.md, section 3): every field of the requested certificate,
  * the device's authentication, and the channel binding.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -72,12 +72,14 @@ export interface RequestedFields {
   readonly keyProof: Uint8Array | undefined;
   /**
    * Set if an X.509 certificate with the same fields is requested too: its additional DNS names, strictly ascending
-   * (section 6.3).
+   * (docs/protocol/certificates.md, section 2.3).
    */
   readonly x509Names?: readonly string[] | undefined;
   /** The common name of the X.509 certificate, if the registrar has chosen one. */
   readonly commonName?: string | undefined;
-  /** An attestation record for the certified key, if the fleet requires one (section 22.6). */
+  /**
+   * An attestation record for the certified key, if the fleet requires one (docs/protocol/attestation.md, section 6).
+   */
   readonly attestation?: Uint8Array | undefined;
 }
 

@@ -1,5 +1,5 @@
 /**
- * A device's request for its own revocation (docs/protocol/certificates.md, section 8), for example after it was sold,
+ * A device's request for its own revocation (docs/protocol/certificates.md, section 4), for example after it was sold,
  * lost or tampered with. It is signed by the certified key and contains the certificate, or by the manifest key with
  * its manifest proof.
  */

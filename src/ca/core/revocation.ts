@@ -1,5 +1,5 @@
 /**
- * The Revocation statement (docs/protocol/ledger.md, section 3.6): bits of the revocation list, set permanently by a
+ * The Revocation statement (docs/protocol/ledger.md, section 1.6): bits of the revocation list, set permanently by a
  * committee signature.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";

@@ -1,5 +1,5 @@
 /**
- * Revocations of single certificates of servers (docs/protocol/certificates.md, section 8.3). The ledger can revoke
+ * Revocations of single certificates of servers (docs/protocol/certificates.md, section 4.3). The ledger can revoke
  * only whole devices, so each of these revocations is a replicated record, signed with the Ed25519 group key.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

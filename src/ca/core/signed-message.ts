@@ -1,6 +1,6 @@
 /**
  * A signed message: a COSE_Sign1 by a device's certified key, whose payload is the application's content
- * (docs/protocol/certificates.md, section 6.5). `verifyMessage` verifies it, and so does
+ * (docs/protocol/certificates.md, section 2.5). `verifyMessage` verifies it, and so does
  * contracts/libraries/DeviceMessages.sol.
  */
 import { utf8ToBytes } from "@noble/hashes/utils.js";

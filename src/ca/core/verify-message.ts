@@ -1,5 +1,5 @@
 /**
- * Verifies a signed message, at once or later from a queue (docs/protocol/certificates.md, section 6.5). The signer
+ * Verifies a signed message, at once or later from a queue (docs/protocol/certificates.md, section 2.5). The signer
  * chooses `signedAt`, so that time decides nothing about revocation or replaced group keys: the time of receipt does.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";

@@ -1,5 +1,5 @@
 /**
- * Identifies the client of a connection (docs/protocol/http.md, section 9). TLS has proven that the client holds the
+ * Identifies the client of a connection (docs/protocol/http.md, section 1). TLS has proven that the client holds the
  * key of its credentials; here they are checked against the ledger and the committee's key, again with every request,
  * so that a connection is useless once its owner is revoked.
  */

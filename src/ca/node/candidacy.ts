@@ -1,5 +1,5 @@
 /**
- * Admits gateways as candidates (docs/protocol/certificates.md, section 8.2): signs for a device that presents its
+ * Admits gateways as candidates (docs/protocol/certificates.md, section 4.2): signs for a device that presents its
  * certificate, without an operator's approval. The ledger enforces the grant's number of candidates; the same checks
  * here save the gas of a refused transaction.
  */

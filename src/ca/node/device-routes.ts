@@ -1,4 +1,4 @@
-/** Routes of a validator for certificates and revocations (docs/protocol/http.md, section 9). */
+/** Routes of a validator for certificates and revocations (docs/protocol/http.md, section 1). */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { answerTime } from "../core/signed-time.js";
 import { addressKey } from "../../base/net/addresses.js";

@@ -1,6 +1,6 @@
 /**
  * Tells devices that the root has changed, in the answers that they ask for anyway (docs/protocol/root.md, section
- * 32.3).
+ * 3).
  */
 import type { CalledRoute } from "../../committee/node/published.js";
 import { ROOTS_HEADER } from "../core/roots/root-history.js";

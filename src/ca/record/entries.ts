@@ -1,6 +1,6 @@
 /**
  * Entries of a member's three tables: claims (used serials), certificates and refused requests
- * (docs/protocol/committee.md, section 13.7). Those of one table have the same length and begin with the device's
+ * (docs/protocol/committee.md, section 2.7). Those of one table have the same length and begin with the device's
  * index, so that they sort by device, and two members agree if their bytes are equal. They are held as hexadecimal
  * text, which compares and counts faster than arrays of bytes.
  */

@@ -1,6 +1,6 @@
 /**
  * Reads the entries (used serials, certificates or refusals) of one range of devices from all members of a committee,
- * and counts who reports each entry (docs/protocol/committee.md, section 13.7). Of the t signers of a certificate more
+ * and counts who reports each entry (docs/protocol/committee.md, section 2.7). Of the t signers of a certificate more
  * than f are neither corrupt nor unavailable, so the entries that more than f report include all certificates, and none
  * that only dishonest members name.
  */

@@ -1,6 +1,6 @@
 /**
  * Requests for a member's claims (used serials), certificates or refusals in a range of devices, and the pages that
- * answer them (docs/protocol/committee.md, section 13.7).
+ * answer them (docs/protocol/committee.md, section 2.7).
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, nullable, text, tuple, uint } from "../../base/encoding/reader.js";

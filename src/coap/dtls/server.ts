@@ -1,5 +1,5 @@
 /**
- * A DTLS 1.2 server with pre-shared keys (docs/protocol/constrained-devices.md, section 25.1). This file manages the
+ * A DTLS 1.2 server with pre-shared keys (docs/protocol/constrained-devices.md, section 1). This file manages the
  * socket, the sessions and their limits. A child process, the "engine", performs handshakes and encrypts DTLS records.
  * It keeps each session in a numbered slot.
  */

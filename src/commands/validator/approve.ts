@@ -1,6 +1,6 @@
 /**
  * `validator approve`: the validator's operator approves one exact statement, on this machine
- * (docs/protocol/certificates.md, section 8).
+ * (docs/protocol/certificates.md, section 4).
  */
 import { join } from "node:path";
 

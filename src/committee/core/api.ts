@@ -1,5 +1,5 @@
 /**
- * Paths and bodies of the committee's routes (docs/protocol/http.md, section 9): deterministic CBOR with strict
+ * Paths and bodies of the committee's routes (docs/protocol/http.md, section 1): deterministic CBOR with strict
  * decoders. Messages between members are in `member-messages.ts`.
  */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
@@ -167,8 +167,8 @@ export function decodeShareAnswer(encoded: Uint8Array): ShareAnswer {
 }
 
 /**
- * A statement that members sign if their operators approved it (section 8): its name, and its fields in the order of
- * its type.
+ * A statement that members sign if their operators approved it (docs/protocol/certificates.md, section 4): its name,
+ * and its fields in the order of its type.
  */
 export interface StatementRequest {
   readonly name: ContractStatement;

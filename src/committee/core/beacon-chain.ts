@@ -1,5 +1,5 @@
 /**
- * Verifies the chain of beacons without the ledger (docs/protocol/committee.md, section 13.2). Each beacon is the hash
+ * Verifies the chain of beacons without the ledger (docs/protocol/committee.md, section 2.2). Each beacon is the hash
  * of the unique signature by the swarm's key over the previous beacon and a block, so a valid chain is the only
  * possible one for these blocks.
  */

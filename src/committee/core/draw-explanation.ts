@@ -1,6 +1,6 @@
 /**
  * Explains why a candidate was or was not drawn into a committee: replays a draw from the ledger's data, in numbers and
- * as text (docs/protocol/committee.md, section 13.4).
+ * as text (docs/protocol/committee.md, section 2.4).
  */
 import { CLASSES } from "../../base/statements/classes.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";

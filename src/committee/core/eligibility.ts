@@ -1,6 +1,6 @@
 /**
  * Rules for candidates that another module declares ineligible, for example because a required attestation is missing
- * (docs/protocol/attestation.md, section 22.8).
+ * (docs/protocol/attestation.md, section 8).
  */
 import { quorumOf } from "../../base/statements/quorum.js";
 

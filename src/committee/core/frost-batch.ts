@@ -1,5 +1,5 @@
 /**
- * Messages of FROST in one round between members (docs/protocol/certificates.md, section 7.2). A batch has several requests,
+ * Messages of FROST in one round between members (docs/protocol/certificates.md, section 3.2). A batch has several requests,
  * each with commitments that the signers gave before, and its response has the shares and the next commitments.
  */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";

@@ -2,7 +2,7 @@
  * The combiner of FROST (RFC 9591): two rounds with t members, repeated if necessary. A member that sends invalid
  * commitments, does not respond in the second round or sends an invalid share is identified and excluded, and the
  * others continue within the same request, so that up to f of them only cost rounds (docs/protocol/certificates.md,
- * section 7).
+ * section 3).
  *
  * It does no input or output, and can be used by any combiner: a device for its own certificate, or a validator for a
  * list, for its own certificate, or for an EST client. Several messages can be signed together; each has a separate

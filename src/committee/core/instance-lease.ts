@@ -1,5 +1,5 @@
 /**
- * Messages for instance leases (docs/protocol/http.md, section 9.1). Leases let a validator detect that a copy of its
+ * Messages for instance leases (docs/protocol/http.md, section 2). Leases let a validator detect that a copy of its
  * data folder is running elsewhere, or that its own folder is outdated. The validator sends the other members
  * increasing numbers, each with a fresh nonce and signed with its registered TLS key. Members store the newest lease,
  * and return it to any sender whose number is not newer. This file performs no I/O.

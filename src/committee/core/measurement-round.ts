@@ -1,5 +1,5 @@
 /**
- * Logic of an epoch's measurement round (docs/protocol/committee.md, section 15.4): a member's report, and the next
+ * Logic of an epoch's measurement round (docs/protocol/committee.md, section 3.4): a member's report, and the next
  * step that is due. Members commit to their reports, reveal them, and settle the round in `contracts/Measurement.sol`.
  * Then they credit reputation and allot rewards. This file performs no I/O: the caller supplies the ledger's state and
  * sends the transactions.

@@ -1,5 +1,5 @@
 /**
- * Messages between members of a committee (docs/protocol/http.md, section 9): votes, requests for Ed25519 signatures,
+ * Messages between members of a committee (docs/protocol/http.md, section 1): votes, requests for Ed25519 signatures,
  * and complete signatures. Deterministic CBOR with strict decoders, like `api.ts`.
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";

@@ -1,5 +1,5 @@
 /**
- * Tracks whether members perform their duties (docs/protocol/committee.md, section 15.3), as a class from 0 to 15 for
+ * Tracks whether members perform their duties (docs/protocol/committee.md, section 3.3), as a class from 0 to 15 for
  * each seat. There are several kinds: votes on decided statements, responses to signing requests, the duties of a
  * ceremony on the ledger, probes, and verdicts on evidence. All kinds have the same weight, however often they occur.
  * Memory is bounded: late votes are distinguished from repeated ones only for the last statements.

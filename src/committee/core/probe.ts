@@ -1,5 +1,5 @@
 /**
- * Probes of candidates by members in office (docs/protocol/committee.md, section 15.1), and the verification of
+ * Probes of candidates by members in office (docs/protocol/committee.md, section 3.1), and the verification of
  * responses. An echo measures the distance of the candidate; the work measures its speed in filling memory and signing
  * with its registered key. All of it is bound to the candidate's account and to the connection, so that it cannot be
  * precomputed, copied from another candidate, or forwarded by a machine in the middle. No input or output; the caller

@@ -1,7 +1,7 @@
 /**
  * Limits how often a member may start ("propose") the generation or resharing of a key whose dealings do not go through
  * the ledger: the keys for anonymous credentials and for the P-256 issuer (docs/protocol/anonymous-credentials.md,
- * section 26.2; docs/protocol/issuer.md, section 27.3).
+ * section 2; docs/protocol/issuer.md, section 3).
  */
 import { refused } from "../../base/statements/errors.js";
 

@@ -1,6 +1,6 @@
 /**
  * Computes the quality of candidates, class 0 to 15, from a member's measurements (docs/protocol/committee.md, section
- * 15.2). Classes are coarse, so that honest members who measure at other times and from other places mostly agree: one
+ * 3.2). Classes are coarse, so that honest members who measure at other times and from other places mostly agree: one
  * class better requires half the time, or a higher availability. The time for the work is compared with the median of
  * all candidates at the same moment, so that a slow prober, or a moment in which all are slow, lowers no class.
  */

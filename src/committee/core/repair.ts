@@ -1,5 +1,5 @@
 /**
- * Messages of share repair (docs/protocol/committee.md, section 4.9): a member of the committee in office without a
+ * Messages of share repair (docs/protocol/committee.md, section 1.9): a member of the committee in office without a
  * share, because it was late or lost it, gets its own from t others. The computations are in
  * `src/base/crypto/repair.ts`. No input or output.
  */

@@ -1,7 +1,7 @@
 /**
  * Signing sessions of FROST (RFC 9591): between the two rounds, a signer keeps the secret nonces of its commitments,
  * only in memory. A session can be used once, so that no nonce is used twice; after a restart all are lost, which only
- * costs the client a new first round (docs/protocol/certificates.md, section 7).
+ * costs the client a new first round (docs/protocol/certificates.md, section 3).
  */
 export interface Session<Nonces> {
   /** The bytes to sign, built by this member in the first round. */

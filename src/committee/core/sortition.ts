@@ -1,5 +1,5 @@
 /**
- * The weighted draw, computed off the ledger from its public weights (docs/protocol/committee.md, section 13; equals
+ * The weighted draw, computed off the ledger from its public weights (docs/protocol/committee.md, section 2; equals
  * `contracts/libraries/Sortition.sol` and `SumTree.sol`). A beacon and the weights at the freeze determine one
  * permutation of the candidates: member k is drawn among those without members 0 to k - 1, each with the probability of
  * its weight over the sum of the remaining weights.

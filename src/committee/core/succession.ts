@@ -1,5 +1,5 @@
 /**
- * Successions: the keys of one generation sign those of the next (docs/protocol/certificates.md, section 5). A verifier
+ * Successions: the keys of one generation sign those of the next (docs/protocol/certificates.md, section 1). A verifier
  * that knows the keys of any generation can follow the chain offline, without the root CA.
  */
 import { equalBytes } from "../../base/crypto/bytes.js";

@@ -1,6 +1,6 @@
 /**
  * Collects partial signatures over ordered statements (activation, DRL heads, checkpoints, committee lists) until t of
- * them form the swarm signature (docs/protocol/statements.md, section 2; docs/protocol/ledger.md, section 3.7). These
+ * them form the swarm signature (docs/protocol/statements.md, section 2; docs/protocol/ledger.md, section 1.7). These
  * statements are functions of the finalised chain: every honest member builds the same bytes, and signs them once.
  * There is no I/O, and memory is bounded.
  *

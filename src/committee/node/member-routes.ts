@@ -1,4 +1,4 @@
-/** Routes of a validator for the other members and for operators (docs/protocol/http.md, section 9). */
+/** Routes of a validator for the other members and for operators (docs/protocol/http.md, section 1). */
 import {
   PATH,
   decodeFrostSignRequest,

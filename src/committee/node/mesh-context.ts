@@ -1,7 +1,7 @@
 /**
  * Domains of all signatures in one mesh: its id, its chain, and a domain for each contract. Statements that devices and
  * members verify keep the domains of the mesh's first contracts; a statement that only one contract accepts has that
- * contract's domain (docs/protocol/ledger.md, section 3.9).
+ * contract's domain (docs/protocol/ledger.md, section 1.9).
  */
 import { ZeroAddress } from "ethers";
 

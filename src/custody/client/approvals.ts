@@ -1,4 +1,4 @@
-/** Operations that users of a key ask others to approve (docs/protocol/custody.md, section 21.10). */
+/** Operations that users of a key ask others to approve (docs/protocol/custody.md, section 10). */
 import { createHash } from "node:crypto";
 
 import { concatBytes, equalBytes } from "../../base/crypto/bytes.js";

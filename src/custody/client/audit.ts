@@ -1,5 +1,5 @@
 /**
- * Collects and verifies the audit logs of a key's custodians (docs/protocol/custody.md, section 21.9). A log's position
+ * Collects and verifies the audit logs of a key's custodians (docs/protocol/custody.md, section 9). A log's position
  * is its length and latest hash, and a head is a position that the custodian has signed. The client stores the newest
  * heads, so that no custodian can rewrite its log between two audits unnoticed.
  */

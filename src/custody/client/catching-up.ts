@@ -1,6 +1,6 @@
 /**
  * Reconciles three views of a key that can drift apart: the client's record, the custodians' shares and the entry in
- * the ledger's key directory (docs/protocol/custody.md, section 21.8). A version is "listed" if that entry names it. A
+ * the ledger's key directory (docs/protocol/custody.md, section 8). A version is "listed" if that entry names it. A
  * key version is complete once every one of its custodians has signed a receipt for its shares.
  */
 import { equalBytes } from "../../base/crypto/bytes.js";

@@ -1,6 +1,6 @@
 /**
  * Requests, approves and cancels changes and deletions of keys at their custodians (docs/protocol/custody.md, section
- * 21.1).
+ * 1).
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { changeDigest, missingApprovals } from "../core/approval.js";

@@ -1,5 +1,5 @@
 /**
- * Operations that a custodian coordinates for this client (docs/protocol/custody.md, section 21.12). The client
+ * Operations that a custodian coordinates for this client (docs/protocol/custody.md, section 12). The client
  * verifies every result, and blinds what is decrypted or derived: the coordinator learns no more than any other
  * custodian.
  */

@@ -1,6 +1,6 @@
 /**
  * Publishes ("lists") new versions of a customer's keys in the key directory on the ledger. The customer and the
- * committee both sign each update (docs/protocol/custody.md, section 21.6). A key version is complete once every one of
+ * committee both sign each update (docs/protocol/custody.md, section 6). A key version is complete once every one of
  * its custodians has signed a receipt for its shares.
  */
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";

@@ -1,7 +1,7 @@
 /**
  * Saves the key records that a client has seen in the ledger's key directory, or has submitted to it. The ledger stores
  * only digests and summaries, and custodians erase old records, so these copies are needed to check and list a later
- * version (docs/protocol/custody.md, section 21.6).
+ * version (docs/protocol/custody.md, section 6).
  *
  * ```
  * <key>/<digest>.cbor   a record

@@ -1,5 +1,5 @@
 /**
- * Data encrypted to an X25519 custody key by HPKE (docs/protocol/custody.md, section 21.4). Only decryption needs
+ * Data encrypted to an X25519 custody key by HPKE (docs/protocol/custody.md, section 4). Only decryption needs
  * custodians.
  */
 import { x25519PublicKey } from "../core/age-format.js";

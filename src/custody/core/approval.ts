@@ -1,5 +1,5 @@
 /**
- * Approval of deletions, and of changes of policy, custodians or customer (docs/protocol/custody.md, section 21.1).
+ * Approval of deletions, and of changes of policy, custodians or customer (docs/protocol/custody.md, section 1).
  * Each takes a quorum of the key's approvers and then the delay of its policy, during which it can be cancelled. Every
  * custodian checks both by the policy in force.
  */

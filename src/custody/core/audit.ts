@@ -1,5 +1,5 @@
 /**
- * A custodian's log of what it did with one key (docs/protocol/custody.md, section 21.9). Each entry has the hash of
+ * A custodian's log of what it did with one key (docs/protocol/custody.md, section 9). Each entry has the hash of
  * the previous one, so that the custodian's signature over the newest hash covers all of them.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,6 +1,6 @@
 /**
  * Trust beacons: what a custodian says about itself, and what it observed of others, signed with its TLS key
- * (docs/protocol/custody.md, section 21.7). They are served to clients and other custodians.
+ * (docs/protocol/custody.md, section 7). They are served to clients and other custodians.
  */
 import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
@@ -24,7 +24,7 @@ export interface TrustBeacon {
   readonly load: number;
   /** In mebibytes. */
   readonly freeMemory: number;
-  /** The machine's attestation record, signed by the committee (section 22.3). */
+  /** The machine's attestation record, signed by the committee (docs/protocol/attestation.md, section 3). */
   readonly attestation: Uint8Array | null;
   /** Sequence number, which increases with each beacon. */
   readonly number: number;

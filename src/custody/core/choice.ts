@@ -1,6 +1,6 @@
 /**
  * Chooses the custodians of a new key when there are more candidates than it needs (docs/protocol/custody.md, section
- * 21.7). The choice depends on its inputs alone, which the client keeps, so that it can be explained later.
+ * 7). The choice depends on its inputs alone, which the client keeps, so that it can be explained later.
  */
 import { BANDWIDTH_FLOOR } from "./selection.js";
 import { TRUST_FLOOR, type Trust, type TrustInputs, trustIn } from "./trust.js";

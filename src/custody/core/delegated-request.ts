@@ -1,5 +1,5 @@
 /**
- * Delegated requests, which the protocol calls orders (docs/protocol/custody.md, section 21.12): a client asks one
+ * Delegated requests, which the protocol calls orders (docs/protocol/custody.md, section 12): a client asks one
  * custodian to coordinate an operation. The client signs the request, so the other custodians still apply the policy to
  * the real user, and the coordinator cannot ask for anything else. A seat here is the number of one share; a custodian
  * may hold several.

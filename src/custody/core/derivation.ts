@@ -1,5 +1,5 @@
 /**
- * Keys and message authentication codes derived with a `prf` key (docs/protocol/custody.md, section 21.4). Custodians
+ * Keys and message authentication codes derived with a `prf` key (docs/protocol/custody.md, section 4). Custodians
  * see only blinded inputs and cannot tell the two uses apart, so the client separates them by a tag. A seat here is the
  * number of one share; a custodian may hold several.
  */

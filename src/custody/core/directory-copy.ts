@@ -1,5 +1,5 @@
 /**
- * Encoding of the copy of a customer's key directory that custodians store (docs/protocol/custody.md, section 21.6).
+ * Encoding of the copy of a customer's key directory that custodians store (docs/protocol/custody.md, section 6).
  * The ledger holds only the Merkle root and events, and nodes prune old events. A copy need not be trusted: after
  * applying the latest events, the client checks it against the root.
  */

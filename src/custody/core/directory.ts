@@ -1,6 +1,6 @@
 /**
  * Rules by which committee members check an update of a customer's on-chain key directory before they sign it
- * (docs/protocol/custody.md, section 21.6). Each request is self-contained, so members neither track the directory nor
+ * (docs/protocol/custody.md, section 6). Each request is self-contained, so members neither track the directory nor
  * store anything.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,6 +1,6 @@
 /**
  * After an ECDSA signature fails, each signer gives an "account": a proof that its partial signature was correct, with
- * all data needed to verify it (docs/protocol/custody.md, section 21.15). An honest signer has checked every input of
+ * all data needed to verify it (docs/protocol/custody.md, section 15). An honest signer has checked every input of
  * that proof, so a client cannot trick it into signing a false account. A seat here is the number of one share; a
  * custodian may hold several.
  */

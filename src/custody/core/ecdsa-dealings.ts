@@ -1,5 +1,5 @@
 /**
- * Secret sharing for ECDSA keys (docs/protocol/custody.md, section 21.15). Each ordinary dealing is extended with
+ * Secret sharing for ECDSA keys (docs/protocol/custody.md, section 15). Each ordinary dealing is extended with
  * commitments to one more polynomial, and with its shares. These are encrypted with pads derived from the dealing's
  * Diffie-Hellman values, so the value that a complaint reveals also opens the ECDSA share. A seat here is the number of
  * one share; a custodian may hold several.

@@ -1,4 +1,7 @@
-/** Threshold ECDSA (docs/protocol/issuer.md, section 27.1) between a client and the shares of a key (section 21.15). */
+/**
+ * Threshold ECDSA (docs/protocol/issuer.md, section 1) between a client and the shares of a key
+ * (docs/protocol/custody.md, section 15).
+ */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
@@ -30,7 +33,10 @@ export function digestOf(input: EcdsaInput): Uint8Array {
   return "digest" in input ? input.digest : sha256(input.message);
 }
 
-/** Encodes the content to sign, as it appears in nonce requests and in delegated requests (section 21.12). */
+/**
+ * Encodes the content to sign, as it appears in nonce requests and in delegated requests (docs/protocol/custody.md,
+ * section 12).
+ */
 export function encodeEcdsaInput(input: EcdsaInput): Uint8Array {
   return "digest" in input
     ? concatBytes(Uint8Array.of(DIGEST), input.digest)
@@ -48,7 +54,7 @@ export function decodeEcdsaInput(encoded: Uint8Array): EcdsaInput {
   throw malformed("subject", `takes 0 and a digest of 32 bytes, or 1 and at most ${MAXIMUM_SHOWN_BYTES} bytes`);
 }
 
-/** A threshold ECDSA protocol message (section 27.1), addressed to one share of a key. */
+/** A threshold ECDSA protocol message (docs/protocol/issuer.md, section 1), addressed to one share of a key. */
 export interface ShareStep {
   readonly keyId: Uint8Array;
   /** Digest of the key's record, which selects the version whose shares are used. */

@@ -42,7 +42,7 @@ export interface EcdsaRounds {
   /** Milliseconds of a monotonic clock. */
   now(): number;
   /**
-   * Sends a threshold ECDSA request (docs/protocol/issuer.md, section 27.1). Answers are not signed: the channel has to
+   * Sends a threshold ECDSA request (docs/protocol/issuer.md, section 1). Answers are not signed: the channel has to
    * authenticate the share's custodian.
    */
   ask(holder: ShareHolder, request: Uint8Array): Promise<Uint8Array>;

@@ -1,6 +1,6 @@
 /**
  * Messages about the keys that a custodian holds for a customer, and about their labels (docs/protocol/custody.md,
- * section 21.17). A label is encrypted by the customer, and has what a restored client needs to find a key again.
+ * section 17). A label is encrypted by the customer, and has what a restored client needs to find a key again.
  */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, nullable, tuple, uint } from "../../base/encoding/reader.js";

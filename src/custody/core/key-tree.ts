@@ -1,5 +1,5 @@
 /**
- * Merkle tree over a customer's key records (docs/protocol/custody.md, section 21.6). The bits of a key's id determine
+ * Merkle tree over a customer's key records (docs/protocol/custody.md, section 6). The bits of a key's id determine
  * its path, so each key has exactly one leaf, and the proof for a key suffices to compute the root after that key
  * changes.
  */

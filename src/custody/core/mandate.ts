@@ -1,5 +1,5 @@
 /**
- * The mandate of a key: what its custodians may do without the customer (docs/protocol/custody.md, section 21.8). It is
+ * The mandate of a key: what its custodians may do without the customer (docs/protocol/custody.md, section 8). It is
  * part of the plan, so that the customer alone decides it, and every custodian checks it.
  */
 import type { CborValue } from "../../base/encoding/cbor.js";

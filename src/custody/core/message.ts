@@ -1,5 +1,5 @@
 /**
- * Messages of custodians in the run of a plan (docs/protocol/custody.md, section 21.2). Each is signed with the
+ * Messages of custodians in the run of a plan (docs/protocol/custody.md, section 2). Each is signed with the
  * sender's TLS key and names the plan, the step and the transcript of everything the sender has seen so far. If a relay
  * changes a message, or shows different ones to two custodians, the next step fails. Two different messages of one
  * sender for one step prove that it is dishonest.

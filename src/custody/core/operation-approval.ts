@@ -1,5 +1,5 @@
 /**
- * Approval of individual operations, for keys whose policy requires it (docs/protocol/custody.md, section 21.10). A
+ * Approval of individual operations, for keys whose policy requires it (docs/protocol/custody.md, section 10). A
  * user requests approval simply by attempting the operation. Other users then approve that exact content for that user.
  * Each custodian counts approvals independently, and lets each of its shares use them once. A seat here is the number
  * of one share; a custodian may hold several.

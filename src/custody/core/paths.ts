@@ -1,4 +1,4 @@
-/** Paths of custody's routes (docs/protocol/http.md, section 9). */
+/** Paths of custody's routes (docs/protocol/http.md, section 1). */
 export const CUSTODY_PATH = {
   /** Key generation, operations and management (`requests.ts`). */
   run: "/v1/custody/run",

@@ -1,7 +1,7 @@
 /**
  * A plan: which custodians are to hold how many shares of a key, and under which policy. The key's customer proposes
  * it, every custodian checks it, and everything that custodians sign while they carry it out names its hash
- * (docs/protocol/custody.md, section 21.1). A key version is complete once every one of its custodians has signed a
+ * (docs/protocol/custody.md, section 1). A key version is complete once every one of its custodians has signed a
  * receipt for its shares.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -296,7 +296,7 @@ export function checkPlan(plan: KeyPlan): void {
     throw new SwarmkeepError(`the plan of a key is wrong: ${problem}`, {
       kind: "usage",
       code: "custody-plan",
-      advice: "Name each custodian once, and build the plan as docs/protocol/custody.md, section 21, describes it.",
+      advice: "Name each custodian once, and build the plan as docs/protocol/custody.md describes it.",
     });
   }
   if (policy.deletionDelay >= DELETION_DELAY.minimum) return;

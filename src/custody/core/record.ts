@@ -1,6 +1,6 @@
 /**
  * The record of a custody key: its plan and the resulting public keys. It is public, and enough to use the key as a
- * client that the policy names (docs/protocol/custody.md, section 21.3). A seat here is the number of one share; a
+ * client that the policy names (docs/protocol/custody.md, section 3). A seat here is the number of one share; a
  * custodian may hold several.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,5 +1,5 @@
 /**
- * Request and response bodies of the custodian API (docs/protocol/custody.md, section 21.5). All are strictly parsed,
+ * Request and response bodies of the custodian API (docs/protocol/custody.md, section 5). All are strictly parsed,
  * size-limited CBOR. An operation has two rounds: a custodian first accepts it and returns a session id, and then uses
  * its share.
  */

@@ -1,7 +1,7 @@
 /**
  * A custodian's part in the run of a plan, as a state machine without input and output: each step takes all custodians'
  * messages of the previous step, and returns the state to store before the response is sent (docs/protocol/custody.md,
- * section 21.2).
+ * section 2).
  *
  *     join    a key for one run, under which dealers seal shares
  *     commit  the hash of this custodian's dealings

@@ -1,6 +1,6 @@
 /**
  * Which custodians take part in an operation: the smallest set with enough shares that is expected to answer first,
- * above a floor of trust and bandwidth (docs/protocol/custody.md, section 21.7). Others are asked when one of them
+ * above a floor of trust and bandwidth (docs/protocol/custody.md, section 7). Others are asked when one of them
  * takes longer than usual.
  */
 import { type KeyPlan, signersOf } from "./plan.js";

@@ -1,5 +1,5 @@
 /**
- * Custodians sign each partial result ("part") of an operation (docs/protocol/custody.md, section 21.4). An honest
+ * Custodians sign each partial result ("part") of an operation (docs/protocol/custody.md, section 4). An honest
  * custodian signs only what it computed, so a signed wrong part proves to everyone that its sender is dishonest. In an
  * operation's round one the client sends the input, and in round two the custodian returns its part.
  */

@@ -1,6 +1,6 @@
 /**
  * A key of the Vault transit API consists of a main key and subkeys: its later versions and its MAC keys. Each subkey
- * is a custody key whose id encodes its main key and its slot (docs/protocol/custody.md, section 21.13). The id is part
+ * is a custody key whose id encodes its main key and its slot (docs/protocol/custody.md, section 13). The id is part
  * of every plan and never changes, so nobody can reassign or renumber a subkey.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

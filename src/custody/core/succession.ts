@@ -1,6 +1,6 @@
 /**
  * Versions of a key that custodians create under its mandate, and how parties that missed some verify the newest one
- * (docs/protocol/custody.md, section 21.8). A key version is complete once every one of its custodians has signed a
+ * (docs/protocol/custody.md, section 8). A key version is complete once every one of its custodians has signed a
  * receipt for its shares. A repair is a resharing in which custodians replace a failed peer with one on standby.
  */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
@@ -15,7 +15,7 @@ import { type KeyRecord, decodeRecord, encodeRecord, haveSameKeys, recordDigest 
 
 /**
  * A record and the receipts of all its custodians, which show that it is complete (docs/protocol/custody.md, section
- * 21.3).
+ * 3).
  */
 export interface CompleteRecord {
   readonly record: KeyRecord;

@@ -1,5 +1,5 @@
 /**
- * Trust in custodians, computed from what parties observed of them (docs/protocol/custody.md, section 21.7). The graph
+ * Trust in custodians, computed from what parties observed of them (docs/protocol/custody.md, section 7). The graph
  * has an edge from each observer to each custodian, and its scores follow EigenTrust (Kamvar, Schlosser and
  * Garcia-Molina, 2003) with four changes:
  *

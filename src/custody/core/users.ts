@@ -1,5 +1,5 @@
 /**
- * User ids in key policies (docs/protocol/custody.md, section 21.11). A 32-byte id is a client's TLS pin, a device of
+ * User ids in key policies (docs/protocol/custody.md, section 11). A 32-byte id is a client's TLS pin, a device of
  * the mesh, or an Ethereum account. Device and account ids have a fixed prefix, so finding a TLS key whose pin equals
  * one would need a SHA-256 preimage.
  */

@@ -1,5 +1,5 @@
 /**
- * Divides the shares of a key among its custodians by trust (docs/protocol/custody.md, section 21.7). The result
+ * Divides the shares of a key among its custodians by trust (docs/protocol/custody.md, section 7). The result
  * depends on its inputs alone, which the client keeps, so that it can be explained later.
  */
 import { SwarmkeepError } from "../../base/statements/errors.js";

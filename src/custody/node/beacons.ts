@@ -1,5 +1,5 @@
 /**
- * Serves this custodian's trust beacon, a signed status report (docs/protocol/custody.md, section 21.7). Each request
+ * Serves this custodian's trust beacon, a signed status report (docs/protocol/custody.md, section 7). Each request
  * gets a freshly signed one.
  */
 import { availableParallelism, freemem, loadavg } from "node:os";

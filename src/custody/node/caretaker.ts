@@ -1,5 +1,5 @@
 /**
- * Reshares keys automatically, as their mandate from the customer allows (docs/protocol/custody.md, section 21.8): on
+ * Reshares keys automatically, as their mandate from the customer allows (docs/protocol/custody.md, section 8): on
  * schedule, and to replace a faulty custodian. Every custodian runs a caretaker. The first custodian in the plan
  * starts, and the others take over in turn if nothing happens. A key version is complete once every one of its
  * custodians has signed a receipt for its shares.

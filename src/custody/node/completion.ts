@@ -1,6 +1,6 @@
 /**
  * Handles a complete record, which carries every custodian's receipt for a new key version: checks who may send it, and
- * erases the shares that it supersedes (docs/protocol/custody.md, section 21.3). A repair is a resharing in which
+ * erases the shares that it supersedes (docs/protocol/custody.md, section 3). A repair is a resharing in which
  * custodians replace a failed peer with one on standby.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";

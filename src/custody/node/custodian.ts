@@ -1,6 +1,5 @@
 /**
- * A custodian: holds shares of customers' keys and takes part in their operations (docs/protocol/custody.md, section
- * 21). It trusts neither clients nor other custodians: it checks every plan, message and operation, and stores its
+ * A custodian: holds shares of customers' keys and takes part in their operations (docs/protocol/custody.md). It trusts neither clients nor other custodians: it checks every plan, message and operation, and stores its
  * state before it responds. A key version is complete once every one of its custodians has signed a receipt for its
  * shares.
  */

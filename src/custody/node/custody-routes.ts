@@ -1,5 +1,5 @@
 /**
- * HTTP routes of a custodian (docs/protocol/custody.md, section 21.5). Clients are identified by their TLS client
+ * HTTP routes of a custodian (docs/protocol/custody.md, section 5). Clients are identified by their TLS client
  * certificates.
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";

@@ -1,6 +1,6 @@
 /**
  * Handles delegated requests ("orders"), with which a client authorises one custodian to coordinate an operation
- * (docs/protocol/custody.md, section 21.12). This custodian acts either as that coordinator or as a participant. A seat
+ * (docs/protocol/custody.md, section 12). This custodian acts either as that coordinator or as a participant. A seat
  * here is the number of one share; a custodian may hold several.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,4 +1,4 @@
-/** Signs changes of customers' directories of custody keys (docs/protocol/custody.md, section 21.6). */
+/** Signs changes of customers' directories of custody keys (docs/protocol/custody.md, section 6). */
 import { checkAnchorUpdate, decodeAnchorUpdate } from "../core/audit-anchor.js";
 import { type SwarmCheck, checkDirectoryUpdate, decodeDirectoryUpdate } from "../core/directory.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";

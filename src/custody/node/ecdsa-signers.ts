@@ -1,5 +1,5 @@
 /**
- * A custodian's threshold ECDSA state (docs/protocol/custody.md, section 21.15): nonces, and the term keys to which
+ * A custodian's threshold ECDSA state (docs/protocol/custody.md, section 15): nonces, and the term keys to which
  * nonce shares are encrypted. Both exist only in memory, so after a restart earlier dealings cannot be decrypted and no
  * nonce can be reused. The key share is passed in for one request at a time. A seat here is the number of one share; a
  * custodian may hold several.

@@ -1,6 +1,6 @@
 /**
  * Admits and lists subkeys, the later versions and MAC keys of a transit key, at a custodian (docs/protocol/custody.md,
- * section 21.13).
+ * section 13).
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 

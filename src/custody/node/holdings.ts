@@ -1,4 +1,4 @@
-/** Lists a customer's keys for that customer, and keeps their labels (docs/protocol/custody.md, section 21.17). */
+/** Lists a customer's keys for that customer, and keeps their labels (docs/protocol/custody.md, section 17). */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { type Holding, type LabelMessage, MAXIMUM_HOLDINGS, decodeLabelMessage } from "../core/holdings.js";

@@ -1,6 +1,6 @@
 /**
  * A custodian's stored state of one key, and the rules for which version is current (docs/protocol/custody.md, section
- * 21.3). Concurrent repairs can produce several versions with the same number, called rivals. A key version is complete
+ * 3). Concurrent repairs can produce several versions with the same number, called rivals. A key version is complete
  * once every one of its custodians has signed a receipt for its shares. A repair is a resharing in which custodians
  * replace a failed peer with one on standby.
  */

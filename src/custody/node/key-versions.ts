@@ -101,7 +101,7 @@ export function expectCustomerNonce(plan: KeyPlan): void {
   throw new SwarmkeepError("the plan of a key is wrong: its nonce is not in the range reserved for the customer", {
     kind: "usage",
     code: "custody-plan",
-    advice: "Set the highest bit of the nonce, as docs/protocol/custody.md, section 21.3, describes it.",
+    advice: "Set the highest bit of the nonce, as docs/protocol/custody.md, section 3, describes it.",
   });
 }
 

@@ -1,5 +1,5 @@
 /**
- * Cleans up shares and records that a custodian no longer needs (docs/protocol/custody.md, section 21.14). Nobody tells
+ * Cleans up shares and records that a custodian no longer needs (docs/protocol/custody.md, section 14). Nobody tells
  * a custodian about an abandoned creation, or about the deletion of a key for which it is on standby, so it asks its
  * peers. Neither missing answers nor a dishonest minority can cause an erasure. A key version is complete once every
  * one of its custodians has signed a receipt for its shares.

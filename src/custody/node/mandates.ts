@@ -1,6 +1,6 @@
 /**
  * Enforces mandates: the refreshes and repairs that a customer lets custodians make on their own
- * (docs/protocol/custody.md, section 21.8). A custodian agrees to replace a peer only for a reason that it has verified
+ * (docs/protocol/custody.md, section 8). A custodian agrees to replace a peer only for a reason that it has verified
  * itself, and all remaining custodians must take part. A key version is complete once every one of its custodians has
  * signed a receipt for its shares. A standby record is the key record that a custodian keeps while it is on standby for
  * that key.

@@ -1,5 +1,5 @@
 /**
- * Operations with a custodian's shares (docs/protocol/custody.md, section 21.4). Round one checks the request and
+ * Operations with a custodian's shares (docs/protocol/custody.md, section 4). Round one checks the request and
  * returns a session. Round two counts the operation against the policy's limits, and then uses the share. A session is
  * single-use and bound to its client.
  */
@@ -214,7 +214,8 @@ export class ShareOperations {
   }
 
   /**
-   * Handles one step of ECDSA signing (section 21.15). Dealing a nonce is round one, and signing with it is round two.
+   * Handles one step of ECDSA signing (docs/protocol/custody.md, section 15). Dealing a nonce is round one, and signing
+   * with it is round two.
    * @param coordinator the custodian that acts for the user, if any. Signers see each other's session ids, so a nonce
    *   is bound to the user and coordinator that requested it.
    * @throws SwarmkeepError from `Member.answer` and from the policy checks

@@ -1,5 +1,5 @@
 /**
- * Serves custody keys while a starting process waits for the ledger (docs/protocol/custody.md, section 21.14). Only
+ * Serves custody keys while a starting process waits for the ledger (docs/protocol/custody.md, section 14). Only
  * identifying devices needs the ledger, so a restart during a chain outage does not lock out other users.
  */
 import { parseListen, formatEndpoint } from "../../base/net/endpoint.js";

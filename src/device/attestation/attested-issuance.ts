@@ -1,6 +1,6 @@
 /**
  * Requests certificates. If the fleet has an appraisal policy, the machine is first attested against that policy
- * (docs/protocol/attestation.md, section 22.6).
+ * (docs/protocol/attestation.md, section 6).
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -45,7 +45,7 @@ function demandedBy(error: unknown, reason: "attestation-needed" | "on-hold"): s
 /**
  * Repeats a request that members refused with `attestation-needed`. After `on-hold` it only attests and requests no
  * certificate, because the hold lasts until the positive attestation record is on the ledger
- * (docs/protocol/attestation.md, section 22.7).
+ * (docs/protocol/attestation.md, section 7).
  * @throws SwarmkeepError `not-attested`, `on-hold`, and those of `obtainCertificate` and `obtainRecord`
  */
 export async function obtainAttestedCertificate(

@@ -1,6 +1,6 @@
 /**
  * Obtains an anonymous credential from the members of the committee, in two rounds
- * (docs/protocol/anonymous-credentials.md, section 26.3).
+ * (docs/protocol/anonymous-credentials.md, section 3).
  */
 import { randomBytes } from "node:crypto";
 

@@ -1,6 +1,6 @@
 /**
  * Discloses single measurements of this machine's attestation record, with the swarm's signature
- * (docs/protocol/anonymous-credentials.md, section 26.5).
+ * (docs/protocol/anonymous-credentials.md, section 5).
  */
 import { randomBytes } from "node:crypto";
 

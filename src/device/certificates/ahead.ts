@@ -1,6 +1,6 @@
 /**
  * FROST nonce commitments that members send in advance for this device's next certificate
- * (docs/protocol/certificates.md, section 7). With commitments from t members, issuance takes one round trip.
+ * (docs/protocol/certificates.md, section 3). With commitments from t members, issuance takes one round trip.
  * Commitments are public and single-use: a request that reuses them gets new commitments in reply.
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";

@@ -1,6 +1,6 @@
 /**
- * Adjusts a request's common name and lifetime when members reject them (docs/protocol/certificates.md, sections 6.4
- * and 8.1). The agent first requests its last common name and its usual lifetime. A rejection states the acceptable
+ * Adjusts a request's common name and lifetime when members reject them (docs/protocol/certificates.md, sections 2.4
+ * and 4.1). The agent first requests its last common name and its usual lifetime. A rejection states the acceptable
  * values and consumes no serial.
  */
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";

@@ -1,5 +1,5 @@
 /**
- * The default issuer of a device's fleet (docs/protocol/issuer.md, section 27.6). Members name it in their answers to
+ * The default issuer of a device's fleet (docs/protocol/issuer.md, section 6). Members name it in their answers to
  * an issuance, so that it costs no request. A device cannot verify the registrar's signature, and so needs the same
  * choice from f + 1 members: otherwise one dishonest member could change the root that the device's programs trust.
  */

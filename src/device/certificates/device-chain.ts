@@ -1,4 +1,4 @@
-/** A device's issuer chain (docs/protocol/issuer.md, section 27.4): the newest that verifies under its pinned root. */
+/** A device's issuer chain (docs/protocol/issuer.md, section 4): the newest that verifies under its pinned root. */
 import { Refusal } from "../../base/encoding/refusal.js";
 import { timeSince } from "../mesh/mesh-clock.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";

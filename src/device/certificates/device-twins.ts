@@ -1,5 +1,5 @@
 /**
- * A device's files of the P-256 issuer (docs/protocol/issuer.md, section 27.5). The newest valid ones are stored, and
+ * A device's files of the P-256 issuer (docs/protocol/issuer.md, section 5). The newest valid ones are stored, and
  * stay in use while the committee signs no twins.
  *
  * ```

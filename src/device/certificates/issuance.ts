@@ -1,5 +1,5 @@
 /**
- * Requests a certificate from the swarm (docs/protocol/certificates.md, section 7). The certificate's fields are stored
+ * Requests a certificate from the swarm (docs/protocol/certificates.md, section 3). The certificate's fields are stored
  * before the first request, so that an interrupted device repeats exactly the same request: validators sign no other
  * certificate for the same serial.
  */
@@ -114,7 +114,9 @@ interface Issued {
   readonly hasNewCommittee: boolean;
 }
 
-/** Code for fleets whose certificates would make revocation lists too long (section 8.1). */
+/**
+ * Code for fleets whose certificates would make revocation lists too long (docs/protocol/certificates.md, section 4.1).
+ */
 const X509_NOT_OFFERED = "x509-not-offered";
 
 /**

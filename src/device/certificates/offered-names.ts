@@ -1,5 +1,5 @@
 /**
- * The own names that members offer a device (docs/protocol/est.md, section 14.6). They are in the answers to an
+ * The own names that members offer a device (docs/protocol/est.md, section 6). They are in the answers to an
  * issuance, so that they cost no request. A device needs the same offer from f + 1 members: a false one would make its
  * next request fail.
  */

@@ -1,6 +1,6 @@
 /**
  * Renews through one member, the coordinator, which collects the signatures for the device
- * (docs/protocol/certificates.md, section 7.3). The device trusts nothing that a coordinator says: it verifies the
+ * (docs/protocol/certificates.md, section 3.3). The device trusts nothing that a coordinator says: it verifies the
  * signatures, and it takes a refusal only as a reason to ask each member directly.
  */
 import { combineVerified } from "../../base/crypto/threshold-bls.js";

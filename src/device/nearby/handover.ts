@@ -70,7 +70,7 @@ export class Handover {
         status: 404,
         kind: "usage",
         code: "not-found",
-        advice: "Check the path and the method in docs/protocol/http.md, section 9.",
+        advice: "Check the path and the method in docs/protocol/http.md, section 1.",
       });
     }
     const algorithm = new URLSearchParams(query).get("alg") === "ed25519" ? COSE_ALG.eddsa : COSE_ALG.bls;

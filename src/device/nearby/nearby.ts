@@ -1,5 +1,5 @@
 /**
- * Validators and neighbours on the local networks, as the agent uses them (docs/protocol/local-network.md, section 24).
+ * Validators and neighbours on the local networks, as the agent uses them (docs/protocol/local-network.md).
  */
 import type { ClientRequest } from "../../base/net/client.js";
 import type { AnnouncingEvent } from "../../base/net/mdns/announcing.js";

@@ -1,5 +1,5 @@
 /**
- * The server of a device for its neighbours (docs/protocol/local-network.md, section 24.2): HTTP over TLS 1.3 like a
+ * The server of a device for its neighbours (docs/protocol/local-network.md, section 2): HTTP over TLS 1.3 like a
  * validator's, on Node alone, since a device has no web framework. Its key is new at each start and proves nothing.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";

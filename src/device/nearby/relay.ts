@@ -1,5 +1,5 @@
 /**
- * Relays connections of neighbours to members of the committee (docs/protocol/local-network.md, section 24.3). It sees
+ * Relays connections of neighbours to members of the committee (docs/protocol/local-network.md, section 3). It sees
  * only TLS records, and connects to nothing but servers that have shown a member's key.
  */
 import { lookup } from "node:dns/promises";

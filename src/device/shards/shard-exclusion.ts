@@ -1,5 +1,5 @@
 /**
- * Records that members exclude this device from its shards (docs/protocol/shards.md, section 20.5), so that it also
+ * Records that members exclude this device from its shards (docs/protocol/shards.md, section 5), so that it also
  * stops offline and after a restart. Only a revocation, which is permanent, erases anything: a hold or a limit may end.
  */
 import { RemoteError } from "../../base/net/error-body.js";

@@ -1,6 +1,6 @@
 /**
  * The root of a device's shards: delivered by the factory, or stored by holders and sealed to the device's identity key
- * (docs/protocol/shards.md, section 20.9). The sender of a sealed root is unknown, so a root is stored only after
+ * (docs/protocol/shards.md, section 9). The sender of a sealed root is unknown, so a root is stored only after
  * shards were found under the ids derived from it.
  */
 import type { Holder, ShardMapTerms } from "../../shards/core/shard-map.js";

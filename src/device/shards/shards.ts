@@ -1,5 +1,5 @@
 /**
- * The device's key from its shards (docs/protocol/shards.md, section 20): located by the map that the committee signed,
+ * The device's key from its shards (docs/protocol/shards.md): located by the map that the committee signed,
  * fetched from the holders, rebuilt for a single use and erased. Map and sealed shards are stored in the device's
  * folder, so that an offline device can continue while its map is valid.
  *

@@ -1,4 +1,4 @@
-/** The record that a one-time code was used (docs/protocol/est.md, section 14.3). */
+/** The record that a one-time code was used (docs/protocol/est.md, section 3). */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, text, tuple, uint } from "../../base/encoding/reader.js";
 import { MAXIMUM_CODE_LENGTH } from "./est-request.js";

@@ -1,5 +1,5 @@
 /**
- * Certificates for EST clients (docs/protocol/est.md, section 14): the validator that a device contacts forwards its
+ * Certificates for EST clients (docs/protocol/est.md): the validator that a device contacts forwards its
  * PKCS#10 request to the others, and each of them checks it. Rules here determine every field that the contacted
  * validator could choose. That validator can therefore refuse a request, but cannot have another key certified. The
  * exception is a device that presents its certificate in the TLS handshake, and so trusts that validator with its new

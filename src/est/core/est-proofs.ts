@@ -1,5 +1,5 @@
 /**
- * Proofs of identity in a certificate request of an EST client (docs/protocol/est.md, section 14.2): each determines
+ * Proofs of identity in a certificate request of an EST client (docs/protocol/est.md, section 2): each determines
  * the device, its scope and class.
  */
 import { verifyByDevice } from "../../base/encoding/cose-key.js";
@@ -180,7 +180,7 @@ function unsignedKey(): SwarmkeepError {
   return refused(
     "wrong-key",
     "the request is for a key other than the current certificate's, but not signed by that one",
-    "Use the same key; or send the request to simplereenroll with the certificate in the TLS handshake; or add the attribute `renewal` signed by the old key (docs/protocol/est.md, section 14.2).",
+    "Use the same key; or send the request to simplereenroll with the certificate in the TLS handshake; or add the attribute `renewal` signed by the old key (docs/protocol/est.md, section 2).",
   );
 }
 

@@ -1,4 +1,4 @@
-/** A certificate request of an EST client as forwarded between members (docs/protocol/est.md, section 14.4). */
+/** A certificate request of an EST client as forwarded between members (docs/protocol/est.md, section 4). */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { MAXIMUM_CSR_LENGTH } from "../../ca/core/x509/pkcs10.js";
 import { bytes, entry, map, optional, text, tuple, uint } from "../../base/encoding/reader.js";

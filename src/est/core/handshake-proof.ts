@@ -1,5 +1,5 @@
 /**
- * A TLS handshake as proof for a renewal with a new key (RFC 7030, section 4.2.2; docs/protocol/est.md, section 14.2).
+ * A TLS handshake as proof for a renewal with a new key (RFC 7030, section 4.2.2; docs/protocol/est.md, section 2).
  * The client's signature shows each member that the holder of a certificate has connected to the member that asks. It
  * does not cover the request: the client trusts that member with the new key.
  */
@@ -156,6 +156,6 @@ function unfit(problem: string): SwarmkeepError {
   return refused(
     "wrong-key",
     `the request is for a key other than the current certificate's, and its TLS handshake ${problem}`,
-    "Connect again with the client's default settings, or add the attribute `renewal` (docs/protocol/est.md, section 14.2).",
+    "Connect again with the client's default settings, or add the attribute `renewal` (docs/protocol/est.md, section 2).",
   );
 }

@@ -1,5 +1,5 @@
 /**
- * The one-time codes that registrars have issued (docs/protocol/est.md, section 14.3). `code-uses.ts` has their uses.
+ * The one-time codes that registrars have issued (docs/protocol/est.md, section 3). `code-uses.ts` has their uses.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex } from "@noble/hashes/utils.js";

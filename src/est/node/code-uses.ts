@@ -1,5 +1,5 @@
 /**
- * The uses of one-time codes, which are replicated with the codes (docs/protocol/est.md, section 14.3). Within a term,
+ * The uses of one-time codes, which are replicated with the codes (docs/protocol/est.md, section 3). Within a term,
  * each signer's own `UseStore` keeps a code from being used twice, because any two quorums share an honest signer.
  * These records do the same for later committees, and after a restore or the loss of the database.
  */

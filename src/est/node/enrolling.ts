@@ -1,5 +1,5 @@
 /**
- * Certificates for clients of EST (docs/protocol/est.md, section 14.4): checks and signs requests that another member
+ * Certificates for clients of EST (docs/protocol/est.md, section 4): checks and signs requests that another member
  * forwards, and collects a certificate for a client of this validator, whose request passes the same checks.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";

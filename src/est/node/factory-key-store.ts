@@ -1,6 +1,6 @@
 /**
  * Finds the device of a factory certificate in the pages that registrars have sent (docs/protocol/est.md, section
- * 14.2).
+ * 2).
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { encodeCbor } from "../../base/encoding/cbor.js";

@@ -1,4 +1,4 @@
-/** EST routes of a validator (RFC 7030), with their rate limits (docs/protocol/est.md, section 14.1). */
+/** EST routes of a validator (RFC 7030), with their rate limits (docs/protocol/est.md, section 1). */
 import { WANTED_ATTRIBUTES, encodeCsrAttributes } from "../../ca/core/x509/csr-attributes.js";
 import { indexInCode } from "../../ca/core/first-boot.js";
 import { decodeCertificateRequest } from "../../ca/core/x509/pkcs10.js";
@@ -317,7 +317,7 @@ function toHttpError(error: unknown): unknown {
     kind: "usage",
     code,
     advice: ATTRIBUTE_FIELD.test(error.field ?? "")
-      ? "Create the request with `swarmkeep device csr`, or encode its attributes as described in docs/protocol/est.md, section 14.2."
+      ? "Create the request with `swarmkeep device csr`, or encode its attributes as described in docs/protocol/est.md, section 2."
       : "Send a PKCS#10 request (RFC 2986), DER in base64.",
     cause: error,
   });

@@ -1,5 +1,5 @@
 /**
- * EST on a validator (docs/protocol/est.md, section 14): its stored state, its signatures for other members, and its
+ * EST on a validator (docs/protocol/est.md): its stored state, its signatures for other members, and its
  * port.
  */
 import { type DataFolder, restoredAt } from "../../base/runtime/data-folder.js";

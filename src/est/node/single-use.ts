@@ -1,6 +1,6 @@
 /**
  * Ensures that an EST request, its one-time code and its TLS handshake give only one certificate, however often the
- * request is repeated (docs/protocol/est.md, section 14.2). A member that has sent a signature share is bound to that
+ * request is repeated (docs/protocol/est.md, section 2). A member that has sent a signature share is bound to that
  * certificate's slot (serial and start time), and names the slot when it refuses another one.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,5 +1,5 @@
 /**
- * Asks the members which channel keys they have (docs/protocol/certificates.md, section 7). It signs and changes
+ * Asks the members which channel keys they have (docs/protocol/certificates.md, section 3). It signs and changes
  * nothing.
  */
 import { RemoteError } from "../../base/net/error-body.js";

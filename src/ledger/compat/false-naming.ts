@@ -3,7 +3,7 @@
  * authenticated. A key directory or attestation log of such a release obeys that successor whenever it claims to have
  * taken over. The successor could make that claim, change something, and withdraw the claim before anyone looks. This
  * module therefore checks whether it was named, not whether it claims to be active now (docs/protocol/ledger.md,
- * section 3.9).
+ * section 1.9).
  */
 import type { Provider } from "ethers";
 

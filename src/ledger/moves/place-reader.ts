@@ -1,6 +1,6 @@
 /**
  * Determines whether a mesh has moved to the successor contracts that its trust anchor names, is still moving, or stays
- * on its current contracts (docs/protocol/ledger.md, section 3.9).
+ * on its current contracts (docs/protocol/ledger.md, section 1.9).
  */
 import { type Provider, toBeHex } from "ethers";
 

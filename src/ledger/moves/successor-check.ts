@@ -1,5 +1,5 @@
 /**
- * Authenticates the contracts of a successor (docs/protocol/ledger.md, section 3.9): their code is that of a release,
+ * Authenticates the contracts of a successor (docs/protocol/ledger.md, section 1.9): their code is that of a release,
  * and the root CA has signed their addresses and parameters. No function of unknown code is called.
  */
 import { AbiCoder, type Provider, dataSlice, getAddress, keccak256 } from "ethers";

@@ -1,5 +1,5 @@
 /**
- * The founder's changes of the issuer chain (docs/protocol/issuer.md, section 27.4). Each function continues from the
+ * The founder's changes of the issuer chain (docs/protocol/issuer.md, section 4). Each function continues from the
  * newest chain, so it can be repeated after it was killed or has stopped for an external signature. Experimental.
  */
 import { equalBytes } from "../../base/crypto/bytes.js";

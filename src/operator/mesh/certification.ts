@@ -1,5 +1,5 @@
 /**
- * The root CA certifies a ceremony's group keys (docs/protocol/certificates.md, section 5), so that software that
+ * The root CA certifies a ceremony's group keys (docs/protocol/certificates.md, section 1), so that software that
  * trusts the root trusts the committee.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";

@@ -1,4 +1,4 @@
-/** The genesis document: the initial state of a mesh, signed by the root CA (docs/protocol/ledger.md, section 3.1). */
+/** The genesis document: the initial state of a mesh, signed by the root CA (docs/protocol/ledger.md, section 1.1). */
 import { AbiCoder, getAddress, id, isAddress, keccak256 } from "ethers";
 
 import { fromHex0x } from "../../base/encoding/hex.js";

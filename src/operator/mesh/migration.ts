@@ -1,5 +1,5 @@
 /**
- * Moves a mesh to the contracts of this program's version (docs/protocol/ledger.md, section 3.9): deploys them, has the
+ * Moves a mesh to the contracts of this program's version (docs/protocol/ledger.md, section 1.9): deploys them, has the
  * root CA sign their genesis and the committee name them as the successor, copies the records (validators, grants,
  * batches, revocations and shard maps), waits for the committee to register, and takes over the office. The state is
  * read from the chain, so that the command can be repeated after any interruption.

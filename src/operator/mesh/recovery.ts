@@ -1,6 +1,6 @@
 /**
  * Recovery: the root CA requests new group keys if those in office are lost or compromised (docs/protocol/committee.md,
- * section 4.8). Also executes the next step of a recovery.
+ * section 1.8). Also executes the next step of a recovery.
  */
 import { AbiCoder, keccak256 } from "ethers";
 

@@ -1,4 +1,4 @@
-/** The own names of a mesh as its ledger has them (docs/protocol/certificates.md, section 6.4). */
+/** The own names of a mesh as its ledger has them (docs/protocol/certificates.md, section 2.4). */
 import { readOwnNames, readSharedNames } from "../../base/encoding/x509/x509-own-names.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { newestCrossCertificate, validNameGrants } from "../mesh/certification.js";

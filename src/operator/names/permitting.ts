@@ -1,6 +1,6 @@
 /**
  * Changes the permitted name spaces and the profile in the issuing CAs' certificates (docs/protocol/certificates.md,
- * section 6.4).
+ * section 2.4).
  */
 import { covers, isHostName, rangeOf } from "../../base/encoding/x509/name-spaces.js";
 import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";

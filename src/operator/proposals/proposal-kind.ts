@@ -1,6 +1,6 @@
 /**
  * Proposals: statements that the swarm signs only if the validators' operators approve them
- * (docs/protocol/certificates.md, section 8). A kind of proposal is one definition of its file, description, command
+ * (docs/protocol/certificates.md, section 4). A kind of proposal is one definition of its file, description, command
  * and call. `kinds.ts` lists them.
  */
 import { Contract, getAddress } from "ethers";

@@ -1,5 +1,5 @@
 /**
- * Payments to and from the reward pool, by registrars and validators (docs/protocol/committee.md, section 15). All
+ * Payments to and from the reward pool, by registrars and validators (docs/protocol/committee.md, section 3). All
  * amounts are in wei.
  */
 import { paysRewards } from "../../ledger/reward-projection.js";

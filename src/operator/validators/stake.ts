@@ -1,6 +1,6 @@
 /**
  * A validator's operations on its stake: increase, exit, withdraw, and leave jail (docs/protocol/committee.md, section
- * 4). All amounts are in wei.
+ * 1). All amounts are in wei.
  */
 import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

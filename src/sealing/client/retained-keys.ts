@@ -1,6 +1,6 @@
 /**
  * The file with the keys with which a device opens data that it sealed under earlier shard versions
- * (docs/protocol/shards.md, section 20.10). It contains neither shards nor the secret ("seed") rebuilt from them, so
+ * (docs/protocol/shards.md, section 10). It contains neither shards nor the secret ("seed") rebuilt from them, so
  * the one-time signing keys of those versions cannot be derived from it.
  */
 import { readIfPresent, replaceErasing } from "../../base/runtime/atomic-file.js";

@@ -1,5 +1,5 @@
 /**
- * The keys that a device retains for its sealed data (docs/protocol/shards.md, section 20.10), encrypted under its
+ * The keys that a device retains for its sealed data (docs/protocol/shards.md, section 10), encrypted under its
  * root. The device stores them in this form, and its registrar writes the same form for a device that lost its folder.
  */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";

@@ -1,4 +1,4 @@
-/** Opens sealed data with the key of its fleet (docs/protocol/shards.md, section 20.10). */
+/** Opens sealed data with the key of its fleet (docs/protocol/shards.md, section 10). */
 import { wipe } from "../../base/runtime/kdf.js";
 import { unwrapKeys } from "../../shards/keys/envelope.js";
 import {

@@ -1,5 +1,5 @@
 /**
- * Sealed data that names its fleet, device and version (docs/protocol/shards.md, section 20.10): a message of
+ * Sealed data that names its fleet, device and version (docs/protocol/shards.md, section 10): a message of
  * deterministic-aead.ts with a label after its header. The label's envelope has the message keys, wrapped with the
  * device's opening key, so that the fleet's owner opens the data without the seed, from which signing keys follow.
  *

@@ -1,4 +1,4 @@
-/** Verifies a device's one-time signature against the ledger of its mesh (docs/protocol/shards.md, section 20.6). */
+/** Verifies a device's one-time signature against the ledger of its mesh (docs/protocol/shards.md, section 6). */
 import type { ContractRunner } from "ethers";
 
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";

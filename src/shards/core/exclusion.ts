@@ -1,4 +1,4 @@
-/** Reasons for which members give a device no shard map (docs/protocol/shards.md, section 20.5). */
+/** Reasons for which members give a device no shard map (docs/protocol/shards.md, section 5). */
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { deviceOnHold } from "../../ca/core/issuance-rules.js";
 

@@ -1,5 +1,5 @@
 /**
- * Bodies of a shard holder's HTTP interface (docs/protocol/shards.md, section 20.8) for generator and devices, and the
+ * Bodies of a shard holder's HTTP interface (docs/protocol/shards.md, section 8) for generator and devices, and the
  * names of collections. A collection is the shards that a holder stores for one version of a shard map.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,4 +1,4 @@
-/** Paths of the routes for shards (docs/protocol/http.md, section 9). Their bodies are in `messages.ts`. */
+/** Paths of the routes for shards (docs/protocol/http.md, section 1). Their bodies are in `messages.ts`. */
 export const SHARD_PATH = {
   map: "/v1/shard-map",
   mapSign: "/v1/shard-map/sign",

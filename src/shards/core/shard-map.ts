@@ -1,6 +1,6 @@
 /**
  * A version of a shard map, signed by the committee for devices, which do not read the ledger (docs/protocol/shards.md,
- * section 20.5). It is a deterministic function of the ledger, so all members sign the same bytes. Also the list of
+ * section 5). It is a deterministic function of the ledger, so all members sign the same bytes. Also the list of
  * holders in it.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";

@@ -1,5 +1,5 @@
 /**
- * Keys derived from the master (docs/protocol/shards.md, section 20.1). The only operation on the master is
+ * Keys derived from the master (docs/protocol/shards.md, section 1). The only operation on the master is
  * HMAC-SHA-256, so it can stay inside a token. Derived from it are
  *
  * - the device root, which the device receives once, and which opens only its own shards;

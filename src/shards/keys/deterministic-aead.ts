@@ -1,6 +1,6 @@
 /**
  * `iv`, `seal` and `open`: deterministic authenticated encryption for data of any size (docs/protocol/shards.md,
- * section 20.7).
+ * section 7).
  *
  * The IV is a MAC of all sealed data, so no random numbers are needed and no nonce can repeat for different messages:
  * the principle of AES-SIV (RFC 5297) and AES-GCM-SIV (RFC 8452). The MAC is HMAC-SHA-256 and the cipher AES-256-GCM of

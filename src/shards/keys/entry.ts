@@ -1,7 +1,7 @@
 /**
  * A device's entry in its fleet's shard map: ids and hashes of its shards, and the root of its one-time keys. Entries
  * are the leaves of the tree whose root is on the ledger; holders store each one together with its path
- * (docs/protocol/shards.md, section 20.4).
+ * (docs/protocol/shards.md, section 4).
  */
 import { sha256 as nobleSha256 } from "@noble/hashes/sha2.js";
 

@@ -1,6 +1,6 @@
 /**
  * An envelope contains the two keys with which a device seals data, wrapped with its opening key. The fleet's owner can
- * derive that opening key, and so decrypt the data (docs/protocol/shards.md, section 20.10).
+ * derive that opening key, and so decrypt the data (docs/protocol/shards.md, section 10).
  */
 import { createCipheriv, createDecipheriv } from "node:crypto";
 

@@ -1,5 +1,5 @@
 /**
- * Keys with which a fleet's owner decrypts sealed data (docs/protocol/shards.md, section 20.10). Each device wraps its
+ * Keys with which a fleet's owner decrypts sealed data (docs/protocol/shards.md, section 10). Each device wraps its
  * sealing keys with an opening key; the result is called an envelope. An opening key derives from both the master
  * secret and a per-version secret, so erasing the latter locks out even the master's owner. The per-version secrets
  * form a hash chain, whose state yields later versions but no earlier ones. None of these keys reveals a device's seed.

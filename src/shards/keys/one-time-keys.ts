@@ -1,5 +1,5 @@
 /**
- * One-time signing keys (docs/protocol/shards.md, section 20.6): keys are derived from the device's seed, and their
+ * One-time signing keys (docs/protocol/shards.md, section 6): keys are derived from the device's seed, and their
  * public keys are the leaves of a Merkle tree whose root is in the device's entry. A verifier needs only the signature,
  * the public key and its path. The signer has to ensure that a key signs once, by recording its index on disk before it
  * returns the signature; a verifier that records indexes detects reuse.

@@ -1,6 +1,6 @@
 /**
  * Rebuilds a device's key: fetched shards are verified against the map, opened, and combined to the seed for a single
- * use. Whatever holders send, the result is the correct seed or an error (docs/protocol/shards.md, section 20.4).
+ * use. Whatever holders send, the result is the correct seed or an error (docs/protocol/shards.md, section 4).
  */
 import type { Holder, ShardMapTerms } from "../core/shard-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";

@@ -1,5 +1,5 @@
 /**
- * Retention: how long data sealed under a version can still be decrypted (docs/protocol/shards.md, section 20.10). It
+ * Retention: how long data sealed under a version can still be decrypted (docs/protocol/shards.md, section 10). It
  * is encoded in each entry's salt, where the map's root authenticates it and older devices simply ignore it.
  *
  *     salt = random (20) | u32 seconds | "retained"

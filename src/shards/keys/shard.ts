@@ -1,6 +1,6 @@
 /**
  * Encryption of a shard: AES-256-GCM with a unique key, so the nonce is constant. Mesh, device, version and index are
- * authenticated: a shard cannot replace another one (docs/protocol/shards.md, section 20.3).
+ * authenticated: a shard cannot replace another one (docs/protocol/shards.md, section 3).
  */
 import { createCipheriv, createDecipheriv } from "node:crypto";
 

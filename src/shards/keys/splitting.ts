@@ -1,5 +1,5 @@
 /**
- * Splits a key into pieces (docs/protocol/shards.md, section 20.2). Segments: the key stream is divided into n pieces
+ * Splits a key into pieces (docs/protocol/shards.md, section 2). Segments: the key stream is divided into n pieces
  * of 32 bytes, and HKDF over all of them gives the seed. Shamir: 32 bytes of the stream are split over GF(2^8) into n
  * shares, of which t rebuild it (`shamir-secret-sharing`, audited). Shamir's scheme does not detect a wrong share; the
  * caller verifies each one against the map first.

@@ -1,4 +1,4 @@
-/** HTTP routes of a shard holder: a validator or a gateway-class device (docs/protocol/shards.md, section 20.8). */
+/** HTTP routes of a shard holder: a validator or a gateway-class device (docs/protocol/shards.md, section 8). */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { verifyByDevice } from "../../base/encoding/cose-key.js";
 import { Refusal } from "../../base/encoding/refusal.js";

@@ -1,5 +1,5 @@
 /**
- * Stores shards, in a validator or a gateway-class device (docs/protocol/shards.md, section 20.8): accepts them from
+ * Stores shards, in a validator or a gateway-class device (docs/protocol/shards.md, section 8): accepts them from
  * the fleet's registrar, returns each only to its device while the map is active and the device is not revoked, returns
  * samples to the registrar, and deletes ended versions. A map's subject is either a whole fleet or a single device.
  */

@@ -1,7 +1,7 @@
 /**
  * Proves from the ledger's state, not only from logs, that a shard map is current before this member signs it: an
  * endpoint that hides or invents a rotation, an invalidation or a shortened schedule gets no signature
- * (docs/protocol/ledger.md, section 10; docs/protocol/shards.md, section 20.5). A map's subject is either a whole fleet
+ * (docs/protocol/ledger.md, section 2; docs/protocol/shards.md, section 5). A map's subject is either a whole fleet
  * or a single device.
  */
 import { BoundedMap } from "../../base/collections/bounded-map.js";

@@ -1,5 +1,5 @@
 /**
- * Serves shard maps to devices, which do not read the ledger (docs/protocol/shards.md, section 20.5). Any validator
+ * Serves shard maps to devices, which do not read the ledger (docs/protocol/shards.md, section 5). Any validator
  * returns the current finalised version, and committee members also return a partial signature on it. A map's subject
  * is either a whole fleet or a single device.
  */

@@ -25,7 +25,7 @@ export interface IpfsStore extends ShardStore {
 }
 
 /**
- * SHA-256 in the CID of the topic under which a version of a map is announced (docs/protocol/shards.md, section 20.8).
+ * SHA-256 in the CID of the topic under which a version of a map is announced (docs/protocol/shards.md, section 8).
  */
 export function shardTopic(meshId: Uint8Array, collection: string): Uint8Array {
   return sha256(TAG.shardTopic, meshId, collection);

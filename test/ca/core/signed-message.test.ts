@@ -1,4 +1,4 @@
-/** Signed messages: their format, and the rule for time and revocation (docs/protocol/certificates.md, section 6.5). */
+/** Signed messages: their format, and the rule for time and revocation (docs/protocol/certificates.md, section 2.5). */
 import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 

@@ -1,4 +1,4 @@
-/** EST with invalid input (docs/protocol/est.md, section 14): errors, rate limits, and no requests to other members. */
+/** EST with invalid input (docs/protocol/est.md): errors, rate limits, and no requests to other members. */
 import { mkdir, readdir } from "node:fs/promises";
 import { request } from "node:https";
 import { join } from "node:path";

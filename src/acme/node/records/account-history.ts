@@ -1,6 +1,6 @@
 /**
  * The state of an account, as it follows from the requests that its client has signed (docs/protocol/acme.md, section
- * 23.5). No validator can add one, so none can give an account another key or credential.
+ * 5). No validator can add one, so none can give an account another key or credential.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";

@@ -1,5 +1,5 @@
 /**
- * The order of the requests that set an account's credential or contacts (docs/protocol/acme.md, section 23.5). A
+ * The order of the requests that set an account's credential or contacts (docs/protocol/acme.md, section 5). A
  * validator can withhold such a request, and has chosen the time in it, so a later time alone does not let one request
  * replace another.
  */

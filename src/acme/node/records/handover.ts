@@ -1,6 +1,6 @@
 /**
  * Passes all ACME records (accounts and certificates) from one committee to the next, and to a member that was stopped
- * (docs/protocol/acme.md, section 23.5). A member serves no account until it has read n - f members of the previous
+ * (docs/protocol/acme.md, section 5). A member serves no account until it has read n - f members of the previous
  * committee, among whom an honest one has each change that t of them stored.
  */
 import { setMaxListeners } from "node:events";

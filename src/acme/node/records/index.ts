@@ -1,5 +1,5 @@
 /**
- * A validator's ACME records (docs/protocol/acme.md, section 23.5): its folder `acme`, and the routes for other
+ * A validator's ACME records (docs/protocol/acme.md, section 5): its folder `acme`, and the routes for other
  * validators.
  */
 import { randomInt } from "node:crypto";

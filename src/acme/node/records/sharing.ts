@@ -1,5 +1,5 @@
 /**
- * Replicates individual ACME records among the members (docs/protocol/acme.md, section 23.5). A change is committed
+ * Replicates individual ACME records among the members (docs/protocol/acme.md, section 5). A change is committed
  * once t members have it on disk. Any t members that later answer a lookup or sign a certificate then include an honest
  * member that knows the change.
  */

@@ -1,6 +1,6 @@
 /**
  * Anonymous presentations (experimental): the proof that some machine of a mesh satisfies an appraisal policy, for one verifier,
- * session key and challenge (docs/protocol/anonymous-credentials.md, section 26.4).
+ * session key and challenge (docs/protocol/anonymous-credentials.md, section 4).
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";

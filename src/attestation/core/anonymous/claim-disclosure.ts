@@ -1,5 +1,5 @@
 /**
- * Disclosure of single measurements of an attested machine (docs/protocol/anonymous-credentials.md, section 26.5). The
+ * Disclosure of single measurements of an attested machine (docs/protocol/anonymous-credentials.md, section 5). The
  * committee signs a salted hash (commitment) of each measurement that an attestation record covers. The machine
  * discloses a measurement by revealing it with its salt.
  */

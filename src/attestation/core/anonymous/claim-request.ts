@@ -1,6 +1,6 @@
 /**
  * The request for salted commitments to the measurements of an attestation record
- * (docs/protocol/anonymous-credentials.md, section 26.5).
+ * (docs/protocol/anonymous-credentials.md, section 5).
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";

@@ -1,6 +1,6 @@
 /**
  * The swarm's statement that a key for anonymous credentials is valid in one period
- * (docs/protocol/anonymous-credentials.md, section 26.3). BLS signatures are deterministic, so all machines get the
+ * (docs/protocol/anonymous-credentials.md, section 3). BLS signatures are deterministic, so all machines get the
  * same bytes, and the statement cannot identify one of them.
  */
 import { CREDENTIAL_KEY_LENGTH } from "./credential.js";

@@ -1,5 +1,5 @@
 /**
- * Anonymous credentials (experimental; docs/protocol/anonymous-credentials.md, section 26): signatures of Pointcheval
+ * Anonymous credentials (experimental; docs/protocol/anonymous-credentials.md): signatures of Pointcheval
  * and Sanders (CT-RSA 2016) with keys in G1, on a public claim and the holder's secret w.
  *
  *     key         X = x g1,  Y = y g1,  Z = z g1;  holders also know Z2 = z g2

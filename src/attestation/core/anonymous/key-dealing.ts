@@ -1,6 +1,6 @@
 /**
  * Generation of a committee's key for anonymous credentials without a trusted dealer
- * (docs/protocol/anonymous-credentials.md, section 26.2). Each of t members deals x, y and z as in a key ceremony, and
+ * (docs/protocol/anonymous-credentials.md, section 2). Each of t members deals x, y and z as in a key ceremony, and
  * the key is the sum. Shares are sealed to the identity keys in the registry, so that a member needs no state: it
  * computes its shares from the public dealings, also if it was absent when they were made.
  */

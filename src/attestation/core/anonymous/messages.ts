@@ -1,6 +1,6 @@
 /**
- * Bodies of the HTTP interface for anonymous credentials (docs/protocol/anonymous-credentials.md, sections 26.2 and
- * 26.3).
+ * Bodies of the HTTP interface for anonymous credentials (docs/protocol/anonymous-credentials.md, sections 2 and
+ * 3).
  */
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 

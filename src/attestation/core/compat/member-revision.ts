@@ -1,4 +1,4 @@
-/** Asks members which revision of the appraisal rules they implement (docs/protocol/attestation.md, section 22.11). */
+/** Asks members which revision of the appraisal rules they implement (docs/protocol/attestation.md, section 11). */
 import { decodeCbor } from "../../../base/encoding/cbor.js";
 import { uint } from "../../../base/encoding/reader.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";

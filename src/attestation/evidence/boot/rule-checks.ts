@@ -1,4 +1,4 @@
-/** Applies the rules of a policy to the events behind a quote (docs/protocol/attestation.md, section 22.10). */
+/** Applies the rules of a policy to the events behind a quote (docs/protocol/attestation.md, section 10). */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { LogEvent } from "../event-log.js";

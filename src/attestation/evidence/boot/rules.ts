@@ -1,4 +1,4 @@
-/** Rules of a policy over the event log, and their encoding (docs/protocol/attestation.md, section 22.10). */
+/** Rules of a policy over the event log, and their encoding (docs/protocol/attestation.md, section 10). */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { compareBytes } from "../../../base/crypto/bytes.js";

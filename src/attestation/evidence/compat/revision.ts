@@ -1,5 +1,5 @@
 /**
- * Revisions of the appraisal rules (docs/protocol/attestation.md, section 22.11). A later revision never changes an
+ * Revisions of the appraisal rules (docs/protocol/attestation.md, section 11). A later revision never changes an
  * earlier revision's verdict: it only supports more kinds of evidence and policies.
  */
 import { type BootRules, bootRulesValue } from "../boot/rules.js";

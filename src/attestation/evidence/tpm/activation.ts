@@ -1,6 +1,6 @@
 /**
  * The swarm's statement that an attestation key is in the same TPM as a certified endorsement key
- * (docs/protocol/attestation.md, section 22.5). Each of t members has challenged the TPM by itself, since the answer to
+ * (docs/protocol/attestation.md, section 5). Each of t members has challenged the TPM by itself, since the answer to
  * a challenge proves nothing to others.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

@@ -1,6 +1,6 @@
 /**
  * Signs salted commitments to the measurements of a positive attestation record
- * (docs/protocol/anonymous-credentials.md, section 26.5). The request needs no signature: it yields only statements
+ * (docs/protocol/anonymous-credentials.md, section 5). The request needs no signature: it yields only statements
  * that are true, about measurements that its sender knows.
  */
 import { measurementsDigest } from "../../evidence/appraisal.js";

@@ -1,6 +1,6 @@
 /**
  * Issues this member's part of anonymous credentials to machines with a positive attestation record
- * (docs/protocol/anonymous-credentials.md, section 26.3). Nothing is stored: a machine may have any number of
+ * (docs/protocol/anonymous-credentials.md, section 3). Nothing is stored: a machine may have any number of
  * credentials for a period.
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";

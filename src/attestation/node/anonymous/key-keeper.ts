@@ -1,6 +1,6 @@
 /**
  * Provides each committee with one key for anonymous credentials (docs/protocol/anonymous-credentials.md, section
- * 26.2). Members propose keys in turn and sign every correct one; the ledger takes the first. A committee replaces its
+ * 2). Members propose keys in turn and sign every correct one; the ledger takes the first. A committee replaces its
  * key only if a member proves that it was dealt a bad share. A proposal here is a set of dealings that a member asks
  * the others to sign as the next key.
  */

@@ -1,6 +1,5 @@
 /**
- * HTTP routes for anonymous credentials (docs/protocol/http.md, section 9; docs/protocol/anonymous-credentials.md,
- * section 26).
+ * HTTP routes for anonymous credentials (docs/protocol/http.md, section 1; docs/protocol/anonymous-credentials.md).
  */
 import { hexToBytes } from "@noble/hashes/utils.js";
 

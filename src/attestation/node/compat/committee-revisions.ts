@@ -1,5 +1,5 @@
 /**
- * Tracks which members support newer appraisal rules (docs/protocol/attestation.md, section 22.11). A record is logged
+ * Tracks which members support newer appraisal rules (docs/protocol/attestation.md, section 11). A record is logged
  * once more than f members have signed it, so without this check a few updated members could put a device on hold with
  * a verdict that no quorum signed.
  */

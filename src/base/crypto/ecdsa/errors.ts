@@ -7,7 +7,7 @@ export function badRequest(problem: string): SwarmkeepError {
   return refused(
     "ecdsa-bad-request",
     `the request for threshold ECDSA is invalid: ${problem}`,
-    "The sender has to follow docs/protocol/issuer.md, section 27.1, with the committee of the finalised ledger.",
+    "The sender has to follow docs/protocol/issuer.md, section 1, with the committee of the finalised ledger.",
   );
 }
 

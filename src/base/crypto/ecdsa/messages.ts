@@ -1,5 +1,5 @@
 /**
- * Requests and answers in deterministic CBOR (docs/protocol/issuer.md, section 27.1). Decoders check shapes and sizes;
+ * Requests and answers in deterministic CBOR (docs/protocol/issuer.md, section 1). Decoders check shapes and sizes;
  * points, scalars and counts are checked where the curve and the committee are known.
  */
 import { type CborValue, decodeCbor, encodeCbor } from "../../encoding/cbor.js";

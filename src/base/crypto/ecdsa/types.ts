@@ -1,5 +1,5 @@
 /**
- * Interfaces between threshold ECDSA and the program that runs it (docs/protocol/issuer.md, section 27.1). The program
+ * Interfaces between threshold ECDSA and the program that runs it (docs/protocol/issuer.md, section 1). The program
  * supplies network, disk and policy. Requests and answers are bytes that it need not read.
  */
 

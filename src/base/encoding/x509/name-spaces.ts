@@ -1,6 +1,6 @@
 /**
  * A name space is a DNS domain with all its subdomains, or an IP address range (docs/protocol/certificates.md, section
- * 6.4). Each has exactly one canonical text, such as `example.com` or `10.20.0.0/16`, so name spaces can be compared as
+ * 2.4). Each has exactly one canonical text, such as `example.com` or `10.20.0.0/16`, so name spaces can be compared as
  * strings.
  */
 import { concatBytes } from "@noble/hashes/utils.js";

@@ -1,5 +1,5 @@
 /**
- * Names in X.509 certificates (docs/protocol/certificates.md, section 6.3). Names are unique, so that TLS software
+ * Names in X.509 certificates (docs/protocol/certificates.md, section 2.3). Names are unique, so that TLS software
  * which only compares names cannot confuse devices or members.
  *
  * Each mesh has a domain, each device a name in it, and each scope a domain. A scope that contains another has a domain

@@ -1,5 +1,5 @@
 /**
- * Cross-certificate extensions that list names (docs/protocol/certificates.md, section 6.4). "Own names" are the
+ * Cross-certificate extensions that list names (docs/protocol/certificates.md, section 2.4). "Own names" are the
  * domains and address ranges that the root CA permits for registrars. Name constraints enforce them, but do not
  * distinguish them from the members' hosts, so an extension lists them again.
  */

@@ -1,5 +1,5 @@
 /**
- * The root CA and its cross-certificate for the group keys (docs/protocol/certificates.md, section 5), by which a
+ * The root CA and its cross-certificate for the group keys (docs/protocol/certificates.md, section 1), by which a
  * single key delegates trust to the committee. The cross-certificate certifies the Ed25519 group key for any X.509
  * software, and in an extension the BLS key and the location of the mesh for Swarmkeep's devices.
  */

@@ -1,4 +1,4 @@
-/** The DNS-SD service of a mesh (RFC 6763; docs/protocol/local-network.md, section 24.1). */
+/** The DNS-SD service of a mesh (RFC 6763; docs/protocol/local-network.md, section 1). */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 export const SERVICE_TYPE = "_swarmkeep._tcp.local";

@@ -6,7 +6,7 @@
  * {
  *   "format": "swarmkeep-device/1",
  *   "meshId": "<32 bytes>", "chainId": "31337", "anchor": "0x<20 bytes>",      the mesh (docs/protocol/ledger.md,
- * section 3)
+ * section 1)
  *   "rootFingerprint": "<32 bytes>",                SHA-256 of the root certificate's DER, the trust anchor
  *   "laterRoot": "<32 bytes>",                      the same for the root in force, if the first was replaced
  *   "validators": ["host:port", ...],               sources of the first trust bundle; may be empty
@@ -17,7 +17,7 @@
  *   "firstBoot": true,                              only in the folder of a device that has made its own key
  *   "fleetId": 1, "batch": 0,                       the batch on the ledger (fleet 0 until it is registered) ...
  *   "manifestRoot": "<32 bytes>", "base": 256, "count": 1000,
- *   "index": 300, "salt": "<32 bytes>", "class": 0, ... and the device's leaf in it (section 3.5)
+ *   "index": 300, "salt": "<32 bytes>", "class": 0, ... and the device's leaf in it (docs/protocol/ledger.md)
  *   "keyType": "ed25519",                           or "p256"
  *   "publicKey": "<32 bytes, or 33 compressed>",
  *   "path": ["<32 bytes>", ...]                     siblings, bottom-up }

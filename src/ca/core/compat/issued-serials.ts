@@ -1,6 +1,6 @@
 /**
  * The handover report that older versions use: a former committee lists each (device, period, k) that it has signed, so
- * that the next committee does not exceed the quota (docs/protocol/committee.md, section 13.5).
+ * that the next committee does not exceed the quota (docs/protocol/committee.md, section 2.5).
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, list, nullable, text, tuple, uint } from "../../../base/encoding/reader.js";

@@ -1,5 +1,5 @@
 /**
- * The issuer chain (docs/protocol/issuer.md, section 27.4): the P-256 root, its revocation list and its issuers, in one
+ * The issuer chain (docs/protocol/issuer.md, section 4): the P-256 root, its revocation list and its issuers, in one
  * document. The mesh's first root signs it as a statement, so that validators and devices verify it with the root that
  * they pin. It does not cross-certify the P-256 root, because software that trusts the first root would then accept
  * P-256 leaves too. Experimental.

@@ -1,5 +1,5 @@
 /**
- * Twins of the complete and the delta CRL (docs/protocol/issuer.md, section 27.5). A twin has the serial of its
+ * Twins of the complete and the delta CRL (docs/protocol/issuer.md, section 5). A twin has the serial of its
  * original, so the entries are copied. Like the twin of a certificate it contains the original's signature.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";

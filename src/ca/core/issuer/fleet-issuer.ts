@@ -1,5 +1,5 @@
 /**
- * A fleet's choice of issuer (docs/protocol/issuer.md, section 27.6), signed by its registrar. The policy on the ledger
+ * A fleet's choice of issuer (docs/protocol/issuer.md, section 6), signed by its registrar. The policy on the ledger
  * has no field for it, so validators keep the newest, and verify it against the fleet's registrar on the ledger.
  */
 import { type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";

@@ -1,5 +1,5 @@
 /**
- * The certificate of a P-256 issuer (docs/protocol/issuer.md, section 27.4), in the profile that small TLS stacks
+ * The certificate of a P-256 issuer (docs/protocol/issuer.md, section 4), in the profile that small TLS stacks
  * accept.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

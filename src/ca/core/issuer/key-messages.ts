@@ -1,5 +1,5 @@
 /**
- * Messages between members about the P-256 issuer's key (docs/protocol/issuer.md, section 27.3). They travel in the
+ * Messages between members about the P-256 issuer's key (docs/protocol/issuer.md, section 3). They travel in the
  * `subject` field of threshold ECDSA requests.
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";

@@ -1,6 +1,6 @@
 /**
  * The issuer record: the swarm's statement that a committee holds shares of a P-256 key (docs/protocol/issuer.md,
- * section 27.3). The P-256 root certifies the key of such a record, and each handover starts from one.
+ * section 3). The P-256 root certifies the key of such a record, and each handover starts from one.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 

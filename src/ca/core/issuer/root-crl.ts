@@ -1,5 +1,5 @@
 /**
- * The revocation list of a root (RFC 5280, section 5; docs/protocol/issuer.md, section 27.4), which its operator signs.
+ * The revocation list of a root (RFC 5280, section 5; docs/protocol/issuer.md, section 4), which its operator signs.
  * It lists issuers, never leaves. Software that checks a whole chain needs one for each root, also an empty one.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";

@@ -1,5 +1,5 @@
 /**
- * Several threshold ECDSA requests ("steps") in one HTTP request (docs/protocol/issuer.md, section 27.3). The batch is
+ * Several threshold ECDSA requests ("steps") in one HTTP request (docs/protocol/issuer.md, section 3). The batch is
  * only an envelope: the receiver checks and answers each step as if it had arrived alone.
  */
 import { MAXIMUM_MESSAGE } from "../../../base/crypto/ecdsa/types.js";

@@ -1,4 +1,4 @@
-/** Paths and messages for twins (docs/protocol/issuer.md, section 27.5). */
+/** Paths and messages for twins (docs/protocol/issuer.md, section 5). */
 import { type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { type Reader, boolean, bytes, tuple, uint } from "../../../base/encoding/reader.js";
 import { MAXIMUM_SERVER_LENGTH } from "../../../base/statements/x509.js";

@@ -1,4 +1,4 @@
-/** Parts that twins of certificates and of revocation lists have in common (docs/protocol/issuer.md, section 27.5). */
+/** Parts that twins of certificates and of revocation lists have in common (docs/protocol/issuer.md, section 5). */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { DER, der, derOid, derSequence, readSequence } from "../../../base/encoding/der.js";
 import { Refusal } from "../../../base/encoding/refusal.js";

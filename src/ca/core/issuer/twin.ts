@@ -1,5 +1,5 @@
 /**
- * Twins (docs/protocol/issuer.md, section 27.5): the certificate of a device, a member or a server, signed again by the
+ * Twins (docs/protocol/issuer.md, section 5): the certificate of a device, a member or a server, signed again by the
  * P-256 issuer. A twin embeds the signature of its Ed25519 original, so the original can be rebuilt from it. The mesh
  * trusts only the original, since f + 1 members are enough to compute the P-256 issuer's key.
  */

@@ -1,5 +1,5 @@
 /**
- * Common names that registrars choose (docs/protocol/certificates.md, section 6.4). Brokers and clouds take a common
+ * Common names that registrars choose (docs/protocol/certificates.md, section 2.4). Brokers and clouds take a common
  * name as a device's identity, so each one belongs to at most one registrar, by a grant.
  */
 import { Refusal } from "../../../base/encoding/refusal.js";

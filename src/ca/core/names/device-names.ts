@@ -1,5 +1,5 @@
 /**
- * Own names of devices (docs/protocol/est.md, section 14.6). A device proves no control of a name, so it has exactly
+ * Own names of devices (docs/protocol/est.md, section 6). A device proves no control of a name, so it has exactly
  * those that follow from its registrar's patterns, its index and its registered serial number.
  */
 import { Refusal } from "../../../base/encoding/refusal.js";
@@ -99,9 +99,9 @@ export function expectSerialNumber(asked: readonly string[], index: number, regi
 
 /** The registrar's statements about a device's names, which a member forwards to the signers with a request. */
 export interface ForwardedNames {
-  /** The registrar's signed rule on host names (section 14.5), if the request needs it. */
+  /** The registrar's signed rule on host names (docs/protocol/est.md, section 5), if the request needs it. */
   readonly hostNames?: Uint8Array | undefined;
-  /** The registrar's signed page with the device's serial number (section 14.6), if it has one. */
+  /** The registrar's signed page with the device's serial number (docs/protocol/est.md, section 6), if it has one. */
   readonly serials?: Uint8Array | undefined;
   /** The device's common name as the contacted member knows it. Each signer compares it with its own page. */
   readonly commonName?: string | undefined;

@@ -1,5 +1,5 @@
 /**
- * Values that a registrar states for single devices, signed in pages (docs/protocol/est.md, section 14.6). A page is
+ * Values that a registrar states for single devices, signed in pages (docs/protocol/est.md, section 6). A page is
  * small enough to be sent with a request.
  */
 import { type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";

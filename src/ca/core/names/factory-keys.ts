@@ -1,5 +1,5 @@
 /**
- * Keys of factory certificates (IEEE 802.1AR; docs/protocol/est.md, section 14.2). A stock EST client knows neither its
+ * Keys of factory certificates (IEEE 802.1AR; docs/protocol/est.md, section 2). A stock EST client knows neither its
  * index nor its path in the manifest, so its registrar tells validators which key belongs to which device.
  */
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";

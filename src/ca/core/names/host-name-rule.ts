@@ -1,5 +1,5 @@
 /**
- * A fleet's rule on host names (docs/protocol/est.md, section 14.5), signed by its registrar. The policy on the ledger
+ * A fleet's rule on host names (docs/protocol/est.md, section 5), signed by its registrar. The policy on the ledger
  * has no field for it, so the rule is sent with each request that needs it: every member verifies it against the
  * ledger, and all decide alike.
  */

@@ -1,5 +1,5 @@
 /**
- * Determines the names in a device's certificate from those in its request (docs/protocol/est.md, section 14.5).
+ * Determines the names in a device's certificate from those in its request (docs/protocol/est.md, section 5).
  * Firmware often adds its own host name to every request. Such a name cannot be certified as it is, since two devices
  * may request the same one. If the fleet permits the name, it becomes a subdomain of the device's unique default name.
  */
@@ -28,7 +28,7 @@ export interface HostNames {
    * Whether requested names that are not allowed are left out of the certificate. If false, the request is rejected.
    */
   readonly dropsOthers: boolean;
-  /** Own names of each device, with `{index}` or `{serial}` (section 14.6); undefined for none. */
+  /** Own names of each device, with `{index}` or `{serial}` (docs/protocol/est.md, section 6); undefined for none. */
   readonly patterns?: readonly string[];
 }
 

@@ -1,5 +1,5 @@
 /**
- * Grants of own names (docs/protocol/certificates.md, section 6.4). Name spaces are encoded as scopes, so that already
+ * Grants of own names (docs/protocol/certificates.md, section 2.4). Name spaces are encoded as scopes, so that already
  * deployed contracts can store them. The contracts cannot detect overlaps, so all validators apply the same rule: the
  * earlier grant wins.
  */

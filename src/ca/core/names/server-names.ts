@@ -1,5 +1,5 @@
 /**
- * The names of a server's certificate (docs/protocol/acme.md, section 23.3). Each is a text: a DNS name in lower case,
+ * The names of a server's certificate (docs/protocol/acme.md, section 3). Each is a text: a DNS name in lower case,
  * a wildcard such as `*.example.com`, or an IP address in its canonical form.
  */
 import { addressBytes, addressText } from "../../../base/encoding/ip-address.js";

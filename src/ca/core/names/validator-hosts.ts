@@ -1,5 +1,5 @@
 /**
- * Keeps the hosts of validators and the names of registrars apart (docs/protocol/certificates.md, section 6.4). EST and
+ * Keeps the hosts of validators and the names of registrars apart (docs/protocol/certificates.md, section 2.4). EST and
  * ACME clients know a validator only by its host, and a validator chooses its endpoint without a proof of control.
  */
 import { addressText } from "../../../base/encoding/ip-address.js";

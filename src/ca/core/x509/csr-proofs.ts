@@ -1,5 +1,5 @@
 /**
- * Attributes by which a certificate request authenticates the device (docs/protocol/est.md, section 14.2): the position
+ * Attributes by which a certificate request authenticates the device (docs/protocol/est.md, section 2): the position
  * of its key in the manifest, or a signature of the current certificate's key over a new one. They are part of the data
  * signed by the request's key, so any EST client can transport them, and no validator can reuse them for another key.
  */

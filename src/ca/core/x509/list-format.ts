@@ -1,5 +1,5 @@
 /**
- * The format of a mesh's revocation lists (docs/protocol/certificates.md, section 8.1). Members have to build the same
+ * The format of a mesh's revocation lists (docs/protocol/certificates.md, section 4.1). Members have to build the same
  * bytes, so they change to the second format together, when the root has announced it on the ledger.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";

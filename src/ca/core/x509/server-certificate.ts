@@ -1,5 +1,5 @@
 /**
- * X.509 certificates for servers (docs/protocol/acme.md, section 23.3): only names whose control was proven, and no
+ * X.509 certificates for servers (docs/protocol/acme.md, section 3): only names whose control was proven, and no
  * identity of a device. Any further name would break renewals, since ACME clients order again all names that they find
  * in a certificate.
  */

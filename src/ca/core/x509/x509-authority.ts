@@ -1,5 +1,5 @@
 /**
- * The mesh's certificate authority in X.509 (docs/protocol/certificates.md, section 6.2): its own certificate, signed
+ * The mesh's certificate authority in X.509 (docs/protocol/certificates.md, section 2.2): its own certificate, signed
  * by the committee with the Ed25519 group key for software that trusts only this mesh, and the fields that issued
  * certificates take from it.
  *

@@ -1,6 +1,6 @@
 /**
  * Certificate revocation lists (RFC 5280, section 5) under the Ed25519 group key (docs/protocol/certificates.md,
- * section 8.1): complete lists, and delta lists since an earlier one. Both are functions of the ledger, so all members
+ * section 4.1): complete lists, and delta lists since an earlier one. Both are functions of the ledger, so all members
  * build the same bytes. Lists may have tens of thousands of entries, so these are written and read without an object
  * for each.
  */

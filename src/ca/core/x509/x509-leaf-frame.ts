@@ -1,6 +1,6 @@
 /**
  * The structure shared by all X.509 leaf certificates that the committee issues (docs/protocol/certificates.md, section
- * 6.2).
+ * 2.2).
  */
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import type { CertifiedKey } from "../../../base/encoding/certified-key.js";

@@ -1,6 +1,6 @@
 /**
  * X.509 certificates that the committee issues for TLS: for devices, with the same fields as the compact form, and for
- * members (docs/protocol/certificates.md, section 6.2). Every signer builds the bytes itself; a reader encodes the
+ * members (docs/protocol/certificates.md, section 2.2). Every signer builds the bytes itself; a reader encodes the
  * decoded fields again and accepts only identical bytes.
  */
 import { sha256 } from "@noble/hashes/sha2.js";

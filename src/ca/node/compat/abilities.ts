@@ -1,5 +1,5 @@
 /**
- * Abilities name the kinds of requests that members of older versions cannot judge (docs/protocol/http.md, section 9).
+ * Abilities name the kinds of requests that members of older versions cannot judge (docs/protocol/http.md, section 1).
  * A failed attempt can use up a one-time code or a serial, so a member first checks that enough others support the
  * request.
  */

@@ -1,5 +1,5 @@
 /**
- * Fleets' choices of issuer (docs/protocol/issuer.md, section 27.6). Registrars sign them, and the newest of a fleet
+ * Fleets' choices of issuer (docs/protocol/issuer.md, section 6). Registrars sign them, and the newest of a fleet
  * applies.
  */
 import { encodeCbor } from "../../../base/encoding/cbor.js";

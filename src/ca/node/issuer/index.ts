@@ -1,4 +1,4 @@
-/** The P-256 issuer in a validator (experimental; docs/protocol/issuer.md, section 27). */
+/** The P-256 issuer in a validator (experimental; docs/protocol/issuer.md). */
 import { MeshRecords } from "../../../ledger/mesh-records.js";
 import type { FileRoute } from "../../../base/net/plain-server.js";
 import type { Route } from "../../../base/net/server.js";

@@ -1,6 +1,6 @@
 /**
  * A validator's copy of a document that a root CA signs: the issuer chain or the first root's CRL
- * (docs/protocol/issuer.md, section 27.4). Only the newest version is kept.
+ * (docs/protocol/issuer.md, section 4). Only the newest version is kept.
  */
 import { parse } from "node:path";
 

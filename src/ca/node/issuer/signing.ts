@@ -1,5 +1,5 @@
 /**
- * Signatures of the P-256 issuer, as other parts of a validator use them (docs/protocol/issuer.md, section 27.3).
+ * Signatures of the P-256 issuer, as other parts of a validator use them (docs/protocol/issuer.md, section 3).
  *
  * A **topic** is one kind of message. The owner of a signature sends only a kind and a request: each of the t signers builds the
  * bytes with its own topic, or refuses.

@@ -1,6 +1,6 @@
 /**
  * Handles requests that are repeated after their start time has left the allowed clock skew
- * (docs/protocol/certificates.md, section 7.1). A member that has sent its part cannot know whether the certificate was
+ * (docs/protocol/certificates.md, section 3.1). A member that has sent its part cannot know whether the certificate was
  * completed, so it signs nothing else for that serial, and the request can only succeed with the same bytes. The old
  * start time is accepted if an honest member has checked it in time: either this member has signed those bytes, or more
  * than f others say that they have.

@@ -1,6 +1,6 @@
 /**
  * Reads the used serials and certificates that a member of an earlier committee has recorded, even if it runs a version
- * before 0.3.0 (docs/protocol/committee.md, section 13.5).
+ * before 0.3.0 (docs/protocol/committee.md, section 2.5).
  */
 import { malformed } from "../../../base/encoding/refusal.js";
 import { RemoteError } from "../../../base/net/error-body.js";

@@ -1,5 +1,5 @@
 /**
- * Pre-shared keys of devices, for the channel to this validator (docs/protocol/certificates.md, section 7). The fleet's
+ * Pre-shared keys of devices, for the channel to this validator (docs/protocol/certificates.md, section 3). The fleet's
  * registrar sends them. They are sealed on disk, and in memory while the validator runs, since a TLS handshake cannot
  * wait for them.
  */

@@ -1,6 +1,6 @@
 /**
  * The queue that every client's certificate request passes, whatever its protocol (docs/protocol/certificates.md,
- * section 7.1). Fleets take turns. A request enters after its proof was verified, so nobody can use another fleet's
+ * section 3.1). Fleets take turns. A request enters after its proof was verified, so nobody can use another fleet's
  * turn. It enters before anything is recorded, so a full queue uses up neither a one-time code nor quota.
  *
  * Requests that other members forward bypass the queue: they have passed the sender's queue, and two members that

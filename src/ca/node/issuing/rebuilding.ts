@@ -1,6 +1,6 @@
 /**
  * Rebuilds a lost database of certificates and claims (used serials) from the other members' databases
- * (docs/protocol/committee.md, section 13.7). This member counts as one of the f faulty ones meanwhile, so any n - f
+ * (docs/protocol/committee.md, section 2.7). This member counts as one of the f faulty ones meanwhile, so any n - f
  * others include more than f signers of each certificate.
  */
 import type { Office } from "../../../ledger/projection.js";

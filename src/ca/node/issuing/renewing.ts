@@ -1,5 +1,5 @@
 /**
- * An agent's renewal through one member (docs/protocol/certificates.md, section 7.3). That member, the coordinator,
+ * An agent's renewal through one member (docs/protocol/certificates.md, section 3.3). That member, the coordinator,
  * forwards the device's signed request to t - 1 others over lasting connections, and each of them judges it. The device
  * has chosen the serial and the times, so the coordinator tries only once: the device resolves conflicts on the "direct
  * route", where it contacts t members itself and sees each answer.

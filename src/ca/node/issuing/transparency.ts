@@ -1,7 +1,7 @@
 /**
  * Transparency log of this validator's signatures: for each period, the Merkle root over the digests of the
  * certificates that it helped to sign, in a statement signed with its registered TLS key. A certificate can be traced
- * to its signers, and one without signers is detected (docs/protocol/http.md, section 9).
+ * to its signers, and one without signers is detected (docs/protocol/http.md, section 1).
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { MerkleStream } from "../../../base/crypto/merkle.js";

@@ -1,6 +1,6 @@
 /**
  * Adds the certificates that t other members have signed to this member's record of certificates
- * (docs/protocol/committee.md, section 13.7). A registrar treats a certificate as issued only if t members vouch for
+ * (docs/protocol/committee.md, section 2.7). A registrar treats a certificate as issued only if t members vouch for
  * it. Often exactly t have signed it, so without these copies one unreachable signer would leave too few.
  */
 import { pause, seconds } from "../../../base/runtime/clock.js";

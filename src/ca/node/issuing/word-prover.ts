@@ -1,7 +1,7 @@
 /**
  * Proves that a device is registered and not revoked from the ledger's state, not only from logs: before a certificate
  * is signed, the relevant words are proven under the state root of a finalised block (docs/protocol/ledger.md, section
- * 10).
+ * 2).
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { isTransientLedgerError } from "../../../ledger/errors.js";

@@ -1,6 +1,6 @@
 /**
  * Routes on which registrars send rules on host names and pages of values to validators, and on which registrars and
- * validators of Swarmkeep 0.3.0 read them (docs/protocol/est.md, sections 14.5 and 14.6).
+ * validators of Swarmkeep 0.3.0 read them (docs/protocol/est.md, sections 5 and 6).
  */
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { HttpError } from "../../../base/net/error-body.js";

@@ -1,6 +1,6 @@
 /**
  * Looks up what registrars have signed about single devices: host name rules, serial numbers, common names and
- * permissions for late renewal (docs/protocol/est.md, section 14.6).
+ * permissions for late renewal (docs/protocol/est.md, section 6).
  */
 import type { HostNameRule } from "../../core/names/host-name-rule.js";
 import { type DeviceNaming, ownNamesOf, type ForwardedNames } from "../../core/names/device-names.js";

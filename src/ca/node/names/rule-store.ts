@@ -1,5 +1,5 @@
 /**
- * Fleets' rules on host names and pages of values for devices (docs/protocol/est.md, sections 14.5 and 14.6). Their
+ * Fleets' rules on host names and pages of values for devices (docs/protocol/est.md, sections 5 and 6). Their
  * registrars sign them, and the newest version of each applies.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";

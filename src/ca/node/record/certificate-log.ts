@@ -1,6 +1,6 @@
 /**
  * The certificates that a member helped to sign or took over, for registrars (docs/protocol/committee.md, section
- * 13.7).
+ * 2.7).
  */
 import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { subjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";

@@ -1,5 +1,5 @@
 /**
- * Stores each device's latest refusals for its registrar (docs/protocol/committee.md, section 13.7). Refusals of
+ * Stores each device's latest refusals for its registrar (docs/protocol/committee.md, section 2.7). Refusals of
  * unauthenticated requests and refusals copied from other members have separate limits, so that they cannot evict the
  * others.
  */

@@ -1,6 +1,6 @@
 /**
  * The route on which a registrar reads the certificates and refusals of its fleets (docs/protocol/committee.md, section
- * 13.7).
+ * 2.7).
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";

@@ -1,6 +1,6 @@
 /**
  * Decides when a new or restored member has every replicated record that a quorum has acknowledged, and how long it
- * waits for that (docs/protocol/replication.md, section 30.4). To "read" a member is to fetch its records. A member is
+ * waits for that (docs/protocol/replication.md, section 4). To "read" a member is to fetch its records. A member is
  * "ready" for a term once it has the records of all earlier terms.
  */
 import { type Clock, pause } from "../../../base/runtime/clock.js";

@@ -1,6 +1,6 @@
 /**
  * Creates objects due at ticks: heads of the revocation list, checkpoints, the committee list (docs/protocol/ledger.md,
- * section 3.7; docs/protocol/certificates.md, section 5). Each is a function of the finalised chain, so members agree
+ * section 1.7; docs/protocol/certificates.md, section 1). Each is a function of the finalised chain, so members agree
  * without communication; they vote, and the member whose turn it is collects the Ed25519 signature and posts to the
  * ledger. If it does not, the next one does.
  */

@@ -1,5 +1,5 @@
 /**
- * Agrees on the individually revoked certificates in a head's CRLs (docs/protocol/certificates.md, section 8.3). Each
+ * Agrees on the individually revoked certificates in a head's CRLs (docs/protocol/certificates.md, section 4.3). Each
  * such revocation is a record signed by the committee. The coordinator proposes a set of records by its digest. A
  * signer accepts the set if the committee has signed each record, and it includes all records that the signer knew when
  * it learned of the head. Records that arrive later, or that a dishonest member shows only to some, therefore cannot

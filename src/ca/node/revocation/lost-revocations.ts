@@ -1,5 +1,5 @@
 /**
- * Recovers from a chain that has lost finalised blocks (docs/protocol/certificates.md, section 8.4). While the chain is
+ * Recovers from a chain that has lost finalised blocks (docs/protocol/certificates.md, section 4.4). While the chain is
  * missing a revocation or hold that this validator saw finalised, the validator signs nothing but revocations, and asks
  * the members to resubmit the lost ones.
  */

@@ -1,5 +1,5 @@
 /**
- * Certificate revocation lists for TLS software, created with every head (docs/protocol/certificates.md, section 8.1)
+ * Certificate revocation lists for TLS software, created with every head (docs/protocol/certificates.md, section 4.1)
  * from the ledger at the head's block and the agreed set of individually revoked certificates, so that all members
  * build the same bytes. The complete list has the head's number and times; the delta CRL has the changes since an
  * earlier scheduled head.

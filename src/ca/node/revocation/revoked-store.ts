@@ -1,4 +1,4 @@
-/** The records of revoked certificates that a validator has (docs/protocol/certificates.md, section 8.3). */
+/** The records of revoked certificates that a validator has (docs/protocol/certificates.md, section 4.3). */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { encodeCbor } from "../../../base/encoding/cbor.js";

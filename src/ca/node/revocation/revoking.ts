@@ -1,6 +1,6 @@
 /**
  * Revocation: signs for the fleet's registrar or the device itself, and submits revocations by devices, which have no
- * account on the ledger (docs/protocol/ledger.md, section 3.6; docs/protocol/certificates.md, section 8).
+ * account on the ledger (docs/protocol/ledger.md, section 1.6; docs/protocol/certificates.md, section 4).
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
 

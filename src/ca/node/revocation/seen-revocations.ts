@@ -1,6 +1,6 @@
 /**
  * Stores the revocations and holds that this validator has seen finalised, to detect a chain that loses them
- * (docs/protocol/certificates.md, section 8.4). Each word is stored with its batch: a chain that has lost a batch
+ * (docs/protocol/certificates.md, section 4.4). Each word is stored with its batch: a chain that has lost a batch
  * reassigns its indexes, and the batch may be registered again at other indexes.
  */
 import { toBytes } from "../../../base/crypto/bytes.js";

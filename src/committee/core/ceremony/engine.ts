@@ -1,5 +1,5 @@
 /**
- * The state machine of one member in one key ceremony (docs/protocol/committee.md, section 4). It performs no I/O.
+ * The state machine of one member in one key ceremony (docs/protocol/committee.md, section 1). It performs no I/O.
  *
  * The caller feeds in the ledger's events, and calls `step` after new events and as time passes. A step returns the
  * state to write to disk (if changed), and the effects to execute afterwards. So every commitment is on disk before it

@@ -1,6 +1,6 @@
 /**
  * Rules for the first committee and the start of its key generation, as in KeyCeremony.sol (docs/protocol/committee.md,
- * section 4).
+ * section 1).
  */
 
 export interface FirstCommittee {

@@ -1,5 +1,5 @@
 /**
- * Checks whether this validator's view of the ledger is good enough to sign (docs/protocol/ledger.md, section 10):
+ * Checks whether this validator's view of the ledger is good enough to sign (docs/protocol/ledger.md, section 2):
  * endpoints agree, new blocks arrive, and the clock matches their time. 60 s of clock skew are tolerated; larger
  * differences are reported.
  */

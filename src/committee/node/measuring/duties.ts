@@ -1,4 +1,4 @@
-/** Observes duties of other members except votes and probes (docs/protocol/committee.md, section 15.3). */
+/** Observes duties of other members except votes and probes (docs/protocol/committee.md, section 3.3). */
 import { ZeroAddress } from "ethers";
 
 import type { Office, Projection } from "../../../ledger/projection.js";

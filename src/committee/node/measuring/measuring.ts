@@ -1,5 +1,5 @@
 /**
- * Measures the candidates once an epoch (docs/protocol/committee.md, section 15). While in office, this member probes
+ * Measures the candidates once an epoch (docs/protocol/committee.md, section 3). While in office, this member probes
  * them and posts its report to the ledger by commit and reveal. Members take turns to send the round's remaining
  * transactions, during and after the epoch. A report is stored before its commitment is sent, so that it can be
  * revealed after a restart. Rotations do not wait for measurements, and a failed round changes nothing.

@@ -1,5 +1,5 @@
 /**
- * Answers probes (docs/protocol/committee.md, section 15.1), whether or not this validator has a seat. Only current
+ * Answers probes (docs/protocol/committee.md, section 3.1), whether or not this validator has a seat. Only current
  * members may probe, up to the limit in the mesh's parameters; other requests are rejected before anything is computed.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";

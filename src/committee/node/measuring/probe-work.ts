@@ -1,5 +1,5 @@
 /**
- * The memory-hard part of a probe (docs/protocol/committee.md, section 15.1): scrypt in the thread pool, off the event
+ * The memory-hard part of a probe (docs/protocol/committee.md, section 3.1): scrypt in the thread pool, off the event
  * loop.
  */
 import { scrypt } from "node:crypto";

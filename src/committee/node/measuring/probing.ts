@@ -1,5 +1,5 @@
 /**
- * Probes the candidates (docs/protocol/committee.md, section 15.1) while this member is in office. All candidates of
+ * Probes the candidates (docs/protocol/committee.md, section 3.1) while this member is in office. All candidates of
  * the sample are probed at the same moment, so that one machine that answers for many is slow for all of them. The
  * times are random and only in memory, so that nobody can predict them; a member that restarts draws new ones for the
  * remaining time.

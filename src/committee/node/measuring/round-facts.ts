@@ -1,6 +1,6 @@
 /**
  * State of a round of measurements on the ledger, on which its next step depends (docs/protocol/committee.md, section
- * 15.4).
+ * 3.4).
  */
 import { ZeroAddress } from "ethers";
 

@@ -1,4 +1,4 @@
-/** Classifies an account's role among the validators, from the finalised ledger (docs/protocol/http.md, section 9). */
+/** Classifies an account's role among the validators, from the finalised ledger (docs/protocol/http.md, section 1). */
 import type { Projection } from "../../../ledger/projection.js";
 
 /**

@@ -1,7 +1,7 @@
 /**
  * A move copies the ledger's data to the successor, but the former contracts can still change afterwards, for example
  * by a revocation. This file copies those late changes, during the move and for some time after it
- * (docs/protocol/ledger.md, section 3.9). Members take turns, so that one pays.
+ * (docs/protocol/ledger.md, section 1.9). Members take turns, so that one pays.
  */
 import type { Provider } from "ethers";
 

@@ -1,6 +1,6 @@
 /**
  * Pauses the rotation while the mesh moves, so that the committee in office is the one that continues at the next
- * contracts (docs/protocol/ledger.md, section 3.9).
+ * contracts (docs/protocol/ledger.md, section 1.9).
  */
 import { blockTime } from "../../../ledger/block-time.js";
 import { contractsAt } from "../../../ledger/contracts.js";

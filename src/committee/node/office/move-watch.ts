@@ -1,5 +1,5 @@
 /**
- * A validator's duties during a move (docs/protocol/ledger.md, section 3.9). The validator registers with the successor
+ * A validator's duties during a move (docs/protocol/ledger.md, section 1.9). The validator registers with the successor
  * as soon as its admission has been copied, because the move requires enough members to have staked there. Its keys and
  * proofs of possession stay the same. It also copies late records (changes at the former contracts since their data was
  * copied), and repeats any exit that it announced at the former contracts.

@@ -1,5 +1,5 @@
 /**
- * The helper's side of share repair (docs/protocol/committee.md, section 4.9). Each helper splits its contribution to
+ * The helper's side of share repair (docs/protocol/committee.md, section 1.9). Each helper splits its contribution to
  * the missing share into one part for each helper. It then returns the sum of the parts that it received to the member
  * that lacks its share (the "late" member).
  */

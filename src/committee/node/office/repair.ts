@@ -1,5 +1,5 @@
 /**
- * Recovers this member's missing share (docs/protocol/committee.md, section 4.9). It asks t other members for help, and
+ * Recovers this member's missing share (docs/protocol/committee.md, section 1.9). It asks t other members for help, and
  * retries without any helpers that fail.
  */
 import { randomBytes, randomInt } from "node:crypto";

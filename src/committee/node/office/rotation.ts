@@ -1,5 +1,5 @@
 /**
- * Changes the committee at the end of its epoch (docs/protocol/committee.md, section 13): members update the weights,
+ * Changes the committee at the end of its epoch (docs/protocol/committee.md, section 2): members update the weights,
  * freeze them, sign the beacon, start the handover, and end the following probation, or put the previous committee back
  * into office. Any account may send each of these transactions; members take turns, so that only one pays and no single
  * member is required.
@@ -167,7 +167,7 @@ export class RotationRunner {
   }
 }
 
-/** State of the rotation (docs/protocol/committee.md, section 13.1). */
+/** State of the rotation (docs/protocol/committee.md, section 2.1). */
 export type RotationPhase = "none" | "serving" | "frozen" | "drawn" | "resharing" | "probation";
 
 export function rotationPhase(projection: Projection): RotationPhase {

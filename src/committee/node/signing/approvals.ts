@@ -1,5 +1,5 @@
 /**
- * Statements approved by this validator's operator (docs/protocol/certificates.md, section 8): one file for each,
+ * Statements approved by this validator's operator (docs/protocol/certificates.md, section 4): one file for each,
  * written by a local command on this machine. No network request creates one.
  */
 import { join } from "node:path";

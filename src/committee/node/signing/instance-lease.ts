@@ -1,6 +1,6 @@
 /**
  * Ensures that only one process signs for this validator, from its newest data folder (docs/protocol/http.md, section
- * 9.1). A lease is a signed, increasing number that the other members store. Before a process signs for a committee, it
+ * 2). A lease is a signed, increasing number that the other members store. Before a process signs for a committee, it
  * asks them whether they know a higher number of this validator (a "query"), and sends the next number (a "claim");
  * while it signs, it claims another one every few seconds. A second process from a copy of the folder, or one from an
  * old folder, has numbers that are not newer, and detects this.

@@ -1,4 +1,4 @@
-/** States of a validator's instance lease, and all transitions between them (docs/protocol/http.md, section 9.1). */
+/** States of a validator's instance lease, and all transitions between them (docs/protocol/http.md, section 2). */
 
 export type LeaseState =
   /** This process has no lease, and asks the other members whether another process has signed. */

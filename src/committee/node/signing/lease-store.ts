@@ -1,5 +1,5 @@
 /**
- * Persistent state of instance leases (docs/protocol/http.md, section 9.1): this validator's own number, committee
+ * Persistent state of instance leases (docs/protocol/http.md, section 2): this validator's own number, committee
  * terms with a dispute, and the newest lease of each other member.
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";

@@ -2,7 +2,7 @@
  * This member's part of swarm signatures. The caller builds every signed message from the ledger; each part is sent
  * with evidence by the registered TLS key, which identifies the sender of an invalid one (docs/protocol/statements.md,
  * section 2.1). Signature shares in the one-round batches between members carry no evidence
- * (docs/protocol/certificates.md, section 7.2).
+ * (docs/protocol/certificates.md, section 3.2).
  */
 import { randomBytes } from "node:crypto";
 

@@ -1,4 +1,4 @@
-/** The paths on which a member receives the votes of others (docs/protocol/http.md, section 9). */
+/** The paths on which a member receives the votes of others (docs/protocol/http.md, section 1). */
 import { PATH } from "../../core/api.js";
 import {
   VOTE_KIND,

@@ -1,6 +1,6 @@
 /**
  * Labels: the name, creation time and record of a key, which its customer encrypts and stores at the key's custodians
- * (docs/protocol/custody.md, section 21.17). Every copy of the client can open them, and no custodian can read or forge
+ * (docs/protocol/custody.md, section 17). Every copy of the client can open them, and no custodian can read or forge
  * one.
  */
 import { createCipheriv, createDecipheriv, createHmac, hkdfSync, randomBytes } from "node:crypto";

@@ -1,5 +1,5 @@
 /**
- * Adds the keys that another copy of this client has created to the folder (docs/protocol/custody.md, section 21.17). A
+ * Adds the keys that another copy of this client has created to the folder (docs/protocol/custody.md, section 17). A
  * folder cannot know that it was restored from an outdated backup, so every client does this before it creates a key,
  * and when it does not know a name. A key version is complete once every one of its custodians has signed a receipt for
  * its shares.

@@ -1,6 +1,6 @@
 /**
  * Changes or deletes a key together with its subkeys, that is, its transit versions and MAC keys
- * (docs/protocol/custody.md, section 21.13). The main key is handled first: once it has a pending request, custodians
+ * (docs/protocol/custody.md, section 13). The main key is handled first: once it has a pending request, custodians
  * reject new subkeys, and no subkey can block it. Every method is safe to repeat, and takes the folder's lock itself.
  * To rotate a key here means to reshare it, possibly with other custodians or another policy.
  */

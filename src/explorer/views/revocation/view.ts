@@ -65,7 +65,7 @@ export interface RevocationSummary {
 export interface Proof {
   readonly index: number;
   readonly head: HeadLine;
-  /** The protocol's revocation proof (docs/protocol/certificates.md, section 6), in hexadecimal. */
+  /** The protocol's revocation proof (docs/protocol/certificates.md, section 2), in hexadecimal. */
   readonly proof: string;
   readonly listed: boolean;
 }

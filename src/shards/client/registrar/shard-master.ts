@@ -1,6 +1,6 @@
 /**
  * The master of a registrar's shards, from which all roots, chains and key streams are derived
- * (docs/protocol/shards.md, section 20.1). It is generated once, in a sealed file of the registrar's folder, or inside
+ * (docs/protocol/shards.md, section 1). It is generated once, in a sealed file of the registrar's folder, or inside
  * a PKCS#11 token, which it never leaves; the folder then records where it is:
  *
  * ```

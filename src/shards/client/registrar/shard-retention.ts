@@ -1,5 +1,5 @@
 /**
- * The registrar's secrets for opening sealed data (docs/protocol/shards.md, section 20.10), in its folder `shards`:
+ * The registrar's secrets for opening sealed data (docs/protocol/shards.md, section 10), in its folder `shards`:
  *
  * ```
  * retained-FLEET.sealed        the chain, and the secret and end of each retained version

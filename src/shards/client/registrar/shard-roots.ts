@@ -1,6 +1,6 @@
 /**
  * Serves devices that did not get their device root in the factory. The generator encrypts each root to the device's
- * identity key in the manifest (docs/protocol/shards.md, section 20.9), and delivers it with the shards.
+ * identity key in the manifest (docs/protocol/shards.md, section 9), and delivers it with the shards.
  */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Revocations of single certificates in a committee of four (docs/protocol/certificates.md, section 8.3). */
+/** Revocations of single certificates in a committee of four (docs/protocol/certificates.md, section 4.3). */
 import { createHash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 /**
- * The key ceremony as a state machine (docs/protocol/committee.md, sections 4.6 to 4.8), small enough to be explored
+ * The key ceremony as a state machine (docs/protocol/committee.md, sections 1.6 to 1.8), small enough to be explored
  * completely: sets instead of bytes, and one attempt after another. `moves` lists all possible actions in a state,
  * honest or not. The move of time, `advance` after the deadline, is possible only when every honest member has
  * performed the duties of the phase: this is the protocol's assumption.

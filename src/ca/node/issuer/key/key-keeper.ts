@@ -1,5 +1,5 @@
 /**
- * Keeps the P-256 issuer's keys with the committee in office (docs/protocol/issuer.md, section 27.3). To sign, a member
+ * Keeps the P-256 issuer's keys with the committee in office (docs/protocol/issuer.md, section 3). To sign, a member
  * needs a share and the matching issuer record, which is the committee's signed description of that sharing. Members
  * that lack either take turns to lead a key generation or a handover; such an attempt is called a proposal here. The
  * keeper writes nothing to the ledger, so no rotation waits for it.

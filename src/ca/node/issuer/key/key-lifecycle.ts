@@ -1,6 +1,6 @@
 /**
  * Decides from the ledger and the issuer chain which issuer records are still in use ("alive"), and which key shares
- * must be erased (docs/protocol/issuer.md, section 27.3). An issuer record is the committee's signed description of one
+ * must be erased (docs/protocol/issuer.md, section 3). An issuer record is the committee's signed description of one
  * sharing of a P-256 key.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";

@@ -1,6 +1,6 @@
 /**
  * The checks of a member before it deals, receives or uses a share of the P-256 issuer's key (docs/protocol/issuer.md,
- * section 27.3).
+ * section 3).
  */
 import { concatBytes } from "@noble/hashes/utils.js";
 

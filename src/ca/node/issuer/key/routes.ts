@@ -1,4 +1,4 @@
-/** HTTP routes for the P-256 issuer's key (docs/protocol/http.md, section 9; docs/protocol/issuer.md, section 27.3). */
+/** HTTP routes for the P-256 issuer's key (docs/protocol/http.md, section 1; docs/protocol/issuer.md, section 3). */
 import { MAXIMUM_MESSAGE } from "../../../../base/crypto/ecdsa/types.js";
 import { encodeCbor } from "../../../../base/encoding/cbor.js";
 import { encodeError, statusOf } from "../../../../base/net/error-body.js";

@@ -1,5 +1,5 @@
 /**
- * Sets up twins in a validator (docs/protocol/issuer.md, section 27.5): the signing of certificate twins and CRL twins,
+ * Sets up twins in a validator (docs/protocol/issuer.md, section 5): the signing of certificate twins and CRL twins,
  * their routes, and the twin of the validator's own certificate.
  */
 import { encodeCbor } from "../../../../base/encoding/cbor.js";

@@ -1,5 +1,5 @@
 /**
- * Keeps the CRL twins up to date (docs/protocol/issuer.md, section 27.5), for both issuers while two overlap. Members
+ * Keeps the CRL twins up to date (docs/protocol/issuer.md, section 5), for both issuers while two overlap. Members
  * take turns: one collects the signature and sends it to the others, and the next member steps in if that fails.
  */
 import { expectToken } from "../../../../base/net/server-errors.js";
