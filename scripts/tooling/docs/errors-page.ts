@@ -1,47 +1,5 @@
-/**
- * Generates docs/reference/errors.md from the source: from each object literal with a `code` and an `advice`, with the message before it, and from
- * the tables of codes in the source.
- */
-import { readFileSync, readdirSync } from "node:fs";
-import { join } from "node:path";
-
-interface Place {
-  readonly code: string;
-  readonly problem: string;
-  readonly advice: string;
-}
-
-/** Causes of codes whose message is assembled at run time. */
-const PROBLEMS: Readonly<Record<string, string>> = {
-  "account-closed": "the ACME account is deactivated, or the request uses a key that the account no longer has",
-  "account-unknown": "the request names no valid ACME account",
-  "bad-chain-data": "a file or option of a consortium's ledger has an invalid value",
-  "bad-session": "the options do not say for which verifier or contract the presentation is made",
-  "bad-validity": "an ACME order asks for a validity period that is not permitted",
-  "cometbft-missing": "a usable CometBFT program was not found",
-  "geth-missing": "a usable geth program was not found",
-  "not-attested": "the machine does not satisfy the appraisal policy",
-  "other-device": "the attestation record is for another device",
-  "other-policy": "the attestation record was made under another appraisal policy",
-  "policy-missing": "the command needs either a policy file or --none",
-  "ssh-certificate": "the file is not a usable SSH certificate",
-  "trial-expired": "the time in a request to try a policy differs too much from the validator's clock",
-  "demonstration-failed": "a step of `swarmkeep start` did not have the expected result",
-  "endpoints-disagree": "ledger endpoints contradict each other",
-  "bad-parameters": "a parameter of the mesh is invalid, or cannot be changed",
-  "bad-policy": "an appraisal policy has a mistake at the place in the message",
-  "bad-number": "the value of an option is not a valid number",
-  "file-error": "a file cannot be read or written; the message contains the reason",
-  internal: "a fault in this program",
-  "mesh-unknown": "the explorer has not read the mesh from the ledger yet",
-  "not-http": "the server at the endpoint does not respond with HTTP",
-  "settings-damaged": "the settings have an invalid field",
-  "statement-unknown": "the member has not built this statement yet",
-  timeout: "the ledger endpoint does not respond in time",
-  "too-few-endpoints": "a single ledger endpoint is sufficient only if it is a local node",
-  "too-few-validators": "fewer validators responded than are needed for a signature",
-  "wrong-chain": "the endpoint serves another chain than the mesh's",
-};
+/** Generates docs/reference/errors.md, with a table for each part. */
+import { type Place, errorsByFile } from "./source-errors.js";
 
 const HEAD = `# Errors
 
@@ -50,149 +8,53 @@ Every error has a stable code for programs, a message with the cause, and advice
 ([commands](commands.md)). "…" is a placeholder for values. Errors of contracts are documented in \`contracts/interfaces\`.
 The [P-256 issuer](../operate/issuer.md), which some of these errors concern, is experimental.
 
-| code | cause | remedy |
-|---|---|---|
+Errors are grouped by the part that reports them. A code can have several causes, in several parts, so search the whole page.
 `;
 
-const QUOTES = ["'", '"', "`"];
+/** The headings, with the beginnings of their paths below `src`. A file belongs to the first one that matches. */
+const PARTS: Readonly<Record<string, readonly string[]>> = {
+  Certificates: ["ca/", "commands/certificates/"],
+  Devices: ["device/", "commands/device/"],
+  Fleets: ["fleet/", "commands/fleet/"],
+  EST: ["est/"],
+  ACME: ["acme/"],
+  CoAP: ["coap/"],
+  "Shards and sealing": ["shards/", "sealing/", "commands/shards/", "commands/sealing/"],
+  Custody: ["custody/", "commands/custody/"],
+  Attestation: ["attestation/", "commands/attestation/"],
+  Validators: ["committee/", "daemon/", "commands/committee/", "commands/validator/"],
+  "Founding and governance": ["operator/", "commands/mesh/"],
+  Ledger: ["ledger/"],
+  "Consortium nodes": ["chain/", "commands/chain"],
+  Explorer: ["explorer/", "commands/explorer"],
+  "Local and test meshes": ["local/", "demo/", "testing/"],
+  "Command line": ["cli/", "terminal/", "commands/"],
+  "Verification and cryptography": ["base/encoding/", "base/crypto/", "base/statements/"],
+  "Files and networking": ["base/"],
+};
 
-/** Returns the position after the string that begins at `from`. */
-function endOfString(source: string, from: number): number {
-  const quote = source[from];
-  let at = from + 1;
-  while (at < source.length && source[at] !== quote) {
-    if (source[at] === "\\") at += 2;
-    else if (quote === "`" && source.startsWith("${", at)) at = endOfBlock(source, at + 1);
-    else at++;
-  }
-  return at + 1;
+function partOf(file: string): string {
+  const [part] = Object.entries(PARTS).find(([, starts]) => starts.some((start) => file.startsWith(start))) ?? [];
+  if (part === undefined) throw new Error(`src/${file} has errors: add its folder to PARTS in ${import.meta.filename}`);
+  return part;
 }
-
-/** Returns the position after the brace that closes the one at `from`. */
-function endOfBlock(source: string, from: number): number {
-  let at = from + 1;
-  while (at < source.length && source[at] !== "}") {
-    // An apostrophe in a comment does not begin a string.
-    if (source.startsWith("//", at)) at = source.indexOf("\n", at);
-    else if (source.startsWith("/*", at)) at = source.indexOf("*/", at) + 2;
-    else if (QUOTES.includes(source[at] as string)) at = endOfString(source, at);
-    else if (source[at] === "{") at = endOfBlock(source, at);
-    else at++;
-  }
-  return at + 1;
-}
-
-/** Returns the string, or concatenated strings, at the beginning of an expression. */
-function textAt(source: string, from: number): string {
-  let [text, at] = ["", from];
-  for (;;) {
-    while (/[\s+(]/.test(source[at] ?? "")) at++;
-    if (!QUOTES.includes(source[at] as string)) return text;
-    const end = endOfString(source, at);
-    let inner = source.slice(at + 1, end - 1);
-    for (let hole = inner.indexOf("${"); source[at] === "`" && hole >= 0; hole = inner.indexOf("${")) {
-      inner = `${inner.slice(0, hole)}…${inner.slice(endOfBlock(inner, hole + 1))}`;
-    }
-    text += inner.replaceAll(/\\(.)/g, "$1");
-    at = end;
-    if (!/^\s*\+/.test(source.slice(at, at + 40))) return text;
-  }
-}
-
-/** Returns the position after the strings that `textAt` returns. */
-function endOfText(source: string, from: number): number {
-  let at = from;
-  while (/[\s+(]/.test(source[at] ?? "")) at++;
-  if (!QUOTES.includes(source[at] as string)) return at;
-  const end = endOfString(source, at);
-  return /^\s*\+/.test(source.slice(end, end + 40)) ? endOfText(source, end) : end;
-}
-
-function property(object: string, name: string): string {
-  const found = new RegExp(`\\b${name}:\\s*(?:[\\w.?]+ \\?\\? )?`).exec(object);
-  return found === null ? "" : textAt(object, found.index + found[0].length);
-}
-
-/** Returns the possible codes of an expression. `${code}-x` is one code for each constant of the file with a `code`. */
-function codesIn(expression: string, source: string): string[] {
-  const suffix = /^`\$\{code\}(-[a-z-]+)`/.exec(expression)?.[1];
-  if (suffix !== undefined) return [...source.matchAll(/^ {2}code: "([a-z]+)",$/gm)].map(([, code]) => code + suffix);
-  return [...expression.matchAll(/(?<!=== )"([a-z][a-z0-9-]+)"/g)].map(([, code = ""]) => code);
-}
-
-/** Returns the errors of one file, from the object around each `code` and the call before the object. */
-function placesOf(source: string): Place[] {
-  const places: Place[] = [];
-  for (const { index, 1: expression = "" } of source.matchAll(/\bcode: ([^,\n]+)/g)) {
-    const codes = codesIn(expression, source);
-    if (codes.length === 0) continue;
-    let begin = index;
-    for (let depth = 0; begin > 0 && !(source[begin] === "{" && depth === 0); begin--) {
-      if (source[begin] === "}") depth++;
-      if (source[begin] === "{") depth--;
-    }
-    const object = source.slice(begin, endOfBlock(source, begin));
-    const advice = property(object, "advice");
-    if (advice === "") continue;
-    const call = [...source.slice(Math.max(0, begin - 700), begin).matchAll(/\w+\(/g)];
-    const message = call
-      .toReversed()
-      .map((found) => ({ found, text: textAt(source, Math.max(0, begin - 700) + found.index + found[0].length) }))
-      .find(({ found, text }) => text.trim() !== "" && /(Error|fault|failure|refused?|damaged|bad)\($/i.test(found[0]));
-    const predicate = property(object, "problem");
-    // The subject is the file or server at the beginning of the message.
-    const problem = predicate === "" ? property(object, "message") || (message?.text ?? "") : `… ${predicate}`;
-    const isEmpty = /^[…\s]*$/.test(problem);
-    for (const code of codes) places.push({ code, problem: isEmpty ? (PROBLEMS[code] ?? "") : problem.trim(), advice });
-  }
-  return places;
-}
-
-/** Returns the errors of calls `refused(code, message, advice)`. */
-function refusalsOf(source: string): Place[] {
-  return [...source.matchAll(/\brefused\(\s*"([a-z][a-z0-9-]+)",\s*/g)].flatMap(({ 0: found, 1: code = "", index }) => {
-    const from = index + found.length;
-    const next = endOfText(source, from);
-    const advice = textAt(source, source.indexOf(",", next) + 1);
-    return advice === "" ? [] : [{ code, problem: textAt(source, from) || (PROBLEMS[code] ?? ""), advice }];
-  });
-}
-
-/** Returns the rows `code: "advice"` of a table, with the cause from a comment that lists the codes or precedes the row. */
-function placesOfTable(source: string, table: string): Place[] {
-  const begin = source.indexOf("{", source.indexOf(`const ${table}`));
-  const rows = source.slice(begin, endOfBlock(source, begin));
-  const listed = source.replaceAll(/\n \* {3}/g, " ");
-  return [...rows.matchAll(/^ {2}"?([a-z][a-z-]+)"?: (\[?)/gm)].map(({ 0: found, 1: code = "", 2: bracket, index }) => {
-    const after = index + found.length;
-    const advice = bracket === "" ? textAt(rows, after) : textAt(rows, rows.indexOf(",", after) + 1);
-    const above = /\/\*\* ([^\n]*?) \*\/\s*$/.exec(rows.slice(0, index))?.[1];
-    const line = new RegExp(`^ \\* - [^:\\n]*\`${code}\`[^:\\n]*: ([^\\n]+)$`, "m").exec(listed)?.[1];
-    const inline = new RegExp(`\`${code}\`: ([^\`\\n]+)`).exec(listed)?.[1];
-    return { code, problem: (above ?? inline ?? line ?? PROBLEMS[code] ?? "").trim(), advice };
-  });
-}
-
-const TABLES: readonly (readonly [file: string, table: string])[] = [
-  ["base/encoding/refusal.ts", "ADVICE"],
-  ["ledger/errors.ts", "CODES"],
-  ["shards/core/errors.ts", "ADVICE"],
-  ["attestation/evidence/errors.ts", "ADVICE"],
-];
 
 function cell(text: string): string {
-  const plain = text.trim().replace(/[.;]$/, "");
+  const plain = text
+    .trim()
+    .replace(/[.;]$/, "")
+    .replaceAll(/…(?: ?…)+/g, "…");
   return plain.replaceAll("|", "\\|").replaceAll("<", "\\<").replaceAll("\n", " ");
 }
 
-export function errorsPage(sources: string): string {
-  const files = readdirSync(sources, { recursive: true, encoding: "utf8" }).filter((name) => /\.tsx?$/.test(name));
-  const places = [
-    ...TABLES.flatMap(([file, table]) => placesOfTable(readFileSync(join(sources, file), "utf8"), table)),
-    ...files
-      .map((name) => readFileSync(join(sources, name), "utf8"))
-      .flatMap((source) => [...placesOf(source), ...refusalsOf(source)]),
-  ];
+function table(places: readonly Place[]): string {
   const rows = places.map(({ code, problem, advice }) => `| \`${code}\` | ${cell(problem)} | ${cell(advice)} |\n`);
-  return HEAD + [...new Set(rows)].toSorted().join("");
+  return `| code | cause | remedy |\n|---|---|---|\n${[...new Set(rows)].toSorted().join("")}`;
+}
+
+export function errorsPage(sources: string): string {
+  const parts = new Map(Object.keys(PARTS).map((part): [string, Place[]] => [part, []]));
+  for (const [file, places] of errorsByFile(sources)) if (places.length > 0) parts.get(partOf(file))?.push(...places);
+  const links = [...parts.keys()].map((part) => `- [${part}](#${part.toLowerCase().replaceAll(" ", "-")})\n`);
+  return [HEAD, links.join(""), ...[...parts].map(([part, places]) => `## ${part}\n\n${table(places)}`)].join("\n");
 }
