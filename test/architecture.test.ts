@@ -100,31 +100,31 @@ function cyclesIn(targets: ReadonlyMap<string, Iterable<string>>): string[] {
 }
 
 describe("architecture", () => {
-  it("has a place for every folder of src, and a page for every part", () => {
+  it("assigns a layer to every folder of src, and a README to every part", () => {
     expect(readdirSync("src")).to.have.members(LAYERS.flat());
     expect(PARTS.filter((part) => !existsSync(`src/${part}/README.md`))).to.deep.equal([]);
     expect(imports.filter(({ to }) => to !== undefined)).to.have.length.above(sources.size);
   });
 
-  it("has imports that point only to lower layers", () => {
+  it("allows imports only from lower layers", () => {
     const layerOf = ({ top }: Source): number => LAYERS.findIndex((layer) => layer.includes(top));
     expect(violations((from, to) => from.top !== to.top && layerOf(to) >= layerOf(from))).to.deep.equal([]);
   });
 
-  it("has these layers in docs/design/architecture.md", () => {
+  it("lists the same layers in docs/design/architecture.md", () => {
     const rows = [...readFileSync("docs/design/architecture.md", "utf8").matchAll(/^\| (\d+) \| [[`](\w+)/gm)];
     const expected = LAYERS.flatMap((layer, at) => layer.map((folder) => `${at + 1} ${folder}`));
     expect(rows.map(([, layer, folder]) => `${layer} ${folder}`)).to.deep.equal(expected);
   });
 
-  it("has pure cores: no Node API, no chain library, and nothing that uses one", () => {
+  it("keeps Node APIs and chain libraries out of core folders, even through imports", () => {
     const impure = /^(node:|ethers|hardhat|fastify|@openzeppelin)|typechain-types/;
     const direct = imports.filter(({ from, name }) => isPure(from) && impure.test(name));
     expect(direct.map(({ from, name }) => `${from.path} -> ${name}`)).to.deep.equal([]);
     expect(violations((from, to) => isPure(from) && !isPure(to))).to.deep.equal([]);
   });
 
-  it("keeps the daemon side of a part from clients, and from other parts except for its published file", () => {
+  it("hides a part's daemon code from clients, and from other parts except through published.ts", () => {
     const mayUse = (from: Source, to: Source): boolean => {
       if (!isPart(from)) return ["daemon", "commands", "local", "demo"].includes(from.top);
       if (from.top === to.top || (PROTOCOLS.includes(from.top) && to.top === "ca")) return from.side === "node";
@@ -139,17 +139,17 @@ describe("architecture", () => {
     ).to.deep.equal([]);
   });
 
-  it("keeps the demonstration and the package's exports out of what operators run", () => {
+  it("keeps the demo and the package's exports out of the command line's static imports", () => {
     expect(violations((from, to) => from.top === "cli" && to.top === "api")).to.deep.equal([]);
     expect([...loadedWith("cli/program.ts")].filter((path) => path.startsWith("demo/"))).to.deep.equal([]);
   });
 
-  it("uses the test mesh, which holds a whole group key, only in its own export", () => {
+  it("imports the test mesh, which holds a whole group key, only in swarmkeep/testing", () => {
     const mayUse = ({ top, path }: Source): boolean => top === "testing" || path === "api/testing.ts";
     expect(violations((from, to) => to.top === "testing" && !mayUse(from))).to.deep.equal([]);
   });
 
-  it("loads the custodian, the attestation log and the issuer of anonymous credentials only in daemons that have them", () => {
+  it("loads a daemon's optional services only on demand", () => {
     const optional = [
       "custody/node/custodian.ts",
       "attestation/node/log-keeper.ts",
@@ -166,7 +166,7 @@ describe("architecture", () => {
     }
   });
 
-  it("has no file that imports itself indirectly", () => {
+  it("has no import cycles", () => {
     const imported = new Map<string, string[]>([...sources.keys()].map((path) => [path, []]));
     for (const { from, to } of imports) if (to !== undefined) imported.get(from.path)?.push(to.path);
     expect(cyclesIn(imported)).to.deep.equal([]);

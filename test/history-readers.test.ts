@@ -33,18 +33,18 @@ const READERS: Readonly<Record<string, string>> = {
 const READS_EVENTS = /\bqueryFilter\(|\.getLogs\(|send\("eth_getLogs"|\blogsOf\(|\.logs\(/;
 
 describe("readers of history", () => {
-  it("are only the known ones", () => {
+  it("reads ledger events only in the listed files", () => {
     const readers = sources.filter(({ text }) => READS_EVENTS.test(text)).map(({ path }) => path);
     expect(readers).to.include("committee/client/mesh-state.ts");
     expect(readers.filter((path) => !(path in READERS))).to.deep.equal([]);
   });
 
-  it("pass the mesh's first block to no filter of a contract", () => {
+  it("starts no event query at the mesh's deployment block, which nodes may have pruned", () => {
     const fromFirst = /queryFilter\([^;]*deployedBlock/;
     expect(sources.filter(({ text }) => fromFirst.test(text)).map(({ path }) => path)).to.deep.equal([]);
   });
 
-  it("replay everything only for commands that show the past", () => {
+  it("replays the ledger's whole history only for commands that show the past", () => {
     const callers = sources.filter(({ text }) => /\b(readWholeHistory|readRotationHistory)\(/.test(text));
     expect(callers.map(({ path }) => path)).to.have.members([
       "commands/committee/beacon.ts",

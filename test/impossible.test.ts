@@ -12,11 +12,9 @@ type Tries = Readonly<Record<string, readonly string[]>>;
 const LINES: Readonly<Record<string, Tries>> = {
   "fewer than t members issue, revoke or sign anything": {
     "e2e/faults.test.ts": ["t-1 parts do not form a signature, t parts do"],
-    "base/crypto/threshold-bls.test.ts": ["fewer than t never do"],
+    "base/crypto/threshold-bls.test.ts": ["forms no valid signature from fewer than t partial signatures"],
     "base/crypto/frost.test.ts": ["fewer than t members get no signature, also if they claim a smaller t"],
-    "contracts/RevocationList.test.ts": [
-      "is refused without the swarm's signature over words, masks, reason and expiry",
-    ],
+    "contracts/RevocationList.test.ts": ["refuses a revocation without the committee's signature over all its fields"],
     "contracts/KeyCeremony.test.ts": [
       "requires the swarm's signature by the new shares: one by fewer than t, or for another mesh, is refused",
     ],
@@ -28,22 +26,22 @@ const LINES: Readonly<Record<string, Tries>> = {
       "${test.name}: on another contract",
       "${test.name}: as another kind",
     ],
-    "contracts/RevocationList.test.ts": ["accept a newer head in place of the last one, and no older or equal one"],
+    "contracts/RevocationList.test.ts": ["replaces the revocation head only with a newer one"],
     "ca/core/verify.test.ts": ["refuses a presentation whose parts are malformed or of another type"],
   },
   "a rogue key, a copied proof of possession or a point outside its group passes as a validator key": {
     "contracts/ValidatorRegistry.test.ts": [
-      "copied from another account is refused",
-      "cannot be created for a rogue key that cancels the keys of others",
-      "with a point at infinity, off the curve, outside its subgroup or not canonical is refused",
-      "copied from another account's transaction is refused, and does not prevent that account's registration",
+      "refuses a BLS proof of possession copied from another account",
+      "refuses a rogue BLS key that cancels another validator's key",
+      "refuses a BLS point at infinity, off the curve, outside its subgroup or not canonical",
+      "refuses a copied TLS proof of possession without blocking its owner's registration",
     ],
   },
   "a tenant's gateways become candidates beyond its grant, or while they are revoked": {
     "contracts/ValidatorRegistry.test.ts": [
-      "permits one candidate for a device of the batch, within the number of the grant and before its expiry",
-      "gives no weight and no seat while the device is held, and permanently once it is revoked",
-      "is the only way to an operator of this form, which is otherwise refused",
+      "admits each registered gateway once, up to the grant's number of candidates",
+      "excludes a held or revoked gateway from draws",
+      "refuses an ordinary admission with an operator id that is reserved for devices",
     ],
     "ca/node/candidacy.test.ts": [
       "unless the device is revoked, the connection another one, the expiry too late, or the member may not sign",
@@ -113,9 +111,9 @@ const LINES: Readonly<Record<string, Tries>> = {
   },
   "an account registers devices or claims a scope outside its grant": {
     "contracts/FleetRegistry.test.ts": [
-      "is registered only by the grant's registrar",
-      "has only scopes within its grant",
-      "uses up its devices of the grant, to the last one and no further",
+      "lets only the grant's registrar register a fleet",
+      "refuses a fleet whose scopes are invalid or outside its grant",
+      "allows exactly as many devices as the grant permits",
     ],
   },
   "an account has devices revoked, or keys kept, that are not its own": {
@@ -139,7 +137,7 @@ const LINES: Readonly<Record<string, Tries>> = {
   },
   "a nonce is used twice": {
     "base/crypto/frost.test.ts": ["nonces sign once, even if the message was refused"],
-    "committee/core/sessions.test.ts": ["return the nonces of a session once"],
+    "committee/core/sessions.test.ts": ["returns the nonces of a signing session only once"],
   },
   "fewer shares of a custody key than its threshold sign, or those of two versions combine": {
     "custody/core/run.test.ts": [
@@ -229,7 +227,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     "attestation/evidence/policy.test.ts": ["refuses another image, an older firmware, a debug build and another kind"],
   },
   "two heads of the attestation log are valid at one number": {
-    "contracts/AttestationLog.test.ts": ["takes one of two batches that the swarm signed for the same number"],
+    "contracts/AttestationLog.test.ts": ["accepts only one of two signed batches with the same number"],
   },
   "a silent machine stays trusted past its deadline": {
     "contracts/AttestationHolds.test.ts": [
@@ -240,9 +238,9 @@ const LINES: Readonly<Record<string, Tries>> = {
   "a share or key is written unencrypted or logged": {
     "custody/client/custody-keys.test.ts": ["have no unencrypted share on a disk"],
     "commands/custody/import.test.ts": ["writes the key to no file, and prints it nowhere"],
-    "base/runtime/sealed-file.test.ts": ["never contain the secret, and cannot be read once the sealing key is erased"],
+    "base/runtime/sealed-file.test.ts": ["leaves no readable secret once the sealing key is wiped"],
     "ca/client/provisioning/keystore.test.ts": ["contains no unencrypted key"],
-    "base/runtime/log.test.ts": ["contain no field with the name of a secret, at any depth"],
+    "base/runtime/log.test.ts": ["redacts log fields that are named like secrets, at any depth"],
     "ledger/endpoint.test.ts": ["sends user and password in a header, and contains them in no error"],
   },
   "a verifier crash, hang or acceptance on malformed CBOR, DER, points, proofs or JSON": {
@@ -310,9 +308,9 @@ const LINES: Readonly<Record<string, Tries>> = {
 /** Ways in which mocha omits a test or all others. */
 const LEFT_OUT = /\b(?:describe|context|it|specify)\.(?:skip|only)\b|\bx(?:describe|context|it|specify)\b|\.skip\(/;
 
-describe("attempts of what must be impossible", () => {
+describe("attacks and faults that must be impossible", () => {
   for (const [line, tries] of Object.entries(LINES)) {
-    it(line, () => {
+    it(`keeps the tests that rule out that ${line}`, () => {
       for (const [file, titles] of Object.entries(tries)) {
         const source = readFileSync(new URL(file, import.meta.url), "utf8");
         for (const title of titles) {

@@ -18,7 +18,7 @@ const POLICY = "0x821901";
 const fixture = () => withLog(connection);
 
 describe("AttestationLog", () => {
-  it("takes batches in a hash chain, and names the block of the previous one", async () => {
+  it("links each batch of attestation records to the previous one's hash and block", async () => {
     const { mesh, log } = await loadFixture(fixture);
     expect([...(await log.head())]).to.deep.equal([0n, 0n, 0n, word(0)]);
     const head = hexlify(await headOf(mesh, log, loggedBatch()));
@@ -36,7 +36,7 @@ describe("AttestationLog", () => {
     expect([...(await log.head())]).to.deep.equal([2n, block + 1n, 2n ** 32n + 2n, next]);
   });
 
-  it("takes one of two batches that the swarm signed for the same number", async () => {
+  it("accepts only one of two signed batches with the same number", async () => {
     const { mesh, log } = await loadFixture(fixture);
     await append(mesh, log, loggedBatch());
     await expect(append(mesh, log, loggedBatch({ root: word(2) })))
@@ -48,7 +48,7 @@ describe("AttestationLog", () => {
       .withArgs(other, (await log.head()).digest);
   });
 
-  it("takes only what the swarm has signed, for this log and mesh", async () => {
+  it("accepts only a batch that the committee signed for this log and mesh", async () => {
     const { mesh, log } = await loadFixture(fixture);
     const batch = loggedBatch();
     const refused = async (sent: ReturnType<typeof append>, what: string) =>
@@ -66,14 +66,14 @@ describe("AttestationLog", () => {
     await append(mesh, log, batch);
   });
 
-  it("refuses an empty batch", async () => {
+  it("refuses an empty batch of attestation records", async () => {
     const { mesh, log } = await loadFixture(fixture);
     for (const rest of [{ root: word(0) }, { records: 0n }]) {
       await expect(append(mesh, log, loggedBatch(rest))).to.be.revertedWithCustomError(log, "EmptyBatch");
     }
   });
 
-  it("costs no more than the ceilings, whatever the number of records", async () => {
+  it("appends a batch within the gas ceiling, whatever its number of records", async () => {
     const { mesh, log } = await loadFixture(fixture);
     const root = sha256("0x00");
     const first = loggedBatch({ root, records: 1_024n });
@@ -87,7 +87,7 @@ describe("AttestationLog", () => {
   });
 
   describe("policies", () => {
-    it("belong to a fleet, and change by its registrar", async () => {
+    it("lets a registrar set and remove its fleet's appraisal policy", async () => {
       const { mesh, log } = await loadFixture(fixture);
       const own = log.connect(mesh.registrar);
       expect([...(await log.policyOf(1))]).to.deep.equal([0n, 0n, 0n, word(0)]);
@@ -105,7 +105,7 @@ describe("AttestationLog", () => {
       expect([...(await log.policyOf(1))]).to.deep.equal([2n, block + 1n, 0n, word(0)]);
     });
 
-    it("are refused from others, for unknown fleets, and beyond their limit", async () => {
+    it("refuses an appraisal policy from another account, for an unknown fleet, or above 64 KiB", async () => {
       const { mesh, log } = await loadFixture(fixture);
       await expect(log.connect(mesh.stranger).changePolicy(1, POLICY))
         .to.be.revertedWithCustomError(log, "NotRegistrar")
@@ -124,7 +124,7 @@ describe("AttestationLog", () => {
   });
 
   for (const [release, deployer] of ALL_RELEASES.slice(1)) {
-    it(`of release ${release} stays with its batches and policies when the mesh moves, under the keys and registrars at the new contracts`, async () => {
+    it(`keeps an attestation log of release ${release} in use when the mesh moves to new contracts`, async () => {
       const deploy = deployer(connection);
       const mesh = await use(await openMesh(connection, 1n, { deploy }));
       const log = await deploy("AttestationLog", [mesh.anchor]);
@@ -140,7 +140,7 @@ describe("AttestationLog", () => {
     });
   }
 
-  it("can be added to a mesh with contracts of the first release", async () => {
+  it("adds an attestation log to a mesh with contracts of the first release", async () => {
     const mesh = await openMesh(connection, BigInt(DAY), { deploy: release1(connection) });
     const log = await deployLog(mesh);
     await append(mesh, log, loggedBatch());
@@ -150,7 +150,7 @@ describe("AttestationLog", () => {
     );
   });
 
-  it("takes nothing before the mesh has a committee", async () => {
+  it("refuses attestation batches before the mesh has a committee", async () => {
     const mesh = await deployMesh(connection);
     const log = await deployLog(mesh);
     await expect(append(mesh, log, loggedBatch())).to.revert(ethers);

@@ -63,7 +63,7 @@ function witnessOf(y: bigint): string {
 }
 
 describe("a precompile with a higher price", () => {
-  it("still gets enough gas: eight times its price, or all gas if it refuses no input", async () => {
+  it("gives every precompile at least eight times its present price in gas", async () => {
     const harness = await ethers.deployContract("BLS12381Harness");
     const digest = getBytes(word(5));
     const [key, signature] = [blsPublicKey(SECRET), blsSign(SECRET, digest)];
@@ -83,7 +83,7 @@ describe("a precompile with a higher price", () => {
     expect([...seen].toSorted((a, b) => a - b)).to.deep.equal([0x02, ...PRICES.keys()]);
   });
 
-  it("never proves an honest member guilty if its budget is not enough for a valid commitment", async () => {
+  it("reverts instead of convicting an honest member if a precompile has become too expensive", async () => {
     const point = bls12_381.G1.Point.BASE.multiply(12_345n);
     const honest = [point.toBytes(), witnessOf(point.toAffine().y)] as const;
     const now = await ethers.deployContract("CeremonyHarness", [], {

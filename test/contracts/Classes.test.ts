@@ -16,7 +16,7 @@ const CANDIDATES = 12;
 /** An index that occurs in no report, since no member here reports on itself. */
 const NOBODY = 1_000;
 
-describe("classes from the members' measurements", () => {
+describe("quality ratings from the members' measurements", () => {
   /** Numbers from 0 to 1, the same each time (a linear congruence; Numerical Recipes). */
   let state = 2_026;
   const random = (): number => {
@@ -37,7 +37,7 @@ describe("classes from the members' measurements", () => {
     return new Map(Array.from({ length: CANDIDATES }, (_, rank) => [rank, of(rank)]));
   }
 
-  it("do not leave the range of the honest measurements, up or down, if f members agree on a report", async () => {
+  it("keeps a candidate's rating within the honest members' range if f members collude", async () => {
     const harness = await ethers.deployContract("MeasureHarness");
     for (const lie of [0, 15, 7]) {
       const honest = Array.from({ length: MEMBERS - F }, () => [...qualitiesOf(seen()).values()]);
@@ -51,7 +51,7 @@ describe("classes from the members' measurements", () => {
     }
   });
 
-  it("are higher for candidates that are closer, faster and more available", () => {
+  it("rates candidates higher if they are closer, faster and more available", () => {
     const views = Array.from({ length: MEMBERS }, () => qualitiesOf(seen()));
     const mean = (rank: number): number => views.reduce((sum, view) => sum + (view.get(rank) as number), 0) / MEMBERS;
     expect(mean(0)).to.equal(15);

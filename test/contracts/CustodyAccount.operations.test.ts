@@ -52,7 +52,7 @@ async function violations(call: { from: string; to: string; data: string }): Pro
 }
 
 describe("CustodyAccount: user operations", () => {
-  it("have the hashes of the published entry points", () => {
+  it("hashes a user operation like EntryPoint 0.7 and 0.8", () => {
     const operation: UserOperation = {
       sender: `0x${"11".repeat(20)}`,
       nonce: "0x1",
@@ -85,7 +85,7 @@ describe("CustodyAccount: user operations", () => {
     }
   });
 
-  it("are built, signed and performed, each once, for the entry point alone", async () => {
+  it("executes a user operation only if it is signed and comes from the entry point", async () => {
     const { signer, entryPoint, stranger, address, account, payer } = await networkHelpers.loadFixture(fixture);
     const to = await stranger.getAddress();
     for (const nonce of ["0x0", "0x1"]) {
@@ -107,7 +107,7 @@ describe("CustodyAccount: user operations", () => {
     }
   });
 
-  it("fail validation without a revert, for the gas of a real signature, if a wallet's stub is not a point", async () => {
+  it("rejects a malformed stub signature without reverting, for the gas of a real one", async () => {
     const { signer, account, entryPoint, stranger, address } = await networkHelpers.loadFixture(fixture);
     const built = await signer.buildUserOperation({ to: await stranger.getAddress(), value: 1n });
     const hash = await signer.userOperationHash(built);
@@ -129,7 +129,7 @@ describe("CustodyAccount: user operations", () => {
     }
   });
 
-  it("need the signer's stub at an account of release 2, which reverts for one that is not a point", async () => {
+  it("supplies a stub signature that does not make an account of release 2 revert", async () => {
     const { entryPoint, payer, stranger } = await networkHelpers.loadFixture(fixture);
     const account = await release2(connection)("CustodyAccount", [blsPublicKey(secretOf(5n)), entryPoint]);
     const [from, to] = await Promise.all([entryPoint.getAddress(), account.getAddress()]);
@@ -147,7 +147,7 @@ describe("CustodyAccount: user operations", () => {
     );
   });
 
-  it("are validated with the opcodes that ERC-7562 permits", async () => {
+  it("validates a user operation with only the opcodes that ERC-7562 permits", async () => {
     const { signer, account, entryPoint, stranger, address, payer } = await networkHelpers.loadFixture(fixture);
     const from = await entryPoint.getAddress();
     const to = await stranger.getAddress();
@@ -163,7 +163,7 @@ describe("CustodyAccount: user operations", () => {
     expect(await violations({ from: await payer.getAddress(), to: address, data })).to.include("TIMESTAMP");
   });
 
-  it("need an entry point of a known version", async () => {
+  it("refuses a user operation without a recipient or an entry point of a known version", async () => {
     const { payer, address, signer, stranger } = await networkHelpers.loadFixture(fixture);
     const call = { to: await stranger.getAddress() };
     const unknown = new CustodyAccountSigner({ account: address, owner, payer });

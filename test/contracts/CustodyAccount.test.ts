@@ -49,7 +49,7 @@ async function fixture() {
 }
 
 describe("CustodyAccount", () => {
-  it("accepts messages and typed data that its owner has signed, for itself only", async () => {
+  it("accepts only messages and typed data that its owner signed for this account", async () => {
     const { signer, account, payer } = await networkHelpers.loadFixture(fixture);
     const twin = CustodyAccount__factory.connect(await deployCustodyAccount(owner, payer), payer);
     const domain = { name: "Shop", chainId: 31337, verifyingContract: await payer.getAddress() };
@@ -70,7 +70,7 @@ describe("CustodyAccount", () => {
     expect(await account.isValidSignature(hashMessage("hello"), `0x${"00".repeat(256)}`)).to.equal(INVALID);
   });
 
-  it("sends transactions that its payer submits, each once, in order and until its deadline", async () => {
+  it("executes a call that its owner signed once, in order and before its deadline", async () => {
     const { signer, account, stranger, address } = await networkHelpers.loadFixture(fixture);
     const to = await stranger.getAddress();
     const sent = await signer.sendTransaction({ to, value: ONE });
@@ -100,7 +100,7 @@ describe("CustodyAccount", () => {
     expect((await next.wait())?.gasUsed).to.be.at.most(CALL_CEILING);
   });
 
-  it("takes signed calls from nobody but their payer, who alone chooses the gas", async () => {
+  it("accepts a signed call only from its designated payer", async () => {
     const { signer, account, payer, stranger, address } = await networkHelpers.loadFixture(fixture);
     const before = await networkHelpers.takeSnapshot();
     const to = await stranger.getAddress();
@@ -113,7 +113,7 @@ describe("CustodyAccount", () => {
     await expect(payer.sendTransaction({ to: address, data })).to.changeEtherBalance(ethers, address, -ONE);
   });
 
-  it("numbers transactions that a program sends at the same time, also after one that failed", async () => {
+  it("numbers concurrent transactions without gaps, even if one fails", async () => {
     const { signer, account, stranger } = await networkHelpers.loadFixture(fixture);
     const to = await stranger.getAddress();
     const sent = [1n, 100n * ONE, 2n].map((value) => signer.sendTransaction({ to, value }));
@@ -129,7 +129,7 @@ describe("CustodyAccount", () => {
     expect((await (await last).wait())?.status).to.equal(1);
   });
 
-  it("needs a valid key, and shows it", async () => {
+  it("deploys an account only with a valid owner key", async () => {
     const { account, payer } = await networkHelpers.loadFixture(fixture);
     const { xHi, xLo, yHi, yLo } = await account.owner();
     expect({ xHi, xLo, yHi, yLo }).to.deep.equal(publicKeyStruct(owner.publicKey));

@@ -123,7 +123,7 @@ async function expectBalanced(mesh: Mesh) {
 }
 
 describe("equivocation", () => {
-  it("costs stake and leads to a jail term, and reimburses the reporter for at most its gas", async () => {
+  it("slashes and jails an equivocating member, and refunds at most the reporter's gas", async () => {
     const mesh = await loadFixture(registered);
     const account = mesh.members[0]?.address as string;
     const reporter = mesh.registry.connect(mesh.stranger);
@@ -149,7 +149,7 @@ describe("equivocation", () => {
     await expectBalanced(mesh);
   });
 
-  it("reimburses a contract only for the call, however long its data is", async () => {
+  it("does not refund a reporting contract for padding in its call", async () => {
     const mesh = await loadFixture(registered);
     const reporter = await ethers.deployContract("PaddingReporter", [mesh.registry]);
     const evidence = await contradictingHeads(mesh);
@@ -164,7 +164,7 @@ describe("equivocation", () => {
     await expectBalanced(mesh);
   });
 
-  it("reimburses an account for no more data than evidence has", async () => {
+  it("does not refund a reporting account for padding in its transaction", async () => {
     const mesh = await loadFixture(registered);
     const evidence = await contradictingHeads(mesh);
     const { data, to } = await mesh.registry.reportEquivocation.populateTransaction(evidence);
@@ -182,7 +182,7 @@ describe("equivocation", () => {
     expect(await paidFor(data + "00".repeat(10_000))).to.equal(gas);
   });
 
-  it("can also be proven by checkpoints, activations and beacons", async () => {
+  it("accepts conflicting checkpoints, activations and beacons as evidence of equivocation", async () => {
     const mesh = await loadFixture(registered);
     const number = await currentTick(mesh);
     for (const [kind, one, other] of [
@@ -197,7 +197,7 @@ describe("equivocation", () => {
     }
   });
 
-  it("is punished once", async () => {
+  it("punishes the same equivocation only once", async () => {
     const mesh = await loadFixture(registered);
     const evidence = await contradictingHeads(mesh);
     await mesh.registry.reportEquivocation(evidence);
@@ -211,7 +211,7 @@ describe("equivocation", () => {
     expect((await mesh.registry.validator(mesh.members[0]?.address as string)).stake).to.equal(STAKE - LOST);
   });
 
-  it("is not proven by one vote twice, by votes on two numbers, or by two attempts of one epoch", async () => {
+  it("refuses two votes that do not conflict as evidence", async () => {
     const mesh = await loadFixture(registered);
     await time.increase(PARAMETERS.tickSeconds);
     const number = await currentTick(mesh);
@@ -227,7 +227,7 @@ describe("equivocation", () => {
     }
   });
 
-  it("exists only for ordered statements, with exactly their fields", async () => {
+  it("accepts evidence only for numbered statements with exactly their fields", async () => {
     const mesh = await loadFixture(registered);
     const evidence = await contradictingHeads(mesh);
     for (const kind of [0, KIND.committeeList, 6, 255]) {
@@ -241,7 +241,7 @@ describe("equivocation", () => {
       .withArgs(KIND.drlHead, 193n);
   });
 
-  it("requires signatures by one key: altered, foreign and high-s signatures are refused", async () => {
+  it("refuses evidence unless both votes have valid low-s signatures by one key", async () => {
     const mesh = await loadFixture(registered);
     const number = await currentTick(mesh);
     const evidence = await contradictingHeads(mesh);
@@ -261,7 +261,7 @@ describe("equivocation", () => {
     }
   });
 
-  it("by an unregistered key has no effect", async () => {
+  it("refuses evidence against an unregistered key", async () => {
     const mesh = await loadFixture(registered);
     const number = await currentTick(mesh);
     const evidence = {
@@ -275,7 +275,7 @@ describe("equivocation", () => {
       .withArgs(ethers.ZeroAddress);
   });
 
-  it("by a replaced key of a member that leaves is still attributed to it until its stake is free", async () => {
+  it("slashes an equivocating member even after it has replaced its key and begun to exit", async () => {
     const mesh = await loadFixture(registered);
     const [offender] = mesh.members;
     if (offender === undefined) throw new Error("no members");
@@ -289,7 +289,7 @@ describe("equivocation", () => {
     expect((await mesh.registry.validator(offender.address)).stake).to.equal(STAKE - LOST);
   });
 
-  it("can be reported until the stake of that time is free, and not later", async () => {
+  it("refuses evidence of equivocation that is too old", async () => {
     const mesh = await loadFixture(registered);
     const heads = await contradictingHeads(mesh);
     await time.increase(DAY + BigInt(PARAMETERS.tickSeconds));
@@ -308,7 +308,7 @@ describe("equivocation", () => {
     );
   });
 
-  it("is refused for a future tick or epoch, for which no member signs", async () => {
+  it("refuses evidence for a future tick or epoch", async () => {
     const mesh = await loadFixture(registered);
     const tick = (await currentTick(mesh)) + 2n;
     for (const number of [tick, 2n ** 64n - 1n]) {
@@ -327,7 +327,7 @@ describe("equivocation", () => {
     await mesh.registry.reportEquivocation(await report(mesh, KIND.beacon, beacon(2n, 1n), beacon(2n, 2n)));
   });
 
-  it("is punished once in a jail term, however much evidence there is", async () => {
+  it("slashes a member at most once per jail term", async () => {
     const mesh = await loadFixture(registered);
     const { address } = mesh.members[0] as Signer;
     const number = await currentTick(mesh);
@@ -348,7 +348,7 @@ describe("equivocation", () => {
     expect((await mesh.registry.validator(address)).stake).to.be.lessThan(STAKE - LOST);
   });
 
-  it("by a replaced key counts only for the time before the replacement, so that a thief of the key cannot burn a stake", async () => {
+  it("holds a member liable for a replaced key only for the time before the replacement", async () => {
     const mesh = await loadFixture(registered);
     const offender = mesh.members[0] as Signer;
     await time.increase(10n * BigInt(PARAMETERS.tickSeconds));
@@ -380,7 +380,7 @@ describe("equivocation", () => {
     );
   });
 
-  it("is punished at the contracts that the mesh had at that time, and not at two places", async () => {
+  it("punishes an equivocation only at the contracts that the mesh used at that time", async () => {
     const from = await loadFixture(inUse);
     const next = await prepare(from);
     const before = await currentTick(from);
@@ -398,7 +398,7 @@ describe("equivocation", () => {
     expect((await from.registry.validator(from.members[1] as Signer)).stake).to.equal(STAKE - LOST);
   });
 
-  it("excludes the member from draws until its jail term is over and it requests its release", async () => {
+  it("excludes a jailed member from draws until it has served its term and asked for release", async () => {
     const mesh = await loadFixture(registered);
     const [offender] = mesh.members;
     if (offender === undefined) throw new Error("no members");

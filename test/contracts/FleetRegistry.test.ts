@@ -61,14 +61,14 @@ describe("FleetRegistry", () => {
   const byRegistrar = (mesh: Mesh) => mesh.fleets.connect(mesh.registrar);
 
   describe("grants", () => {
-    it("of the genesis are the first, in order", async () => {
+    it("stores the first grant from the genesis", async () => {
       const mesh = await loadFixture(opened);
       const scopesHash = keccak256(AbiCoder.defaultAbiCoder().encode(["string[]"], [SCOPES]));
       expect(await mesh.fleets.grantCount()).to.equal(1n);
       expect(await mesh.fleets.grantOf(1)).to.deep.equal([mesh.registrar.address, scopesHash, 2_000_000n, 2n, FAR]);
     });
 
-    it("of the swarm can be submitted by any account, once", async () => {
+    it("accepts a grant signed by the committee once", async () => {
       const mesh = await loadFixture(opened);
       const grant = grantOf(mesh);
       const signature = await sign(mesh, grant);
@@ -82,7 +82,7 @@ describe("FleetRegistry", () => {
       expect(await mesh.fleets.grantCount()).to.equal(3n);
     });
 
-    it("are refused without the swarm's signature over all terms", async () => {
+    it("refuses a grant without the committee's signature over all its terms", async () => {
       const mesh = await loadFixture(opened);
       const signature = await sign(mesh, grantOf(mesh));
       await expect(mesh.fleets.giveGrant(grantOf(mesh), NO_SIGNATURE)).to.be.revertedWithCustomError(
@@ -104,7 +104,7 @@ describe("FleetRegistry", () => {
       }
     });
 
-    it("are refused after their expiry", async () => {
+    it("refuses an expired grant", async () => {
       const mesh = await loadFixture(opened);
       const expiry = BigInt(await time.latest()) + 100n;
       const grant = grantOf(mesh, { expiry });
@@ -115,7 +115,7 @@ describe("FleetRegistry", () => {
         .withArgs(expiry, expiry + 1n);
     });
 
-    it("are refused with invalid terms, even if signed", async () => {
+    it("refuses a signed grant with invalid terms", async () => {
       const mesh = await loadFixture(opened);
       const cases: [Partial<ReturnType<typeof grantOf>>, string, unknown[]][] = [
         [{ registrar: ethers.ZeroAddress }, "InvalidGrant", ["registrar", 0n]],
@@ -134,7 +134,7 @@ describe("FleetRegistry", () => {
       }
     });
 
-    it("of the genesis are accepted only from the anchor", async () => {
+    it("accepts genesis grants only from the anchor contract", async () => {
       const mesh = await loadFixture(opened);
       await expect(mesh.fleets.acceptGenesis([]))
         .to.be.revertedWithCustomError(mesh.fleets, "WrongCaller")
@@ -143,7 +143,7 @@ describe("FleetRegistry", () => {
   });
 
   describe("a fleet", () => {
-    it("of a million devices is registered within its gas limit", async () => {
+    it("registers a fleet of a million devices within the gas ceiling", async () => {
       const mesh = await loadFixture(opened);
       const fleets = byRegistrar(mesh);
       for (const [root, base, count] of [
@@ -155,7 +155,7 @@ describe("FleetRegistry", () => {
       }
     });
 
-    it("costs no more under a grant that was never used, whether it is the first of the mesh or not", async () => {
+    it("registers the first fleet of a new grant within the same gas ceiling", async () => {
       const mesh = await loadFixture(opened);
       const grant = grantOf(mesh, { indexes: 2n * MILLION });
       await mesh.fleets.giveGrant(grant, await sign(mesh, grant));
@@ -164,7 +164,7 @@ describe("FleetRegistry", () => {
       expect(gas).to.be.at.most(REGISTER_FLEET_1M_CEILING);
     });
 
-    it("is stored as hashes of its policy and its first batch, and emits the rest", async () => {
+    it("stores only hashes of a fleet's policy and first batch, whose details are in events", async () => {
       const mesh = await loadFixture(opened);
       const sent = byRegistrar(mesh).registerFleet(1, SCOPES, policy, ROOT, 0, 1_000);
       await expect(sent).to.emit(mesh.fleets, "FleetRegistered").withArgs(1n, 1n, Object.values(policy).map(asEvent));
@@ -178,7 +178,7 @@ describe("FleetRegistry", () => {
       expect(await mesh.fleets.fleetCount()).to.equal(1n);
     });
 
-    it("is registered only by the grant's registrar", async () => {
+    it("lets only the grant's registrar register a fleet", async () => {
       const mesh = await loadFixture(opened);
       await expect(mesh.fleets.connect(mesh.stranger).registerFleet(1, SCOPES, policy, ROOT, 0, 1))
         .to.be.revertedWithCustomError(mesh.fleets, "NotRegistrar")
@@ -191,7 +191,7 @@ describe("FleetRegistry", () => {
         .withArgs(1n);
     });
 
-    it("has only scopes within its grant", async () => {
+    it("refuses a fleet whose scopes are invalid or outside its grant", async () => {
       const mesh = await loadFixture(opened);
       const register = (scopes: string[]) =>
         byRegistrar(mesh).registerFleet(1, SCOPES, { ...policy, scopes }, ROOT, 0, 1);
@@ -213,7 +213,7 @@ describe("FleetRegistry", () => {
       await register(Array<string>(8).fill("geo:u33dc"));
     });
 
-    it("has a policy within the limits of members", async () => {
+    it("refuses a fleet policy with a value out of range", async () => {
       const mesh = await loadFixture(opened);
       for (const [field, value] of [
         ["maximumLifetime", 59],
@@ -235,7 +235,7 @@ describe("FleetRegistry", () => {
       }
     });
 
-    it("has a manifest and at least one device", async () => {
+    it("refuses a fleet without a manifest or without devices", async () => {
       const mesh = await loadFixture(opened);
       await expect(
         byRegistrar(mesh).registerFleet(1, SCOPES, policy, ethers.ZeroHash, 0, 1),
@@ -253,7 +253,7 @@ describe("FleetRegistry", () => {
       return mesh;
     }
 
-    it("begins at the next word of the revocation list", async () => {
+    it("starts each batch of devices at the next word of the revocation list", async () => {
       const mesh = await loadFixture(fleetOfThree);
       await expect(byRegistrar(mesh).appendBatch(1, ROOT, 256, 256))
         .to.emit(mesh.fleets, "BatchAppended")
@@ -265,7 +265,7 @@ describe("FleetRegistry", () => {
       expect((await mesh.fleets.fleetOf(1)).batches).to.equal(3n);
     });
 
-    it("is refused if another batch took its indexes, for which its manifest was made", async () => {
+    it("refuses a batch whose manifest does not start at the next free index", async () => {
       const mesh = await loadFixture(fleetOfThree);
       for (const base of [0, 3, 512]) {
         await expect(byRegistrar(mesh).appendBatch(1, ROOT, base, 1))
@@ -278,7 +278,7 @@ describe("FleetRegistry", () => {
       expect((await mesh.fleets.grantOf(1)).remaining).to.equal(1_999_997n);
     });
 
-    it("is appended only by the registrar, to an existing fleet", async () => {
+    it("appends a batch only with a manifest, from the registrar of an existing fleet", async () => {
       const mesh = await loadFixture(fleetOfThree);
       await expect(mesh.fleets.connect(mesh.stranger).appendBatch(1, ROOT, 0, 1))
         .to.be.revertedWithCustomError(mesh.fleets, "NotRegistrar")
@@ -292,7 +292,7 @@ describe("FleetRegistry", () => {
       );
     });
 
-    it("uses up its devices of the grant, to the last one and no further", async () => {
+    it("allows exactly as many devices as the grant permits", async () => {
       const mesh = await loadFixture(fleetOfThree);
       await expect(byRegistrar(mesh).appendBatch(1, ROOT, 0, 1_999_998))
         .to.be.revertedWithCustomError(mesh.fleets, "BudgetExceeded")
@@ -305,7 +305,7 @@ describe("FleetRegistry", () => {
       );
     });
 
-    it("of 20 is one of ten in a grant of 200", async () => {
+    it("fits ten batches of 20 devices into a grant of 200", async () => {
       const mesh = await loadFixture(opened);
       const grant = grantOf(mesh, { indexes: 200n });
       await mesh.fleets.giveGrant(grant, await sign(mesh, grant));
@@ -317,7 +317,7 @@ describe("FleetRegistry", () => {
         .withArgs(1n, 0n);
     });
 
-    it("is refused beyond the limit of batches of its grant", async () => {
+    it("limits the number of batches under a grant", async () => {
       const mesh = await loadFixture(fleetOfThree);
       // The counter is at bit 192 of the grant's first slot, and the grants are at slot 3.
       const [address, slot] = [await mesh.fleets.getAddress(), mappingSlot(1n, 3n)];
@@ -329,7 +329,7 @@ describe("FleetRegistry", () => {
         .withArgs(1n, BigInt(MAXIMUM_BATCHES));
     });
 
-    it("is not appended after the grant's expiry", async () => {
+    it("refuses a batch after its grant has expired", async () => {
       const mesh = await loadFixture(fleetOfThree);
       await time.setNextBlockTimestamp(FAR + 1n);
       await expect(byRegistrar(mesh).appendBatch(1, ROOT, 0, 1))
@@ -337,7 +337,7 @@ describe("FleetRegistry", () => {
         .withArgs(FAR, FAR + 1n);
     });
 
-    it("is distinguished from one that is not on the ledger", async () => {
+    it("returns the registrar only for a batch that matches the ledger in every field", async () => {
       const mesh = await loadFixture(fleetOfThree);
       const batch = { fleetId: 1n, batch: 0n, manifestRoot: ROOT, base: 0n, count: 3n };
       expect(await mesh.fleets.registrarOf(batch)).to.equal(mesh.registrar.address);
@@ -349,7 +349,7 @@ describe("FleetRegistry", () => {
       }
     });
 
-    it("never exceeds the longest revocation list for which members sign heads, and can reach its end", async () => {
+    it("allocates device indexes up to the revocation list's maximum size, and no further", async () => {
       const mesh = await loadFixture(opened);
       const grant = grantOf(mesh, { indexes: MOST_INDEXES });
       await mesh.fleets.giveGrant(grant, await sign(mesh, grant));

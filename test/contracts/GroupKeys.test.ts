@@ -33,14 +33,14 @@ async function begun(): Promise<Mesh> {
 }
 
 describe("GroupKeys", () => {
-  it("verify nothing before the first committee", async () => {
+  it("accepts no signature before the first committee", async () => {
     const mesh = await loadFixture(begun);
     expect(await mesh.groupKeys.verify(DIGEST, blsSign(GROUP_SECRET, DIGEST))).to.equal(false);
     expect(await mesh.groupKeys.verify(DIGEST, NO_SIGNATURE)).to.equal(false);
     expect(await mesh.groupKeys.seatOf(ethers.ZeroAddress)).to.equal(0n);
   });
 
-  it("verify the swarm's signature over this digest, and nothing else", async () => {
+  it("accepts only the committee's signature over the given digest", async () => {
     const mesh = await loadFixture(opened);
     expect(await mesh.groupKeys.verify(DIGEST, blsSign(GROUP_SECRET, DIGEST))).to.equal(true);
     expect(await mesh.groupKeys.verify(DIGEST, blsSign(secretOf(8n), DIGEST))).to.equal(false);
@@ -50,7 +50,7 @@ describe("GroupKeys", () => {
     expect(await mesh.groupKeys.verify(DIGEST, { ...NO_SIGNATURE, x0Lo: 1n })).to.equal(false);
   });
 
-  it("return committee, seats and keys", async () => {
+  it("returns the committee in office with its seats and keys", async () => {
     const mesh = await loadFixture(begun);
     const office = { ...officeOf(mesh), committee: [...officeOf(mesh).committee, ethers.ZeroAddress] };
     await expect(mesh.ceremony.install(office))
@@ -69,14 +69,14 @@ describe("GroupKeys", () => {
     expect(await mesh.groupKeys.seatOf(ethers.ZeroAddress)).to.equal(0n);
   });
 
-  it("are changed only by the ceremony", async () => {
+  it("lets only the ceremony contract change the group keys", async () => {
     const mesh = await loadFixture(begun);
     await expect(mesh.groupKeys.connect(mesh.stranger).setOffice(officeOf(mesh)))
       .to.be.revertedWithCustomError(mesh.groupKeys, "WrongCaller")
       .withArgs(mesh.stranger.address, await mesh.ceremony.getAddress());
   });
 
-  it("stay the same during their generation, while the committee may change", async () => {
+  it("keeps the group keys fixed within a generation, while the committee may change", async () => {
     const mesh = await loadFixture(opened);
     for (const change of [{ blsKey: blsPublicKey(secretOf(8n)) }, { edKey: word(8) }]) {
       await expect(mesh.ceremony.install({ ...officeOf(mesh, 2n), ...change }))
@@ -91,7 +91,7 @@ describe("GroupKeys", () => {
     expect(await mesh.groupKeys.verify(DIGEST, blsSign(GROUP_SECRET, DIGEST))).to.equal(false);
   });
 
-  it("advance by one generation and one epoch at a time, and never go back", async () => {
+  it("refuses to skip or go back an epoch or a key generation", async () => {
     const mesh = await loadFixture(opened);
     for (const epoch of [0n, 1n, 3n]) {
       await expect(mesh.ceremony.install(officeOf(mesh, epoch)))
@@ -105,7 +105,7 @@ describe("GroupKeys", () => {
     }
   });
 
-  it("are refused if no swarm could use them", async () => {
+  it("refuses a committee with invalid keys, generation or size", async () => {
     const mesh = await loadFixture(begun);
     for (const change of [
       { blsKey: g1Struct(new Uint8Array(128)) },
@@ -148,7 +148,7 @@ describe("GroupKeys", () => {
       return mesh;
     }
 
-    it("require heads of a committee until a time; of the first committee and of one with new keys, none", async () => {
+    it("puts a committee on probation only if it took over existing keys", async () => {
       const mesh = await loadFixture(opened);
       const { groupKeys } = mesh;
       expect(await groupKeys.probation()).to.deep.equal([0n, 0n]);
@@ -167,7 +167,7 @@ describe("GroupKeys", () => {
       expect(await second.groupKeys.inProbation()).to.equal(false);
     });
 
-    it("stay with a committee that posts its heads, and release the stakes of the previous one", async () => {
+    it("ends the probation once the new committee has posted the required revocation head", async () => {
       const mesh = await loadFixture(handedOver);
       const { groupKeys } = mesh;
       const [before, now] = [mesh.members[0] as Signer, mesh.members[4] as Signer];
@@ -186,7 +186,7 @@ describe("GroupKeys", () => {
         .withArgs(head, (await groupKeys.probation()).until);
     });
 
-    it("do not return before that time, or if no heads are required", async () => {
+    it("refuses to reinstate the previous committee unless a probation has run out", async () => {
       const first = await loadFixture(opened);
       await expect(first.groupKeys.revertOffice())
         .to.be.revertedWithCustomError(first.groupKeys, "OfficeStays")
@@ -199,7 +199,7 @@ describe("GroupKeys", () => {
         .withArgs(head, until);
     });
 
-    it("return to the previous committee by any account's call, with the same keys, the next epoch and no probation", async () => {
+    it("lets anyone reinstate the previous committee after a failed probation", async () => {
       const mesh = await loadFixture(handedOver);
       const { groupKeys } = mesh;
       const { until } = await groupKeys.probation();

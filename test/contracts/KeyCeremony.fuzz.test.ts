@@ -71,7 +71,7 @@ describe("KeyCeremony under random input", () => {
     );
   });
 
-  it("accepts a G1 commitment as malformed exactly if it does not decode", async () => {
+  it("proves a G1 commitment malformed exactly if it does not decode", async () => {
     const seen = { good: 0, bad: 0 };
     const encoding = fc.oneof(
       fc.uint8Array({ minLength: 48, maxLength: 48 }),
@@ -91,7 +91,7 @@ describe("KeyCeremony under random input", () => {
     expect(Math.min(seen.good, seen.bad)).to.be.greaterThan(20);
   });
 
-  it("accepts an Ed25519 commitment as malformed exactly if it does not decode", async () => {
+  it("proves an Ed25519 commitment malformed exactly if it does not decode", async () => {
     const seen = { good: 0, bad: 0 };
     await fc.assert(
       fc.asyncProperty(fc.uint8Array({ minLength: 32, maxLength: 32 }), async (bytes) => {
@@ -106,7 +106,7 @@ describe("KeyCeremony under random input", () => {
     expect(Math.min(seen.good, seen.bad)).to.be.greaterThan(20);
   });
 
-  it("computes and verifies the same trees as the members, for every number of seats", async () => {
+  it("computes the same Merkle roots as the members, for every committee size", async () => {
     const random = seeded("trees");
     for (let seats = 1; seats <= 32; seats++) {
       const shares = Array.from({ length: seats }, () => random(64));
@@ -122,7 +122,7 @@ describe("KeyCeremony under random input", () => {
     }
   });
 
-  it("resharing: recognises the dealer's own verification keys in its dealing, and no others", async () => {
+  it("accepts a resharing dealing only if it matches the dealer's verification keys", async () => {
     const random = seeded("resharing");
     const secrets = Array.from({ length: 7 }, () => ({
       g1: randomScalar(g1, random),

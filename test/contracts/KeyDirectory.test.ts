@@ -38,7 +38,7 @@ const second = (rest: Partial<Update> = {}) =>
   updateOf({ version: 2n, previousRoot: rootOf(1), root: rootOf(2), ...rest });
 
 describe("KeyDirectory", () => {
-  it("replaces a customer's root, and emits the changed records with the block of the previous update", async () => {
+  it("publishes each update of a customer's key records with a link to the previous update", async () => {
     const { mesh, directory } = await loadFixture(fixture);
     expect([...(await directory.directoryOf(CUSTOMER))]).to.deep.equal([0n, 0n, prefixOf(word(0))]);
     await expect(post(mesh, directory, updateOf()))
@@ -51,7 +51,7 @@ describe("KeyDirectory", () => {
       .withArgs(CUSTOMER, 2n, rootOf(2), block, "0x81");
   });
 
-  it("takes an update once, and in order", async () => {
+  it("accepts each directory update once, and in order", async () => {
     const { mesh, directory } = await loadFixture(fixture);
     const signature = await signUpdate(mesh, directory, updateOf());
     await directory.changeRecords(CUSTOMER, 1, word(0), rootOf(1), "0x81", signature);
@@ -65,7 +65,7 @@ describe("KeyDirectory", () => {
     }
   });
 
-  it("takes only what the swarm has signed, for this state, customer, directory and mesh", async () => {
+  it("accepts only an update that the committee signed for this state, customer, directory and mesh", async () => {
     const { mesh, directory } = await loadFixture(fixture);
     await post(mesh, directory, updateOf());
     const signed = second();
@@ -94,7 +94,7 @@ describe("KeyDirectory", () => {
     await post(mesh, directory, signed);
   });
 
-  it("refuses an empty root, and records beyond their limit", async () => {
+  it("refuses a directory update with an empty root, or with empty or oversized records", async () => {
     const { mesh, directory } = await loadFixture(fixture);
     await expect(post(mesh, directory, updateOf({ root: word(0) }))).to.be.revertedWithCustomError(
       directory,
@@ -108,7 +108,7 @@ describe("KeyDirectory", () => {
     await post(mesh, directory, updateOf({ records: new Uint8Array(16_384) }));
   });
 
-  it("takes nothing before the mesh has a committee", async () => {
+  it("refuses directory updates before the mesh has a committee", async () => {
     const mesh = await deployMesh(connection);
     const directory = await deployDirectory(mesh);
     await expect(post(mesh, directory, updateOf())).to.revert(ethers);
@@ -118,15 +118,15 @@ describe("KeyDirectory", () => {
     await post(mesh, directory, updateOf());
   });
 
-  it("costs no more than the ceiling, also for a customer's first update", async () => {
+  it("updates the key directory within the gas ceiling, also for a new customer", async () => {
     const { mesh, directory } = await loadFixture(fixture);
     const records = `0x${"ab".repeat(300)}`;
     expect(await gasOf(post(mesh, directory, updateOf({ records })))).to.be.lessThan(UPDATE_CEILING);
     expect(await gasOf(post(mesh, directory, second({ records })))).to.be.lessThan(UPDATE_CEILING);
   });
 
-  describe("of a mesh that moves to other contracts", () => {
-    it("stays in force with its records, under the keys at the new contracts", async () => {
+  describe("a move to other contracts", () => {
+    it("verifies directory updates under the new contracts' group keys after a move", async () => {
       const mesh = await use(await openMesh(connection));
       const directory = await deployDirectory(mesh);
       await post(mesh, directory, updateOf());
@@ -140,7 +140,7 @@ describe("KeyDirectory", () => {
       await expect(post(mesh, directory, third)).to.be.revertedWithCustomError(directory, "InvalidSwarmSignature");
     });
 
-    it("follows the previous keys until the successor is in office, whatever was named", async () => {
+    it("verifies directory updates under the old contracts' keys until the successor takes over", async () => {
       const mesh = await use(await openMesh(connection));
       const directory = await deployDirectory(mesh);
       await prepare(mesh);
@@ -148,7 +148,7 @@ describe("KeyDirectory", () => {
     });
   });
 
-  it("of release 2 stays when its mesh moves to the newest contracts", async () => {
+  it("keeps a key directory of release 2 in use when the mesh moves to the newest contracts", async () => {
     const deploy = release2(connection);
     const mesh = await use(await openMesh(connection, 1n, { deploy }));
     const directory = await deploy("KeyDirectory", [mesh.anchor]);
@@ -158,7 +158,7 @@ describe("KeyDirectory", () => {
     expect((await directory.directoryOf(CUSTOMER)).version).to.equal(2n);
   });
 
-  it("can be added to a mesh with contracts of the first release", async () => {
+  it("adds a key directory to a mesh with contracts of the first release", async () => {
     const mesh = await openMesh(connection, BigInt(DAY), { deploy: release1(connection) });
     const directory = await deployDirectory(mesh);
     await post(mesh, directory, updateOf());

@@ -10,7 +10,7 @@ import { ROOT_SECRET, connection, genesisDigest, genesisOf, deployMesh, rootPoin
 const CODE_LIMIT = 24_576;
 
 describe("deployment", () => {
-  it("by the Ignition module creates a mesh that accepts a genesis", async () => {
+  it("deploys a mesh with Ignition that accepts a genesis", async () => {
     const [rootX, rootY] = rootPoint(ROOT_SECRET);
     const deployed = await connection.ignition.deploy(MeshModule, {
       parameters: { Mesh: { rootX, rootY, nonce: word(77) } },
@@ -26,7 +26,7 @@ describe("deployment", () => {
     expect(await mesh.fleets.grantCount()).to.equal(1n);
   });
 
-  it("creates only contracts within the limit for code", async () => {
+  it("keeps every contract within the code size limit of EIP-170", async () => {
     const names = readdirSync("contracts")
       .filter((file) => file.endsWith(".sol"))
       .map((file) => file.slice(0, -4));

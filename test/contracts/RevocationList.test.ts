@@ -99,7 +99,7 @@ async function signHead(mesh: Mesh, head: ReturnType<typeof headOf>) {
 
 describe("RevocationList", () => {
   describe("final revocation", () => {
-    it("sets the bits of the swarm's statement, submitted by any account, once", async () => {
+    it("applies a revocation signed by the committee once, whichever account submits it", async () => {
       const mesh = await loadFixture(withDevices);
       const signature = await sign(mesh, [0, 2], [0b101n, 1n << 255n]);
       await expect(mesh.revocations.connect(mesh.stranger).revoke([0, 2], [0b101n, 1n << 255n], 1, FAR, signature))
@@ -123,27 +123,27 @@ describe("RevocationList", () => {
       ).to.be.revertedWithCustomError(mesh.revocations, "StatementUsed");
     });
 
-    it("is added to earlier revocations", async () => {
+    it("keeps earlier revocations when it adds new ones", async () => {
       const mesh = await loadFixture(withDevices);
       await revoke(mesh, [0], [0b0011n]);
       await revoke(mesh, [0], [0b0110n]);
       expect(await mesh.revocations.revoked(0)).to.equal(0b0111n);
     });
 
-    it("of 256 devices of one word stays within its gas limit", async () => {
+    it("revokes 256 adjacent devices within the gas ceiling", async () => {
       const mesh = await loadFixture(withDevices);
       const gas = await gasOf(revoke(mesh, [2], [ALL]));
       expect(gas).to.be.at.most(REVOKE_256_DENSE_CEILING);
     });
 
-    it("of a device in each of 256 words stays within its gas limit", async () => {
+    it("revokes 256 scattered devices within the gas ceiling", async () => {
       const mesh = await loadFixture(withDevices);
       const masks = range(256).map((i) => 1n << BigInt(i));
       const gas = await gasOf(revoke(mesh, range(256, 2), masks));
       expect(gas).to.be.at.most(REVOKE_256_SCATTERED_CEILING);
     });
 
-    it("of the maximum number of words fits into a transaction, and a longer one is refused", async () => {
+    it("limits a revocation to a size that fits into one transaction", async () => {
       const mesh = await loadFixture(opened);
       await mesh.fleets.connect(mesh.registrar).registerFleet(1, SCOPES, policy, ROOT, 0, 1_000_000);
       const masks = (length: number) => Array<bigint>(length).fill(ALL);
@@ -155,7 +155,7 @@ describe("RevocationList", () => {
       expect(gas).to.be.at.most((TRANSACTION_GAS * 3n) / 4n);
     });
 
-    it("is refused without the swarm's signature over words, masks, reason and expiry", async () => {
+    it("refuses a revocation without the committee's signature over all its fields", async () => {
       const mesh = await loadFixture(withDevices);
       const signature = await sign(mesh, [0, 2], [1n, 2n]);
       const cases = [
@@ -172,7 +172,7 @@ describe("RevocationList", () => {
       }
     });
 
-    it("is refused after its expiry", async () => {
+    it("refuses an expired revocation statement", async () => {
       const mesh = await loadFixture(withDevices);
       const expiry = BigInt(await time.latest()) + 50n;
       const signature = await sign(mesh, [0], [1n], KEY_COMPROMISE, expiry);
@@ -182,7 +182,7 @@ describe("RevocationList", () => {
         .withArgs(expiry, expiry + 1n);
     });
 
-    it("accepts the reasons for a permanent revocation, and no hold", async () => {
+    it("accepts only the reason codes of a permanent revocation", async () => {
       const mesh = await loadFixture(withDevices);
       for (const reason of [2, 6, 7, 8, 11, 255]) {
         await expect(mesh.revocations.revoke([0], [1n], reason, FAR, NO_SIGNATURE))
@@ -192,7 +192,7 @@ describe("RevocationList", () => {
       for (const reason of [0, 1, 3, 4, 5, 9, 10]) await revoke(mesh, [0], [1n], reason);
     });
 
-    it("refuses entries that are not strictly increasing words with masks of allocated devices", async () => {
+    it("refuses revocation entries that are unsorted, empty or for unregistered devices", async () => {
       const mesh = await loadFixture(withDevices);
       const next = second.base + second.count;
       const last = Number(next / 256n);
@@ -215,7 +215,7 @@ describe("RevocationList", () => {
       await revoke(mesh, [last - 1], [1n << 255n]);
     });
 
-    it("recognises the last allocated device within its word", async () => {
+    it("revokes the last registered device, but not the index after it", async () => {
       const mesh = await loadFixture(opened);
       await mesh.fleets.connect(mesh.registrar).registerFleet(1, SCOPES, policy, ROOT, 0, 300);
       await expect(revoke(mesh, [1], [1n << 44n]))
@@ -226,7 +226,7 @@ describe("RevocationList", () => {
   });
 
   describe("hold", () => {
-    it("is set and released by the registrar for devices of its batch, and leaves final revocations", async () => {
+    it("lets a registrar hold and release its devices without undoing a revocation", async () => {
       const mesh = await loadFixture(withDevices);
       const revocations = mesh.revocations.connect(mesh.registrar);
       await revoke(mesh, [0], [0b001n]);
@@ -243,14 +243,14 @@ describe("RevocationList", () => {
       expect(await mesh.revocations.effectiveRange(0, 2)).to.deep.equal([0b001n, 0n]);
     });
 
-    it("is possible after the grant's expiry, since a tenant remains responsible for its devices", async () => {
+    it("lets a registrar hold a device after its grant has expired", async () => {
       const mesh = await loadFixture(withDevices);
       await time.increaseTo(FAR + 1n);
       await mesh.revocations.connect(mesh.registrar).hold(first, [0], [1n]);
       expect(await mesh.revocations.isRevoked(0)).to.equal(true);
     });
 
-    it("is refused to other accounts, with the name of the registrar", async () => {
+    it("refuses holds and releases from any account but the registrar", async () => {
       const mesh = await loadFixture(withDevices);
       for (const call of ["hold", "release"] as const) {
         await expect(mesh.revocations.connect(mesh.stranger)[call](first, [0], [1n]))
@@ -259,7 +259,7 @@ describe("RevocationList", () => {
       }
     });
 
-    it("is refused for a device outside the batch, and for a batch that is not on the ledger", async () => {
+    it("refuses a hold unless all its devices are in the registered batch that it names", async () => {
       const mesh = await loadFixture(withDevices);
       const revocations = mesh.revocations.connect(mesh.registrar);
       await expect(revocations.hold(first, [1], [1n << 44n]))
@@ -287,7 +287,7 @@ describe("RevocationList", () => {
     });
   });
 
-  describe("words of more than 32 bits in manipulated calldata", () => {
+  describe("word indexes of more than 32 bits in manipulated calldata", () => {
     const PLACEHOLDERS = [2, 3, 4, 5];
     const MASKS = [1n, 1n, 1n, 1n];
     /**
@@ -317,7 +317,7 @@ describe("RevocationList", () => {
     }
 
     for (const call of ["hold", "release"] as const) {
-      it(`are refused in a ${call}, since they would change another tenant's devices`, async () => {
+      it(`refuses a ${call} with oversized word indexes that reach another tenant's devices`, async () => {
         const { mesh, own } = await loadFixture(withTwoTenants);
         const foreign = { ...first, fleetId: 1n };
         await mesh.revocations.connect(mesh.stranger).hold(foreign, [0], [0b110n]);
@@ -331,7 +331,7 @@ describe("RevocationList", () => {
       });
     }
 
-    it("are refused in a revocation, even if the swarm signed them", async () => {
+    it("refuses a revocation with oversized word indexes, even if the committee signed it", async () => {
       const { mesh } = await loadFixture(withTwoTenants);
       for (const words of FORGED) {
         const entriesHash = getBytes(keccak256(concat([...words, ...MASKS].map((value) => word(value)))));
@@ -348,7 +348,7 @@ describe("RevocationList", () => {
   });
 
   describe("heads and checkpoints", () => {
-    it("accept a newer head in place of the last one, and no older or equal one", async () => {
+    it("replaces the revocation head only with a newer one", async () => {
       const mesh = await loadFixture(atTick9);
       const head = headOf(5n);
       await expect(mesh.revocations.connect(mesh.stranger).postHead(head, await signHead(mesh, head)))
@@ -364,7 +364,7 @@ describe("RevocationList", () => {
       expect((await mesh.revocations.latestHead()).number).to.equal(9n);
     });
 
-    it("require the swarm's signature over every field of a head", async () => {
+    it("requires the committee's signature over every field of a revocation head", async () => {
       const mesh = await loadFixture(atTick9);
       const head = headOf(5n);
       const signature = await signHead(mesh, head);
@@ -383,7 +383,7 @@ describe("RevocationList", () => {
       }
     });
 
-    it("accept a newer checkpoint in place of the last one, with a separate signature and number", async () => {
+    it("replaces the checkpoint only with a newer one that the committee signed", async () => {
       const mesh = await loadFixture(atTick9);
       const checkpoint = checkpointOf(3n);
       const signature = await signCheckpoint(mesh, checkpoint);
@@ -401,7 +401,7 @@ describe("RevocationList", () => {
         .withArgs(3n, 3n);
     });
 
-    it("are refused for a future tick, since a former holder of the keys could otherwise post the last possible number", async () => {
+    it("refuses a head or checkpoint for a future tick, which would block all earlier ones", async () => {
       const mesh = await loadFixture(atTick9);
       const { revocations, anchor } = mesh;
       for (const number of [10n, 11n, 2n ** 64n - 1n]) {
@@ -416,7 +416,7 @@ describe("RevocationList", () => {
       }
     });
 
-    it("are accepted from the first second of their tick on", async () => {
+    it("accepts a head or checkpoint from the first second of its tick", async () => {
       const mesh = await loadFixture(atTick9);
       const { revocations, anchor } = mesh;
       const [head, checkpoint] = [headOf(10n), checkpointOf(10n)];

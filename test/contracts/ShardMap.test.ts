@@ -31,7 +31,7 @@ async function withMap(): Promise<{ mesh: Mesh; now: bigint; map: MapStruct }> {
 
 describe("ShardMap", () => {
   describe("rotation", () => {
-    it("stores the version with the hash of its holders, and emits both", async () => {
+    it("stores a new shard map version with the hash of its holders", async () => {
       const { mesh, now } = await loadFixture(fixture);
       const map = current(now);
       await expect(mesh.shards.connect(mesh.registrar).rotate(1, map, HOLDERS))
@@ -44,7 +44,7 @@ describe("ShardMap", () => {
       expect(await mesh.shards.latestVersion(1, 0)).to.equal(1n);
     });
 
-    it("accepts versions in order, without gaps", async () => {
+    it("accepts shard map versions only in order, without gaps", async () => {
       const { mesh, now } = await loadFixture(withMap);
       const shards = mesh.shards.connect(mesh.registrar);
       for (const version of [0n, 1n, 3n, 4_294_967_295n]) {
@@ -55,7 +55,7 @@ describe("ShardMap", () => {
       await shards.rotate(1, current(now, { version: 2n }), HOLDERS);
     });
 
-    it("is permitted to the fleet's registrar, until its grant expires", async () => {
+    it("lets only the fleet's registrar rotate a shard map directly, until its grant expires", async () => {
       const { mesh, now } = await loadFixture(fixture);
       for (const other of [mesh.stranger, mesh.members[0] as Mesh["stranger"]]) {
         await expect(mesh.shards.connect(other).rotate(1, current(now), HOLDERS))
@@ -72,7 +72,7 @@ describe("ShardMap", () => {
         .withArgs(FAR, FAR + 1n);
     });
 
-    it("refuses invalid values, with the name of the field", async () => {
+    it("refuses a shard map with an invalid value, naming the field", async () => {
       const { mesh, now } = await loadFixture(fixture);
       const shards = mesh.shards.connect(mesh.registrar);
       for (const [field, rest] of [
@@ -106,7 +106,7 @@ describe("ShardMap", () => {
       }
     });
 
-    it("is also permitted by a statement of the swarm, once", async () => {
+    it("rotates a shard map once on a statement signed by the committee", async () => {
       const { mesh, now } = await loadFixture(fixture);
       const map = current(now);
       const sign = async (subject: bigint, signed = map) =>
@@ -137,7 +137,7 @@ describe("ShardMap", () => {
       expect(await mesh.shards.latestVersion(1, 0)).to.equal(1n);
     });
 
-    it("of one device, like its limit and its role as a holder, is refused without authority over that device", async () => {
+    it("refuses changes to a device's shard settings without authority over that device", async () => {
       const { mesh, now } = await loadFixture(withMap);
       const shards = mesh.shards.connect(mesh.registrar);
       const refused = (sent: Promise<unknown>, error: string) =>
@@ -150,7 +150,7 @@ describe("ShardMap", () => {
       await refused(shards.addHolder(BATCH, 5, word(8), "gate.example:7443"), "GrantExpired");
     });
 
-    it("of one device is separate from its fleet's", async () => {
+    it("rotates one device's shard map independently of its fleet's", async () => {
       const { mesh, now } = await loadFixture(withMap);
       const shards = mesh.shards.connect(mesh.registrar);
       await shards.rotateDevice(BATCH, 299, current(now, { threshold: 2n }), HOLDERS);
@@ -165,7 +165,7 @@ describe("ShardMap", () => {
     });
 
     for (const size of [1n, 1_000n, 1_000_000n]) {
-      it(`of a fleet of ${size} stays within its gas limit`, async () => {
+      it(`rotates the shard map of a fleet of ${size} within the gas ceiling`, async () => {
         const mesh = await withFleet(connection, size);
         const now = BigInt(await time.latest());
         const holders = `0x${"ab".repeat(7 * 64)}`;
@@ -174,7 +174,7 @@ describe("ShardMap", () => {
       });
     }
 
-    it("of one device stays within its gas limit", async () => {
+    it("rotates one device's shard map within the gas ceiling", async () => {
       const { mesh } = await loadFixture(withMap);
       const now = BigInt(await time.latest());
       const holders = `0x${"ab".repeat(7 * 64)}`;
@@ -184,7 +184,7 @@ describe("ShardMap", () => {
   });
 
   describe("status", () => {
-    it("changes from pending to active, grace and ended", async () => {
+    it("moves a shard map version through pending, active, grace and ended", async () => {
       const { mesh, now, map } = await loadFixture(withMap);
       const end = BigInt(map.validUntil);
       for (const [at, status] of [
@@ -201,7 +201,7 @@ describe("ShardMap", () => {
       expect(await mesh.shards.statusAt(1, 1, 1, now)).to.equal(STATUS.none);
     });
 
-    it("of the old version is grace as soon as the next one begins", async () => {
+    it("starts a shard map version's grace period as soon as the next version begins", async () => {
       const { mesh, now } = await loadFixture(withMap);
       const next = current(now, { version: 2n, validFrom: now + 1_000n, validUntil: now + 5_000n });
       await mesh.shards.connect(mesh.registrar).rotate(1, next, HOLDERS);
@@ -214,7 +214,7 @@ describe("ShardMap", () => {
   });
 
   describe("shortening", () => {
-    it("takes effect in its own block, and never extends a version", async () => {
+    it("shortens a shard map version's validity, but never extends it", async () => {
       const { mesh, now, map } = await loadFixture(withMap);
       const shards = mesh.shards.connect(mesh.registrar);
       await expect(shards.shorten(1, 0, 1, now + 10n, 0))
@@ -231,7 +231,7 @@ describe("ShardMap", () => {
       }
     });
 
-    it("and invalidation end a version permanently, including its grace period", async () => {
+    it("ends an invalidated shard map version for good, without a grace period", async () => {
       const { mesh, now } = await loadFixture(withMap);
       const shards = mesh.shards.connect(mesh.registrar);
       await expect(shards.invalidate(1, 0, 1))
@@ -248,7 +248,7 @@ describe("ShardMap", () => {
       }
     });
 
-    it("for one scope or one device is stored, and can only be moved to an earlier time", async () => {
+    it("lets a pending shard deadline of a scope or device move only to an earlier time", async () => {
       const { mesh, now } = await loadFixture(withMap);
       const shards = mesh.shards.connect(mesh.registrar);
       await expect(shards.limitScope(1, "grp:city/lamps", now + 500n))
@@ -268,7 +268,7 @@ describe("ShardMap", () => {
       await shards.limitDevice(BATCH, 3, now + 900n);
     });
 
-    it("and all other ways to end something remain possible for the registrar after its grant expired, and for no other account", async () => {
+    it("lets only the registrar restrict or end its shard maps, even after its grant has expired", async () => {
       const { mesh, now } = await loadFixture(withMap);
       const calls = (shards: Mesh["shards"]) => [
         shards.shorten(1, 0, 1, now, 0),
@@ -287,7 +287,7 @@ describe("ShardMap", () => {
   });
 
   describe("holders", () => {
-    it("of a version can be replaced in the same version", async () => {
+    it("replaces a shard map's holders without a new version", async () => {
       const { mesh } = await loadFixture(withMap);
       const shards = mesh.shards.connect(mesh.registrar);
       await expect(shards.replaceHolders(1, 0, 1, "0x8101"))
@@ -296,7 +296,7 @@ describe("ShardMap", () => {
       expect((await shards.mapOf(1, 0, 1)).holdersHash).to.equal(keccak256("0x8101"));
     });
 
-    it("include gateway-class devices that their registrar offers and withdraws", async () => {
+    it("lets a registrar add and remove its own devices as shard holders", async () => {
       const { mesh } = await loadFixture(withMap);
       const shards = mesh.shards.connect(mesh.registrar);
       await expect(shards.addHolder(BATCH, 5, word(8), "gate.example:7443"))
@@ -312,7 +312,7 @@ describe("ShardMap", () => {
       await expect(shards.removeHolder(BATCH, 5)).to.emit(shards, "HolderRemoved").withArgs(1n, 5n);
     });
 
-    it("have endpoints that every reader of the ledger can decode", async () => {
+    it("refuses a holder's endpoint unless it has 1 to 255 visible ASCII characters", async () => {
       const { mesh } = await loadFixture(withMap);
       const shards = mesh.shards.connect(mesh.registrar);
       for (const endpoint of ["", "e".repeat(256), "a b:1", "é:1"]) {

@@ -42,7 +42,7 @@ async function expectRefusal(mesh: Mesh, genesis: Genesis, error: string, values
 
 describe("TrustAnchor", () => {
   describe("root key", () => {
-    it("is a point of P-256 and determines the mesh id together with the nonce", async () => {
+    it("derives the mesh id from a valid P-256 root key and a nonce", async () => {
       const mesh = await loadFixture(deployed);
       const { x, y } = await mesh.anchor.rootKey();
       const encoded = ethers.AbiCoder.defaultAbiCoder().encode(["bytes32[3]"], [[x, y, word(1)]]);
@@ -54,7 +54,7 @@ describe("TrustAnchor", () => {
         .withArgs(x, word(1));
     });
 
-    it("requires a low s: the same signature with a high s is refused", async () => {
+    it("refuses a root signature with a high s", async () => {
       const mesh = await loadFixture(deployed);
       const genesis = await genesisOf(mesh);
       const digest = await genesisDigest(mesh, genesis);
@@ -67,7 +67,7 @@ describe("TrustAnchor", () => {
   });
 
   describe("genesis", () => {
-    it("is accepted from any account, once", async () => {
+    it("accepts a signed genesis once, from any account", async () => {
       const mesh = await loadFixture(deployed);
       const genesis = await genesisOf(mesh);
       const signature = rootSign(ROOT_SECRET, await genesisDigest(mesh, genesis));
@@ -89,7 +89,7 @@ describe("TrustAnchor", () => {
       await expectRefusal(mesh, genesis, "GenesisAlreadyAccepted", [BigInt(await time.latest())]);
     });
 
-    it("of seven seats stays within its gas limit", async () => {
+    it("accepts a genesis with seven seats within the gas ceiling", async () => {
       const mesh = await loadFixture(deployed);
       const { members } = await genesisOf(mesh);
       const genesis = await genesisOf(mesh, { committeeSize: 7 }, { members: members.slice(0, 7) });
@@ -97,7 +97,7 @@ describe("TrustAnchor", () => {
       expect(gas).to.be.at.most(GENESIS_7_CEILING);
     });
 
-    it("requires the root key's signature over every part", async () => {
+    it("requires the root key's signature over every part of the genesis", async () => {
       const mesh = await loadFixture(deployed);
       const genesis = await genesisOf(mesh);
       const digest = await genesisDigest(mesh, genesis);
@@ -118,7 +118,7 @@ describe("TrustAnchor", () => {
       }
     });
 
-    it("is refused for another mesh of the same root CA", async () => {
+    it("refuses a genesis for another mesh of the same root CA", async () => {
       const mesh = await loadFixture(deployed);
       const other = await deployMesh(connection, 2n);
       await expectRefusal(mesh, await genesisOf(mesh, {}, { meshId: other.meshId }), "WrongMesh", [
@@ -127,7 +127,7 @@ describe("TrustAnchor", () => {
       ]);
     });
 
-    it("is refused with impossible parameters", async () => {
+    it("refuses a genesis with a parameter out of range", async () => {
       const mesh = await loadFixture(deployed);
       const cases: Partial<typeof PARAMETERS>[] = [
         { committeeSize: 3 },
@@ -154,7 +154,7 @@ describe("TrustAnchor", () => {
       }
     });
 
-    it("is refused with open admission and a committee that an attacker would eventually control", async () => {
+    it("refuses a genesis with open admission and fewer than 31 seats", async () => {
       const mesh = await loadFixture(deployed);
       for (const committeeSize of [7, 30]) {
         const genesis = await genesisOf(mesh, { admission: 1, committeeSize });
@@ -164,7 +164,7 @@ describe("TrustAnchor", () => {
       await expectRefusal(mesh, genesis, "InvalidMemberCount", [8n, 31n, 128n]);
     });
 
-    it("is accepted with parameters at their limits", async () => {
+    it("accepts a genesis with parameters at their limits", async () => {
       const mesh = await loadFixture(deployed);
       await submit(
         mesh,
@@ -183,7 +183,7 @@ describe("TrustAnchor", () => {
       );
     });
 
-    it("is refused with too few, too many or repeated members", async () => {
+    it("refuses a genesis with too few, too many, repeated or invalid members", async () => {
       const mesh = await loadFixture(deployed);
       const { members } = await genesisOf(mesh);
       await expectRefusal(mesh, await genesisOf(mesh, { committeeSize: 9 }), "InvalidMemberCount", [8n, 9n, 128n]);
@@ -212,7 +212,7 @@ describe("TrustAnchor", () => {
       }
     });
 
-    it("is refused with registrars whose grant is invalid", async () => {
+    it("refuses a genesis with an invalid grant", async () => {
       const mesh = await loadFixture(deployed);
       const first = { account: mesh.registrar.address, scopes: SCOPES, indexes: 1n, candidates: 0n, expiry: FAR };
       for (const [change, error] of [
@@ -230,7 +230,7 @@ describe("TrustAnchor", () => {
       }
     });
 
-    it("is refused with contracts that are missing, of another mesh, connected to others, or repeated", async () => {
+    it("refuses a genesis whose contracts do not form one deployment of this mesh", async () => {
       const mesh = await loadFixture(deployed);
       const other = await deployMesh(connection, 2n);
       const { contracts } = await genesisOf(mesh);
@@ -264,7 +264,7 @@ describe("TrustAnchor", () => {
       return [generation, certificate, ...rootSign(ROOT_SECRET, digest)] as const;
     }
 
-    it("publishes the root CA's certificate, submitted by any account, once", async () => {
+    it("publishes each certificate of the group keys once, whichever account submits it", async () => {
       const mesh = await loadFixture(opened);
       const call = await certification(mesh, 1n);
       await expect(mesh.anchor.connect(mesh.stranger).certifyKeys(...call))
@@ -279,7 +279,7 @@ describe("TrustAnchor", () => {
       expect(await mesh.anchor.certificateHash(1)).to.equal(keccak256("0x3001"));
     });
 
-    it("is refused for keys that do not exist, and before the genesis", async () => {
+    it("refuses to certify group keys that do not exist", async () => {
       const mesh = await loadFixture(opened);
       for (const generation of [0n, 2n]) {
         await expect(mesh.anchor.certifyKeys(...(await certification(mesh, generation))))
@@ -293,7 +293,7 @@ describe("TrustAnchor", () => {
       );
     });
 
-    it("is refused without the root CA's signature over these bytes", async () => {
+    it("refuses a certificate of the group keys without the root CA's signature over its bytes", async () => {
       const mesh = await loadFixture(opened);
       const [generation, , r, s] = await certification(mesh, 1n);
       await expect(mesh.anchor.certifyKeys(generation, "0x3002", r, s)).to.be.revertedWithCustomError(
@@ -314,7 +314,7 @@ describe("TrustAnchor", () => {
       });
     }
 
-    it("is named by the swarm, once", async () => {
+    it("lets the committee name a successor contract only once", async () => {
       const mesh = await loadFixture(opened);
       await expect(mesh.anchor.connect(mesh.stranger).nameSuccessor(NEXT, await sign(mesh)))
         .to.emit(mesh.anchor, "SuccessorNamed")
@@ -326,7 +326,7 @@ describe("TrustAnchor", () => {
         .withArgs(NEXT.anchor);
     });
 
-    it("is neither this anchor nor the zero address", async () => {
+    it("refuses the anchor itself or the zero address as successor", async () => {
       const mesh = await loadFixture(opened);
       for (const next of [
         { ...NEXT, chainId: mesh.chainId, anchor: await mesh.anchor.getAddress() },
@@ -338,7 +338,7 @@ describe("TrustAnchor", () => {
       }
     });
 
-    it("is refused without the swarm's signature over all terms, after its expiry, and before the genesis", async () => {
+    it("refuses a successor without the committee's unexpired signature over all terms", async () => {
       const mesh = await loadFixture(opened);
       const signature = await sign(mesh);
       for (const change of [

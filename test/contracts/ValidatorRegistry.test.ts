@@ -120,7 +120,7 @@ async function expectBalanced(mesh: Mesh) {
 
 describe("ValidatorRegistry", () => {
   describe("admission", () => {
-    it("by the genesis is in order, with one candidate for each operator", async () => {
+    it("admits the members of the genesis as candidates, in order", async () => {
       const mesh = await loadFixture(opened);
       expect(await mesh.registry.candidateCount()).to.equal(8n);
       expect(await mesh.registry.candidatesAt([7])).to.deep.equal([member(mesh, 7).address]);
@@ -131,7 +131,7 @@ describe("ValidatorRegistry", () => {
         .withArgs(member(mesh, 0).address, await mesh.anchor.getAddress());
     });
 
-    it("by the swarm requires its statement, submitted by any account, once", async () => {
+    it("admits a validator once on a statement signed by the committee", async () => {
       const mesh = await loadFixture(opened);
       const { address } = mesh.stranger;
       const signature = await admission(mesh, address, word(20));
@@ -145,7 +145,7 @@ describe("ValidatorRegistry", () => {
       );
     });
 
-    it("is refused without the swarm's signature over these terms, and after its expiry", async () => {
+    it("refuses a validator's admission without the committee's unexpired signature on its terms", async () => {
       const mesh = await loadFixture(opened);
       const { address } = mesh.stranger;
       const signature = await admission(mesh, address, word(20));
@@ -165,7 +165,7 @@ describe("ValidatorRegistry", () => {
         .withArgs(FAR, FAR + 1n);
     });
 
-    it("is refused for an existing candidate or operator, and for the zero operator", async () => {
+    it("refuses to admit an existing candidate, an existing operator or the zero operator", async () => {
       const mesh = await loadFixture(opened);
       const { address } = member(mesh, 0);
       await expect(mesh.registry.admit(address, word(20), FAR, await admission(mesh, address, word(20))))
@@ -182,7 +182,7 @@ describe("ValidatorRegistry", () => {
   });
 
   describe("admission of a device", () => {
-    it("requires the swarm's statement, submitted by its account, and counts against the grant", async () => {
+    it("admits a gateway only on a committee statement for the submitting account", async () => {
       const mesh = await loadFixture(withGateways);
       const account = mesh.stranger.address;
       const signature = await deviceAdmission(mesh, account, 1);
@@ -196,7 +196,7 @@ describe("ValidatorRegistry", () => {
       await expect(sent(mesh.stranger)).to.be.revertedWithCustomError(mesh.registry, "StatementUsed");
     });
 
-    it("is refused without the swarm's signature over these terms, and after its expiry", async () => {
+    it("refuses a gateway's admission without the committee's unexpired signature on its terms", async () => {
       const mesh = await loadFixture(withGateways);
       const signature = await deviceAdmission(mesh, mesh.stranger.address, 1);
       const by = mesh.registry.connect(mesh.stranger);
@@ -215,7 +215,7 @@ describe("ValidatorRegistry", () => {
         .withArgs(FAR, FAR + 1n);
     });
 
-    it("permits one candidate for a device of the batch, within the number of the grant and before its expiry", async () => {
+    it("admits each registered gateway once, up to the grant's number of candidates", async () => {
       const mesh = await loadFixture(withGateways);
       const enter = async (signer: Signer, index: number, batch = GATEWAYS) =>
         mesh.registry
@@ -242,7 +242,7 @@ describe("ValidatorRegistry", () => {
         .withArgs(member(mesh, 0).address, await mesh.registry.getAddress());
     });
 
-    it("is refused after the grant's expiry, even if the swarm's signature is still valid", async () => {
+    it("refuses a gateway's admission after its grant has expired", async () => {
       const mesh = await loadFixture(withGateways);
       const terms = { account: addressBytes(mesh.stranger.address), index: 1, expiry: FAR + 100n };
       const signature = await mesh.swarmSign(mesh.registry, "DeviceAdmission", terms);
@@ -252,7 +252,7 @@ describe("ValidatorRegistry", () => {
         .withArgs(FAR, FAR + 1n);
     });
 
-    it("is the only way to an operator of this form, which is otherwise refused", async () => {
+    it("refuses an ordinary admission with an operator id that is reserved for devices", async () => {
       const mesh = await loadFixture(opened);
       const { address } = mesh.stranger;
       const signature = await admission(mesh, address, deviceOperator(1));
@@ -261,7 +261,7 @@ describe("ValidatorRegistry", () => {
         .withArgs(address, deviceOperator(1));
     });
 
-    it("gives no weight and no seat while the device is held, and permanently once it is revoked", async () => {
+    it("excludes a held or revoked gateway from draws", async () => {
       const mesh = await loadFixture(withGateways);
       const { address } = mesh.stranger;
       const by = mesh.registry.connect(mesh.stranger);
@@ -285,7 +285,7 @@ describe("ValidatorRegistry", () => {
   });
 
   describe("with open admission", () => {
-    it("any account that stakes is a candidate, once", async () => {
+    it("makes any account that stakes a candidate under open admission", async () => {
       const mesh = await loadFixture(open);
       const { address } = mesh.stranger;
       const registration = await registrationOf(mesh, address, secretOf(200n), 200n);
@@ -306,7 +306,7 @@ describe("ValidatorRegistry", () => {
       await expectBalanced(mesh);
     });
 
-    it("no candidate that was admitted after the freeze is invited, since the beacon may have been known", async () => {
+    it("does not invite a candidate that joined after the weights for the draw were frozen", async () => {
       const mesh = await loadFixture(open);
       const { address } = mesh.stranger;
       const registration = await registrationOf(mesh, address, secretOf(200n), 200n);
@@ -314,7 +314,7 @@ describe("ValidatorRegistry", () => {
       expect(await mesh.rotation.undrawn(32n)).to.deep.equal([]);
     });
 
-    it("no account is a candidate by its stake alone before the genesis members have generated the keys", async () => {
+    it("refuses open admission until the first committee has generated the group keys", async () => {
       const mesh = await loadFixture(openWithoutKeys);
       const { address } = mesh.stranger;
       const registration = await registrationOf(mesh, address, secretOf(200n), 200n);
@@ -323,7 +323,7 @@ describe("ValidatorRegistry", () => {
         .withArgs(address, 0n, STATE.admitted);
     });
 
-    it("the swarm can also admit candidates", async () => {
+    it("lets the committee admit candidates under open admission too", async () => {
       const mesh = await loadFixture(open);
       const { address } = mesh.stranger;
       await mesh.registry.admit(address, word(70), FAR, await admission(mesh, address, word(70)));
@@ -332,7 +332,7 @@ describe("ValidatorRegistry", () => {
       expect((await mesh.registry.validator(address)).operator).to.equal(word(70));
     });
 
-    it("the committee does not shrink below its safe minimum size", async () => {
+    it("keeps at least 31 seats under open admission", async () => {
       const mesh = await loadFixture(open);
       const resize = async (seats: bigint) => {
         const values = { seats, decision: 1n, expiry: FAR };
@@ -344,7 +344,7 @@ describe("ValidatorRegistry", () => {
   });
 
   describe("registration", () => {
-    it("verifies the proofs of possession, adds the stake and creates a candidate, within its gas limit", async () => {
+    it("registers a validator with its keys and stake within the gas ceiling", async () => {
       const mesh = await loadFixture(opened);
       const { address } = member(mesh, 0);
       expect(await mesh.registry.eligibleAmong([address])).to.equal(0n);
@@ -374,7 +374,7 @@ describe("ValidatorRegistry", () => {
       await expectBalanced(mesh);
     });
 
-    it("is permitted for admitted accounts, once", async () => {
+    it("lets only admitted accounts register, and only once", async () => {
       const mesh = await loadFixture(registered);
       const registration = await registrationOf(mesh, mesh.stranger.address, secretOf(200n), 200n);
       await expect(mesh.registry.connect(mesh.stranger).register(registration, { value: STAKE }))
@@ -385,7 +385,7 @@ describe("ValidatorRegistry", () => {
         .withArgs(member(mesh, 0).address, STATE.active, STATE.admitted);
     });
 
-    it("requires at least the minimum stake, and at most the maximum of its encoding", async () => {
+    it("refuses a stake below the minimum or above 96 bits", async () => {
       const mesh = await loadFixture(opened);
       await expect(register(mesh, 0, STAKE - 1n))
         .to.be.revertedWithCustomError(mesh.registry, "InvalidStake")
@@ -409,7 +409,7 @@ describe("ValidatorRegistry", () => {
         .withArgs(tlsPinOf(secretOf(100n)));
     });
 
-    it("refuses an invalid scope, and an endpoint that is empty or too long", async () => {
+    it("refuses a registration with an invalid scope or an endpoint of invalid length", async () => {
       const mesh = await loadFixture(opened);
       const registration = await registrationOf(mesh, member(mesh, 0).address, secretOf(100n), 100n);
       for (const length of [0, 256]) {
@@ -423,7 +423,7 @@ describe("ValidatorRegistry", () => {
       await as(mesh, 0).register({ ...registration, endpoint: "e".repeat(255) }, { value: STAKE });
     });
 
-    it("refuses an endpoint with other than visible ASCII characters, so that all readers can decode it", async () => {
+    it("refuses a validator's endpoint with characters other than visible ASCII", async () => {
       const mesh = await loadFixture(opened);
       const registration = await registrationOf(mesh, member(mesh, 0).address, secretOf(100n), 100n);
       await as(mesh, 0).register(registration, { value: STAKE });
@@ -467,12 +467,12 @@ describe("ValidatorRegistry", () => {
         .withArgs(member(mesh, 0).address, keyHash);
     }
 
-    it("copied from another account is refused", async () => {
+    it("refuses a BLS proof of possession copied from another account", async () => {
       const mesh = await loadFixture(opened);
       await expectRefused(mesh, await registrationOf(mesh, member(mesh, 1).address, secret, 100n));
     });
 
-    it("made for another mesh, chain, contract or purpose is refused", async () => {
+    it("refuses a BLS proof of possession for another mesh, chain, contract or purpose", async () => {
       const mesh = await loadFixture(opened);
       const { address } = member(mesh, 0);
       const keyHash = getBytes(keccak256(g1ForLedger(key)));
@@ -491,7 +491,7 @@ describe("ValidatorRegistry", () => {
       await expectRefused(mesh, { possession: g2Struct(g2ForLedger(nobleBls.sign(secret, digest))) });
     });
 
-    it("cannot be created for a rogue key that cancels the keys of others", async () => {
+    it("refuses a rogue BLS key that cancels another validator's key", async () => {
       const mesh = await loadFixture(registered);
       const { G1 } = (await import("@noble/curves/bls12-381.js")).bls12_381;
       const victim = G1.Point.fromBytes(nobleBls.publicKey(secretOf(105n)));
@@ -507,7 +507,7 @@ describe("ValidatorRegistry", () => {
       ).to.be.revertedWithCustomError(mesh.registry, "InvalidPossession");
     });
 
-    it("with a point at infinity, off the curve, outside its subgroup or not canonical is refused", async () => {
+    it("refuses a BLS point at infinity, off the curve, outside its subgroup or not canonical", async () => {
       const mesh = await loadFixture(opened);
       const { blsKey } = await registrationOf(mesh, member(mesh, 0).address, secret, 100n);
       const infinity = g1Struct(new Uint8Array(128));
@@ -541,7 +541,7 @@ describe("ValidatorRegistry", () => {
       return mesh;
     }
 
-    it("copied from another account's transaction is refused, and does not prevent that account's registration", async () => {
+    it("refuses a copied TLS proof of possession without blocking its owner's registration", async () => {
       const mesh = await loadFixture(opened5);
       const victim = member(mesh, 1);
       await expectRefused(mesh, await tlsKeyOf(mesh, victim.address, 100n));
@@ -550,7 +550,7 @@ describe("ValidatorRegistry", () => {
       expect((await mesh.registry.validator(victim)).tlsPin).to.equal(tlsPin);
     });
 
-    it("made for another mesh, chain, contract or statement is refused", async () => {
+    it("refuses a TLS proof of possession for another mesh, chain, contract or statement", async () => {
       const mesh = await loadFixture(opened5);
       const other = await deployMesh(connection, 2n);
       const elsewhere = await deployMesh(await networkOn(4_242));
@@ -569,7 +569,7 @@ describe("ValidatorRegistry", () => {
       }
     });
 
-    it("by another key, with a high s, or for a point off the curve is refused", async () => {
+    it("refuses a TLS proof of possession by another key, with a high s, or off the curve", async () => {
       const mesh = await loadFixture(opened5);
       const order = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
       for (const i of [0, 5]) {
@@ -586,7 +586,7 @@ describe("ValidatorRegistry", () => {
   });
 
   describe("update", () => {
-    it("replaces the TLS key and the endpoint; an old pin can never be used again", async () => {
+    it("retires a validator's old TLS key for good when it registers a new one", async () => {
       const mesh = await loadFixture(registered);
       const { address } = member(mesh, 0);
       const next = await tlsKeyOf(mesh, address, 500n);
@@ -605,7 +605,7 @@ describe("ValidatorRegistry", () => {
       await as(mesh, 0).update(next, "third.example:1", "grp:city");
     });
 
-    it("is permitted while a validator exits, since it may still be in office", async () => {
+    it("lets an exiting validator update its TLS key and endpoint, since it may still be in office", async () => {
       const mesh = await loadFixture(registered);
       const { address } = member(mesh, 0);
       await as(mesh, 0).exit();
@@ -615,7 +615,7 @@ describe("ValidatorRegistry", () => {
       expect([state, tlsPin, endpoint]).to.deep.equal([STATE.exiting, tlsPinOf(secretOf(500n)), "other.example:1"]);
     });
 
-    it("has the checks of a registration, and is permitted for registered accounts only", async () => {
+    it("refuses an update with an invalid endpoint or scope, or from an unregistered account", async () => {
       const mesh = await loadFixture(registered);
       const same = await tlsKeyOf(mesh, member(mesh, 0).address, 100n);
       await expect(as(mesh, 0).update(same, "", "grp:city")).to.be.revertedWithCustomError(
@@ -633,7 +633,7 @@ describe("ValidatorRegistry", () => {
   });
 
   describe("stake", () => {
-    it("is completely paid after exit and unbonding, and the operator can be admitted again", async () => {
+    it("returns the whole stake after exit and unbonding", async () => {
       const mesh = await loadFixture(registered);
       const leaver = member(mesh, 5);
       const sent = as(mesh, 5).exit();
@@ -658,7 +658,7 @@ describe("ValidatorRegistry", () => {
       expect(await mesh.registry.candidateOf(word(6))).to.equal(address);
     });
 
-    it("stays while the member is in office, and for the unbonding time afterwards", async () => {
+    it("locks a member's stake while it is in office, and for the unbonding time afterwards", async () => {
       const mesh = await loadFixture(registered);
       const leaver = member(mesh, 0);
       await expect(as(mesh, 0).exit()).to.emit(mesh.registry, "ExitStarted").withArgs(leaver.address, 0n);
@@ -686,7 +686,7 @@ describe("ValidatorRegistry", () => {
       await expectBalanced(mesh);
     });
 
-    it("stays for the same time after a seat in a ceremony that failed", async () => {
+    it("locks the stake for the unbonding time after a seat in a failed ceremony", async () => {
       const mesh = await loadFixture(registered);
       const leaver = member(mesh, 5);
       await mesh.ceremony.seat(leaver.address, true);
@@ -699,7 +699,7 @@ describe("ValidatorRegistry", () => {
       await expect(as(mesh, 5).withdraw()).to.emit(mesh.registry, "StakeWithdrawn");
     });
 
-    it("can be increased while the validator is active", async () => {
+    it("lets only an active validator add stake", async () => {
       const mesh = await loadFixture(registered);
       await expect(as(mesh, 0).addStake({ value: 5n }))
         .to.emit(mesh.registry, "StakeAdded")
@@ -716,7 +716,7 @@ describe("ValidatorRegistry", () => {
       await expectBalanced(mesh);
     });
 
-    it("cannot be withdrawn twice by a contract that calls back, or be lost by one that refuses it", async () => {
+    it("pays a stake exactly once to a contract that attempts reentrancy", async () => {
       const mesh = await loadFixture(registered);
       const thief = await ethers.deployContract("StakeThief", [mesh.registry]);
       const account = await thief.getAddress();
@@ -736,7 +736,7 @@ describe("ValidatorRegistry", () => {
   });
 
   describe("slashing", () => {
-    it("burns the part in the genesis for an offence, a twentieth of it for a missing dealing, and names the offence", async () => {
+    it("burns the configured part of a stake, or a twentieth of that for a missing dealing", async () => {
       const mesh = await loadFixture(registered);
       const { address } = member(mesh, 0);
       const fifth = STAKE / 5n;
@@ -751,7 +751,7 @@ describe("ValidatorRegistry", () => {
       await expectBalanced(mesh);
     });
 
-    it("ends eligibility below half of the minimum, until stake is added", async () => {
+    it("excludes a validator from draws while its stake is below half the minimum", async () => {
       const mesh = await loadFixture(registered);
       const { address } = member(mesh, 0);
       for (const eligible of [true, true, true, false]) {
@@ -763,7 +763,7 @@ describe("ValidatorRegistry", () => {
       await expectBalanced(mesh);
     });
 
-    it("also applies to validators that exit, and has no effect on accounts without stake", async () => {
+    it("slashes an exiting validator, but not an account without stake", async () => {
       const mesh = await loadFixture(registered);
       await as(mesh, 5).exit();
       await mesh.ceremony.slash(member(mesh, 5), OFFENCE.badDealing);
@@ -775,7 +775,7 @@ describe("ValidatorRegistry", () => {
       await expectBalanced(mesh);
     });
 
-    it("is permitted only to the ceremony", async () => {
+    it("refuses a call of slash from anyone but the ceremony contract", async () => {
       const mesh = await loadFixture(registered);
       await expect(as(mesh, 5).slash(member(mesh, 0), OFFENCE.badDealing))
         .to.be.revertedWithCustomError(mesh.registry, "WrongCaller")

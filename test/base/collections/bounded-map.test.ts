@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { BoundedMap } from "../../../src/base/collections/bounded-map.js";
 
 describe("a bounded map", () => {
-  it("drops and releases the entry that was set longest ago, even if it was read since", () => {
+  it("evicts the entry that was set longest ago, even if it was read since", () => {
     const evicted: number[] = [];
     const map = new BoundedMap<string, number>(2, (value) => evicted.push(value));
     map.set("a", 1).set("b", 2).set("a", 3);
@@ -12,7 +12,7 @@ describe("a bounded map", () => {
     expect([[...map.keys()], evicted]).to.deep.equal([["a", "c"], [2]]);
   });
 
-  it("makes a value once while it is in use, and drops the least recently used one first", () => {
+  it("caches computed values, evicting the least recently used one", () => {
     const made: number[] = [];
     const map = new BoundedMap<number, string>(2);
     const of = (key: number): string =>
@@ -24,7 +24,7 @@ describe("a bounded map", () => {
     expect(made).to.deep.equal([1, 2, 3, 2]);
   });
 
-  it("remembers undefined, but no errors", () => {
+  it("caches a result of undefined, but not an error", () => {
     const map = new BoundedMap<string, number | undefined>(4);
     expect(() => map.remember("a", () => expect.fail("not made"))).to.throw("not made");
     expect(map.size).to.equal(0);

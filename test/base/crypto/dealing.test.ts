@@ -66,7 +66,7 @@ describe("dealing", () => {
     ),
   );
 
-  it("has the length in docs/protocol/README.md and encodes to the same bytes", () => {
+  it("round-trips a dealing at the length that the protocol specifies", () => {
     expect(bytes[0])
       .to.have.length(dealingLength("generation", N, T))
       .and.length(240 + T * 80 + N * 64);
@@ -81,7 +81,7 @@ describe("dealing", () => {
     }
   });
 
-  it("any t combined shares determine the group keys", () => {
+  it("reconstructs the BLS group key from t shares", () => {
     const seats = [7, 2, 3, 6, 5];
     const lambdas = lagrangeAtZero(seats, g1.order);
     const secret = seats.reduce(
@@ -91,7 +91,7 @@ describe("dealing", () => {
     expect(commit(g1, secret % g1.order).toBytes()).to.deep.equal(keys.bls);
   });
 
-  it("has a proof that is valid only for its mesh, contract, ceremony, attempt and dealer", () => {
+  it("binds a dealing's proof to its mesh, contract, ceremony, attempt and dealer", () => {
     expect(verifyDealingProof(CONTEXT, 1, first)).to.equal(true);
     expect(verifyDealingProof(CONTEXT, 2, first)).to.equal(false);
     const others = [
@@ -103,12 +103,12 @@ describe("dealing", () => {
     for (const other of others) expect(verifyDealingProof(other, 1, first)).to.equal(false);
   });
 
-  it("with another dealer's one-time key cannot have a valid proof", () => {
+  it("refuses the proof of a dealing that copies another dealer's ephemeral key", () => {
     const copied = { ...(dealings[1] as Dealing), ephemeralKey: first.ephemeralKey };
     expect(verifyDealingProof(CONTEXT, 2, copied)).to.equal(false);
   });
 
-  it("is checked by receivers: valid, an invalid share of either kind, random bytes, a wrong commitment", () => {
+  it("lets a receiver detect a share that does not match the dealer's commitments", () => {
     const [receiver] = receivers as [Receiver];
     const judge = (dealing: Dealing, seat = 1, { secret } = receiver) => {
       const judgement = judgeDealing(CONTEXT, 1, dealing, seat, secret);
@@ -130,7 +130,7 @@ describe("dealing", () => {
     expect(judge(wrong)).to.equal("good");
   });
 
-  it("with a commitment that is not a point is malformed, naming the commitment", () => {
+  it("names the commitment of a dealing that is not a curve point", () => {
     const replaced = (list: readonly Uint8Array[], index: number, by: Uint8Array) =>
       list.map((c, i) => (i === index ? by : c));
     const notOnCurve = (first.g1Commitments[1] as Uint8Array).slice();
@@ -148,7 +148,7 @@ describe("dealing", () => {
     });
   });
 
-  it("leads to keys without small-order components even if its Ed25519 commitments have them", () => {
+  it("removes small-order components of Ed25519 commitments from the derived keys", () => {
     const edCommitments = first.edCommitments.map((c) => ed.decode(c).add(EIGHT_TORSION).toBytes());
     const tainted = { ...first, edCommitments };
     expect(goodShares(tainted, 1, 1, receivers[0] as Receiver)).to.deep.equal(
@@ -162,7 +162,7 @@ describe("dealing", () => {
     expect(isEd25519Key(keys.ed25519)).to.equal(true);
   });
 
-  it("transfers the same group keys to another committee of another size", () => {
+  it("reshares the same group keys to a committee of another size", () => {
     const n = 4;
     const { t } = quorumOf(n);
     const newcomers = makeReceivers(n, random);
@@ -199,7 +199,7 @@ describe("dealing", () => {
     expect(verificationPath(newKeys.verificationKeys, 1)).to.have.length(2);
   });
 
-  it("is refused with a typed error if a part is out of its range", () => {
+  it("refuses a dealing with an invalid length, point or scalar with a typed error", () => {
     const [good] = bytes as [Uint8Array];
     const refuse = (change: (copy: Uint8Array) => Uint8Array | void, code: string) => {
       const copy = good.slice();
@@ -218,7 +218,7 @@ describe("dealing", () => {
     expect(asResharing).to.throw(CryptoError).with.property("code", "length");
   });
 
-  it("cannot prove infinity: a zero constant is refused", () => {
+  it("refuses to deal a secret of zero", () => {
     const constants = { g1: 0n, ed25519: 1n };
     const input = { context: CONTEXT, dealer: 1, t: T, receivers: receivers.map(({ key }) => key), constants, random };
     expect(() => makeDealing(input))
@@ -226,7 +226,7 @@ describe("dealing", () => {
       .with.property("code", "scalar");
   });
 
-  it("a proof for one pair of points does not verify for another", () => {
+  it("refuses a dealing's proof that was made for other points", () => {
     const proof = proveDealing(CONTEXT, 1, [5n, 6n], random);
     const claimed = { ...first, ephemeralKey: commit(g1, 5n), constant: commit(g1, 7n), proof };
     expect(verifyDealingProof(CONTEXT, 1, claimed)).to.equal(false);
@@ -241,7 +241,7 @@ describe("share opening", () => {
   const { secret, key } = receivers[2] as Receiver;
   const opening = openShare(CONTEXT, 1, dealing, 3, secret, "ed25519", random);
 
-  it("proves the common point of this dealer and this receiver", () => {
+  it("binds the proof of an opened share to its dealer, receiver and attempt", () => {
     expect(opening.points.receiverKey.equals(key)).to.equal(true);
     expect(verifyOpening(CONTEXT, 1, 3, opening.points, opening.proof)).to.equal(true);
     expect(verifyOpening(CONTEXT, 1, 2, opening.points, opening.proof)).to.equal(false);
@@ -249,14 +249,14 @@ describe("share opening", () => {
     expect(verifyOpening({ ...CONTEXT, attempt: 2 }, 1, 3, opening.points, opening.proof)).to.equal(false);
   });
 
-  it("cannot be proven for another point, or with scalars that are not reduced", () => {
+  it("refuses an opened share's proof for another point or with an unreduced scalar", () => {
     const shared: G1Point = opening.points.shared.double();
     expect(verifyOpening(CONTEXT, 1, 3, { ...opening.points, shared }, opening.proof)).to.equal(false);
     const unreduced = { ...opening.proof, response: opening.proof.response + g1.order };
     expect(verifyOpening(CONTEXT, 1, 3, opening.points, unreduced)).to.equal(false);
   });
 
-  it("contains the hints that save the contract square roots", () => {
+  it("adds hints to an opened share, so that the contract computes no square roots", () => {
     const xs = commitmentsOf(dealing).ed25519.map((point: EdPoint) => toBytes(point.toAffine().x, 32));
     expect(opening.hints).to.deep.equal(concatBytes(...xs));
     const g1Opening = openShare(CONTEXT, 1, dealing, 3, secret, "g1", random);

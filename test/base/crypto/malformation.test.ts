@@ -13,7 +13,7 @@ const Q = ed25519.Point.Fp.ORDER;
 const D = ed25519.Point.CURVE().d;
 
 describe("witness of a malformed commitment", () => {
-  it("g1: proves for each encoding that decoding refuses why it is invalid", () => {
+  it("produces a witness of why a G1 encoding is invalid", () => {
     let [offCurve, outside] = [0, 0];
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 48, maxLength: 48 }), (bytes) => {
@@ -34,7 +34,7 @@ describe("witness of a malformed commitment", () => {
     expect(outside).to.be.greaterThan(10);
   });
 
-  it("g1: is empty for flags that no point has", () => {
+  it("needs no witness for a G1 encoding with invalid flags", () => {
     const base = g1.base.toBytes();
     for (const first of [0x17, 0x57, 0xd7, 0xf7]) {
       const bytes = Uint8Array.of(first, ...base.subarray(1));
@@ -43,7 +43,7 @@ describe("witness of a malformed commitment", () => {
     }
   });
 
-  it("ed25519: proves for each encoding that decoding refuses why it is invalid", () => {
+  it("produces a witness of why an Ed25519 encoding is invalid", () => {
     let shown = 0;
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), (bytes) => {

@@ -17,7 +17,7 @@ describe("threshold BLS signature", () => {
   const seatsOf = (minimum: number, maximum: number) =>
     fc.shuffledSubarray(partials, { minLength: minimum, maxLength: maximum });
 
-  it("any t or more partial signatures give the same signature of the group key", () => {
+  it("combines any t or more partial signatures into the same group signature", () => {
     const expected = combinePartials(partials.slice(0, key.t));
     expect(nobleBls.verify(key.groupKey, message, expected)).to.equal(true);
     expect(blstBls.verify(key.groupKey, message, expected)).to.equal(true);
@@ -30,7 +30,7 @@ describe("threshold BLS signature", () => {
     );
   });
 
-  it("is the sum with Lagrange's coefficients, for any seats", () => {
+  it("weights partial signatures with the Lagrange coefficients of their seats", () => {
     const seats = fc.uniqueArray(fc.oneof(fc.integer({ min: 1, max: 32 }), fc.integer({ min: 1, max: 0xffff })), {
       minLength: 1,
       maxLength: 32,
@@ -47,7 +47,7 @@ describe("threshold BLS signature", () => {
     );
   });
 
-  it("fewer than t never do", () => {
+  it("forms no valid signature from fewer than t partial signatures", () => {
     fc.assert(
       fc.property(seatsOf(1, key.t - 1), (some) => !blstBls.verify(key.groupKey, message, combinePartials(some))),
       { numRuns: 20 },
@@ -57,14 +57,14 @@ describe("threshold BLS signature", () => {
       .with.property("code", "seats");
   });
 
-  it("each partial signature verifies only under its own verification key", () => {
+  it("verifies a partial signature only under its own seat's key", () => {
     const [first, second] = partials as [(typeof partials)[0], (typeof partials)[0]];
     expect(verifyPartial(blstBls, key, message, first)).to.equal(true);
     expect(verifyPartial(blstBls, key, message, { ...first, seat: 2 })).to.equal(false);
     expect(verifyPartial(blstBls, key, message, { ...second, seat: 8 })).to.equal(false);
   });
 
-  it("is combined despite invalid and malformed partial signatures, whose seats are identified", () => {
+  it("identifies and skips invalid partial signatures while combining", () => {
     const wrong = partials.map(({ seat, signature }) => {
       if (seat === 2) return { seat, signature: (partials[0] as (typeof partials)[0]).signature };
       return seat === 4 ? { seat, signature: new Uint8Array(96) } : { seat, signature };
@@ -79,7 +79,7 @@ describe("threshold BLS signature", () => {
       .that.deep.equals([2, 4]);
   });
 
-  it("interpolates among up to 32 seats with the same result in both implementations", () => {
+  it("combines partial signatures to the same result in noble and blst", () => {
     const seats = fc.uniqueArray(fc.integer({ min: 1, max: 32 }), { minLength: 1, maxLength: 22 });
     fc.assert(
       fc.property(seats, (chosen) => {
@@ -93,7 +93,7 @@ describe("threshold BLS signature", () => {
     );
   });
 
-  it("weighted sums are equal at their bounds, and invalid signatures or a zero sum are refused", () => {
+  it("handles the edge cases of weighted signature sums alike in noble and blst", () => {
     const [a, b] = partials.map(({ signature }) => signature) as [Uint8Array, Uint8Array];
     const negated = Uint8Array.from(a, (byte, i) => (i === 0 ? byte ^ 0x20 : byte));
     const infinity = new Uint8Array(96).fill(0xc0, 0, 1);
@@ -112,7 +112,7 @@ describe("threshold BLS signature", () => {
     }
   });
 
-  it("refuses repeated seats, seat 0 and an empty list", () => {
+  it("refuses to combine an empty list, repeated seats or seat 0", () => {
     const [first] = partials as [(typeof partials)[0]];
     for (const bad of [[first, first], [{ ...first, seat: 0 }], []]) {
       expect(() => combinePartials(bad))

@@ -27,7 +27,7 @@ const value: fc.Arbitrary<CborValue> = fc.letrec<{ item: CborValue }>((tie) => (
 })).item;
 
 describe("CBOR, core deterministic encoding (RFC 8949, section 4.2.1)", () => {
-  it("decodes and encodes to the same bytes", () => {
+  it("round-trips any CBOR value to the same bytes", () => {
     fc.assert(
       fc.property(value, (item) => {
         const encoded = encodeCbor(item);
@@ -36,7 +36,7 @@ describe("CBOR, core deterministic encoding (RFC 8949, section 4.2.1)", () => {
     );
   });
 
-  it("refuses bytes that it would not encode itself", () => {
+  it("accepts only the deterministic CBOR encoding of a value", () => {
     const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 3 });
     fc.assert(
       fc.property(value, changes, (item, changed) => {
@@ -94,7 +94,7 @@ describe("CBOR, core deterministic encoding (RFC 8949, section 4.2.1)", () => {
     ["a bignum", "c24101"],
     ["text that is not UTF-8", "62c328"],
   ] as const) {
-    it(`refuses ${what}`, () => expectRefusal(() => decodeHex(encoded), "malformed", "item"));
+    it(`refuses to decode ${what}`, () => expectRefusal(() => decodeHex(encoded), "malformed", "item"));
   }
 
   it("refuses objects that are nested too deeply", () => {
@@ -108,7 +108,7 @@ describe("CBOR, core deterministic encoding (RFC 8949, section 4.2.1)", () => {
   });
 });
 
-describe("readers", () => {
+describe("typed CBOR readers", () => {
   const read = map({
     place: entry(1, tuple({ x: uint(9), y: uint(9) })),
     name: entry(
@@ -119,7 +119,7 @@ describe("readers", () => {
   });
   const place = [1, 2];
 
-  it("return typed fields", () => {
+  it("reads a CBOR map into typed fields", () => {
     const item = new Map<number, CborValue>([
       [1, place],
       [2, "ab"],
@@ -189,6 +189,6 @@ describe("readers", () => {
       "device.proof",
     ],
   ] as [string, [number, CborValue][], string][]) {
-    it(`name the field with ${what}`, () => expectRefusal(() => read(new Map(entries), "device"), "malformed", field));
+    it(`names the field with ${what}`, () => expectRefusal(() => read(new Map(entries), "device"), "malformed", field));
   }
 });

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { fromHex0x, readHex, toHex0x } from "../../../src/base/encoding/hex.js";
 
 describe("hexadecimal with a prefix", () => {
-  it("is written and read as by ethers, in both cases", () => {
+  it("writes and reads hexadecimal like ethers, in either letter case", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const text = hexlify(bytes);
@@ -15,13 +15,13 @@ describe("hexadecimal with a prefix", () => {
     );
   });
 
-  it("is refused without the prefix, with half a byte, or with other characters", () => {
+  it("refuses hexadecimal without 0x, with an odd length or with other characters", () => {
     for (const text of ["", "abcd", "0xabc", "0xabzz", "0x0xab", " 0xab", "0xab\n "]) {
       expect(() => fromHex0x(text), text).to.throw(RangeError);
     }
   });
 
-  it("is optional in text from a person, which is undefined if it is invalid or has another length", () => {
+  it("reads a user's hexadecimal input with or without 0x, or returns undefined", () => {
     for (const text of ["0xAb01", "ab01"]) expect(readHex(text, 2)).to.deep.equal(Uint8Array.of(0xab, 1));
     for (const text of ["", "0x", "abc", "abzz", "ab\n\n", 12, undefined]) expect(readHex(text)).to.equal(undefined);
     expect(readHex("ab01", 1)).to.equal(undefined);

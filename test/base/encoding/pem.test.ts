@@ -18,7 +18,7 @@ function problemOf(text: string): string {
 }
 
 describe("PEM", () => {
-  it("is decoded as it was encoded, for any length", () => {
+  it("round-trips a PEM block of any length", () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), (der) => {
         expect(parseSinglePem(pem("CERTIFICATE", der), "CERTIFICATE")).to.deep.equal(der);
@@ -26,7 +26,7 @@ describe("PEM", () => {
     );
   });
 
-  it("is read with text around its blocks, lines of any length and line ending, and without a line between two", () => {
+  it("reads PEM blocks regardless of surrounding text and line breaks", () => {
     const texts = [
       `Subject: CN = lamp\n    04:14:b0:97\n${FIRST}\nlocalKeyID: 01\n${SECOND}`,
       `${FIRST}${SECOND}`.replaceAll("\n", "\r\n"),
@@ -87,12 +87,12 @@ describe("PEM", () => {
       "block 1 (line 1) has headers, which belong to encrypted keys or another format",
     ],
   ] as const) {
-    it(`with a block that ${name} is refused with its number and line`, () => {
+    it(`reports the number and line of a PEM block that ${name}`, () => {
       expect(problemOf(text)).to.equal(problem);
     });
   }
 
-  it("is refused with another number or kind of blocks, naming both", () => {
+  it("reports what it found instead of the single expected PEM block", () => {
     const single = (text: string) => () => parseSinglePem(text, "CERTIFICATE", "X");
     expect(single(FIRST)).to.throw("block 1 (line 1) is a A; expected CERTIFICATE");
     expect(single(FIRST + SECOND)).to.throw("there are 2 blocks; expected one CERTIFICATE");

@@ -8,7 +8,7 @@ const field = (name: string, schema: v.Schema<unknown>): unknown =>
   v.readEdited(v.object({ [name]: schema }), TEXT, v.quoting(refuse))[name];
 
 describe("schemas of JSON", () => {
-  it("read fields by type, up to both limits", () => {
+  it("reads JSON fields by type, including values at their limits", () => {
     expect([field("n", v.integer(7, 7)), field("zero", v.integer()), field("zero", v.oneOf([1, 0]))]).to.deep.equal([
       7, 0, 0,
     ]);
@@ -18,7 +18,7 @@ describe("schemas of JSON", () => {
     expect(field("keys", v.list(v.object({ k: v.safeInteger }), 2))).to.deep.equal([{ k: 1 }, { k: -1 }]);
   });
 
-  it("refuse a field with its line, its name, what is wanted and what was found", () => {
+  it("reports an invalid JSON field with its line, name, expected form and value", () => {
     const refused: readonly [string, v.Schema<unknown>, string][] = [
       ["n", v.integer(6), 'line 1: n must be a whole number from 0 to 6, not "7"'],
       ["n", v.integer(9, 8), 'line 1: n must be a whole number from 8 to 9, not "7"'],
@@ -38,14 +38,14 @@ describe("schemas of JSON", () => {
         .with.property("message", message);
   });
 
-  it("drop, keep or refuse unknown fields", () => {
+  it("drops, keeps or refuses unknown JSON fields as the schema says", () => {
     const results = [v.object({ a: v.count }), v.looseObject({ a: v.count }), v.strictObject({ a: v.count })].map(
       (schema) => v.tryJson(schema, '{"a": 1, "later": 2}'),
     );
     expect(results).to.deep.equal([{ a: 1 }, { a: 1, later: 2 }, undefined]);
   });
 
-  it("quote no value unless the reader asks for it, since it may be secret", () => {
+  it("keeps values out of schema errors by default, since they may be secret", () => {
     const read = (text: string) => () => v.readJson(v.object({ key: v.number() }), text, refuse);
     expect(read('{"key": "secret"}')).to.throw(/^key must be a number$/);
     expect(read('{"key": secret}')).to.throw(/^it is not JSON$/);

@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { endpointHosts } from "../../../src/base/net/endpoint.js";
 
 describe("hosts of endpoints", () => {
-  it("are DNS names and addresses in bytes, without duplicates; an invalid endpoint has none", () => {
+  it("extracts the distinct DNS names and IP addresses of valid endpoints", () => {
     const { dns, ip } = endpointHosts([
       "Validator.example:8443",
       "validator.example:8444",

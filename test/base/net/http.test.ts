@@ -26,7 +26,7 @@ describe("bounded HTTP", () => {
   const echo: RequestListener = (request, response) => request.pipe(response.writeHead(302, { location: "/other" }));
   afterEach(() => listener.close());
 
-  it("returns an answer up to its limit, without following a redirect", async () => {
+  it("returns an HTTP response up to the size limit, without following redirects", async () => {
     const url = await serve(echo);
     const { status, headers, body } = await httpRequest(url, { ...CLIENT, method: "POST", body: "four" });
     expect([status, headers.location, body.toString()]).to.deep.equal([302, "/other", "four"]);
@@ -34,7 +34,7 @@ describe("bounded HTTP", () => {
     expect(await errorOf(longer)).to.be.instanceOf(AnswerTooLarge);
   });
 
-  it("gives up on an answer that never ends, and on a server that switches protocols", async () => {
+  it("times out on a response that never ends or that switches protocols", async () => {
     const url = await serve((request, response) =>
       request.url === "/endless"
         ? response.write("a")
@@ -45,7 +45,7 @@ describe("bounded HTTP", () => {
     }
   });
 
-  it("closes the connection of a request at its signal", async () => {
+  it("closes the connection when a request is aborted", async () => {
     const [stop, reason] = [new AbortController(), new Error("stopped")];
     let closed: Promise<unknown> | undefined;
     const url = await serve((_, response) => {
@@ -70,7 +70,7 @@ describe("bounded HTTP", () => {
     expect(String(await once(socket, "data"))).to.match(/^HTTP\/1.1 408/);
   });
 
-  it("closes connections beyond the limit of an address", async () => {
+  it("closes connections beyond the limit per client address", async () => {
     const url = await serve(echo, { connectionsPerAddress: 1 });
     const first = connect(listener.port, "127.0.0.1").on("error", () => undefined);
     await once(first, "connect");

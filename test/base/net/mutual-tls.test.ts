@@ -52,7 +52,7 @@ const serialOf = (socket: TLSSocket): string => (socket.getPeerX509Certificate()
 describe("mutual TLS", () => {
   afterEach(closeAll);
 
-  it("passes the client's certificate to a handler, and none for a client without one or with a pre-shared key", async () => {
+  it("passes a client certificate to the handler only if the TLS handshake used one", async () => {
     const { server, identity } = await serve({ routes });
     const own = await tlsIdentity(await generateTlsKey());
     const pin = { kind: "pin", pin: identity.pin } as const;
@@ -67,7 +67,7 @@ describe("mutual TLS", () => {
   });
 
   for (const recordsHandshakes of [false, true]) {
-    it(`lets the handler judge a forged certificate, also if the request comes later (recorded: ${recordsHandshakes})`, async () => {
+    it(`leaves a forged client certificate to the handler (handshakes recorded: ${recordsHandshakes})`, async () => {
       const { server } = await serve({ routes, recordsHandshakes });
       const own = await tlsIdentity(await generateTlsKey());
       // Names the server's certificate as its issuer, and is signed by the client.
@@ -100,7 +100,7 @@ describe("mutual TLS", () => {
     expect((await ask()).certificate).to.deep.equal(second.certificate);
   });
 
-  it("verifies the certificate of each new connection, and sends nothing if it is refused", async () => {
+  it("checks the server's certificate on each new connection before it sends a request", async () => {
     let asked = 0;
     const { server, identity } = await serve({
       routes: [{ ...SHOWN, handle: () => ({ body: encodeCbor(++asked) }) }],
@@ -138,7 +138,7 @@ describe("mutual TLS", () => {
     await clientOf(server, psk).request({ method: "GET", path: "/v1/shown" });
   });
 
-  it("supports TLS 1.2 with the open profile only with ECDSA, ephemeral keys and authenticated encryption", async () => {
+  it("allows TLS 1.2 only in the open profile, with ECDHE-ECDSA and authenticated encryption", async () => {
     const { server } = await serve({ routes, profile: OPEN_TLS_PROFILE });
     const { server: closed } = await serve({ routes });
     const old = { minVersion: "TLSv1.2", maxVersion: "TLSv1.2" } as const;
@@ -159,7 +159,7 @@ describe("mutual TLS", () => {
     }
   });
 
-  it("accepts only the media type of a route, and responds with the route's own type and headers", async () => {
+  it("applies a route's own media types to its requests and responses", async () => {
     const { server } = await serve({ routes });
     const post = (type: string): Promise<string> =>
       raw(

@@ -9,7 +9,7 @@ import { removeScratchFolders, scratchFolder } from "./scratch.js";
 describe("erased secrets", () => {
   after(removeScratchFolders);
 
-  it("are overwritten in place when a file is replaced or erased", async () => {
+  it("overwrites a secret with zeros when its file is replaced or erased", async () => {
     const folder = await scratchFolder();
     const path = join(folder, "3.sealed");
     await replaceErasing(path, Buffer.from("the first share"));

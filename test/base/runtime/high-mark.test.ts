@@ -10,7 +10,7 @@ describe("a number that only increases", () => {
   after(removeScratchFolders);
   const open = (path: string): Promise<HighMark> => HighMark.open(path, () => new Error("damaged"));
 
-  it("is on disk before it is valid, and the highest of concurrent ones stays", async () => {
+  it("persists the highest of concurrently written values", async () => {
     const path = join(await scratchFolder(), "mark.json");
     const mark = await open(path);
     expect(mark.value).to.equal(0);
@@ -21,7 +21,7 @@ describe("a number that only increases", () => {
     expect((await open(path)).value).to.equal(30);
   });
 
-  it("is an error if its file contains none", async () => {
+  it("refuses a damaged high-water mark file", async () => {
     const path = join(await scratchFolder(), "mark.json");
     for (const content of ["", "{}", "[7]", '{"highest":1.5}', "7"]) {
       await writeFile(path, content);

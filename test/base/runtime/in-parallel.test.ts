@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { inParallel } from "../../../src/base/runtime/in-parallel.js";
 
 describe("work in parallel", () => {
-  it("has its results in the order of the items, and never exceeds the limit", async () => {
+  it("runs tasks up to the concurrency limit, with results in input order", async () => {
     let running = 0;
     let most = 0;
     const results = await inParallel([5, 1, 4, 2, 3], 2, async (turns, index) => {
@@ -18,7 +18,7 @@ describe("work in parallel", () => {
     expect(most).to.equal(2);
   });
 
-  it("begins no other item after an error, and ends when those under way have", async () => {
+  it("starts no further task after an error, but waits for the running ones", async () => {
     const [begun, done]: [number[], number[]] = [[], []];
     const work = inParallel([0, 1, 2, 3], 2, async (item) => {
       begun.push(item);

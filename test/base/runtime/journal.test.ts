@@ -30,7 +30,7 @@ describe("a journal", () => {
   });
   after(removeScratchFolders);
 
-  it("replays its records in order, numbered from 1, across restarts and segments", async () => {
+  it("replays journal records in order, across restarts and segments", async () => {
     const first = await scratchJournal(folder, { segmentBytes: 100 });
     for (let n = 1; n <= 20; n++) expect(await first.append(text(n))).to.equal(n);
     await first.close();
@@ -42,7 +42,7 @@ describe("a journal", () => {
     await second.close();
   });
 
-  it("resolves many concurrent appends with few synchronisations, in the order of the calls", async () => {
+  it("numbers concurrent journal appends in the order of the calls", async () => {
     const journal = await scratchJournal(folder);
     const sequences = await Promise.all(Array.from({ length: 3000 }, (_, i) => journal.append(text(i + 1))));
     expect(sequences).to.deep.equal(Array.from({ length: 3000 }, (_, i) => i + 1));
@@ -63,7 +63,7 @@ describe("a journal", () => {
     await reopened.close();
   });
 
-  it("removes an incomplete end: after any part of the last write, earlier records are present", async () => {
+  it("discards a partly written last record and keeps the earlier ones", async () => {
     const journal = await scratchJournal(folder);
     for (let n = 1; n <= 5; n++) await journal.append(text(n));
     await journal.close();
@@ -82,7 +82,7 @@ describe("a journal", () => {
     }
   });
 
-  it("returns for any records, truncated anywhere, a prefix of them or nothing", async () => {
+  it("recovers a prefix of the records from a journal that is truncated anywhere", async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.uint8Array({ maxLength: 60 }), { minLength: 1, maxLength: 12 }),
@@ -106,7 +106,7 @@ describe("a journal", () => {
     );
   });
 
-  it("refuses to open if a stored byte has changed, at any position", async () => {
+  it("refuses to open a journal with any byte changed", async () => {
     const journal = await scratchJournal(folder);
     for (let n = 1; n <= 3; n++) await journal.append(text(n));
     await journal.close();
@@ -120,7 +120,7 @@ describe("a journal", () => {
     }
   });
 
-  it("refuses to open if records or whole segments are missing, repeated or reordered", async () => {
+  it("refuses to open a journal with missing, repeated or reordered records", async () => {
     const journal = await scratchJournal(folder, { segmentBytes: 60 });
     for (let n = 1; n <= 9; n++) await journal.append(text(n));
     await journal.close();
@@ -136,7 +136,7 @@ describe("a journal", () => {
     expect(await codeOf(scratchJournal(folder))).to.equal("journal-damaged");
   });
 
-  it("refuses records above a mebibyte, and any after it was closed", async () => {
+  it("refuses to append a record above 1 MiB, or to a closed journal", async () => {
     const journal = await scratchJournal(folder);
     expect(await codeOf(journal.append(new Uint8Array((1 << 20) + 1)))).to.equal("record-too-large");
     await journal.close();

@@ -3,7 +3,7 @@ import { expect } from "chai";
 import { readStream } from "../../../src/base/runtime/limited-stream.js";
 
 describe("a stream with a limit", () => {
-  it("is read up to the limit, and closed as soon as it exceeds it", async () => {
+  it("closes a stream as soon as it exceeds the size limit", async () => {
     let [sent, isClosed] = [0, false];
     async function* stream(chunks: number): AsyncGenerator<Uint8Array> {
       try {

@@ -13,13 +13,13 @@ function logged(write: (logger: ReturnType<typeof createLogger>) => void, level 
 }
 
 describe("logs", () => {
-  it("are one JSON object on each line, with a level, a time and a name", () => {
+  it("logs one JSON object per line, with level, time and name", () => {
     const [line] = logged((log) => log.info({ epoch: 7n }, "started"));
     expect(line).to.include({ level: "info", name: "validator", epoch: "7", msg: "started" });
     expect(Date.parse(line?.["time"] as string)).to.be.greaterThan(0);
   });
 
-  it("contain no field with the name of a secret, at any depth", () => {
+  it("redacts log fields that are named like secrets, at any depth", () => {
     const fields = {
       secretKey: "leak",
       nested: { private_key: "leak", list: [{ passphrase: "leak" }, { psk: "leak" }] },
@@ -43,7 +43,7 @@ describe("logs", () => {
     expect(text).to.include("shown").and.include("[secret]").and.include('"code":"refused"').and.include('"index":5');
   });
 
-  it("contain the stack of an internal error, and none for errors with advice", () => {
+  it("logs a stack trace only for unexpected errors", () => {
     const told = new SwarmkeepError("refused", {
       kind: "refused",
       code: "refused",
@@ -58,7 +58,7 @@ describe("logs", () => {
     expect(JSON.stringify(second).match(/"stack"/g)).to.have.lengthOf(1);
   });
 
-  it("limit the depth of a chain of causes, and keep it readable", () => {
+  it("truncates a long chain of error causes in the log", () => {
     let error = Object.assign(new Error("cause 9"), { place: "deep" });
     for (let level = 8; level >= 0; level--) {
       error = Object.assign(new Error(`cause ${level}`, { cause: error }), { place: `at ${level}` });
@@ -67,13 +67,13 @@ describe("logs", () => {
     expect(JSON.stringify(line)).to.include('"place":"at 3"').and.include("cause 5").and.not.include('"0":');
   });
 
-  it("refuse an unknown level", () => {
+  it("refuses an unknown log level", () => {
     expect(() => createLogger({ name: "x", level: "loud" })).to.throw(SwarmkeepError, "loud");
   });
 });
 
 describe("metrics", () => {
-  it("have names that end with a unit", async () => {
+  it("requires the project's prefix and a unit in a metric's name", async () => {
     const metrics = createMetrics(false);
     metrics.counter("swarmkeep_requests_total", "Requests", ["route"]).inc({ route: "/v1/issue" });
     expect(() => metrics.gauge("swarmkeep_queue", "No unit")).to.throw(TypeError);
@@ -83,7 +83,7 @@ describe("metrics", () => {
 });
 
 describe("exit codes", () => {
-  it("follow from the kind of the error", () => {
+  it("derives the exit code from the kind of error", () => {
     const error = (kind: SwarmkeepError["kind"]): SwarmkeepError =>
       new SwarmkeepError("x", { kind, code: "x", advice: "x" });
     const codes = (["internal", "usage", "environment", "refused", "network"] as const).map((k) => exitCode(error(k)));
@@ -93,7 +93,7 @@ describe("exit codes", () => {
 });
 
 describe("clocks", () => {
-  it("in tests wake sleepers in order, also those that sleep again", async () => {
+  it("wakes the sleepers of a fake clock in order of time", async () => {
     const clock = new FakeClock(1_000_000);
     const woken: number[] = [];
     const sleepTwice = clock.sleep(10).then(() => {
@@ -107,7 +107,7 @@ describe("clocks", () => {
     expect(seconds(clock)).to.equal(1000);
   });
 
-  it("stop sleeping on an abort", async () => {
+  it("ends a sleep when it is aborted", async () => {
     for (const clock of [systemClock, new FakeClock()]) {
       const controller = new AbortController();
       const sleep = clock.sleep(60_000, controller.signal).catch((error: unknown) => error);

@@ -20,7 +20,7 @@ function codeOf(text: string): { code: string; field: unknown } {
 }
 
 describe("mesh file", () => {
-  it("is decoded as it was written", () => {
+  it("round-trips a mesh file", () => {
     expect(parseMeshFile(formatMeshFile(TEST_MESH), "mesh.json")).to.deep.equal(TEST_MESH);
   });
 
@@ -35,18 +35,18 @@ describe("mesh file", () => {
     rootCertificate: "-----BEGIN CERTIFICATE-----",
     rootFingerprint: "00".repeat(32),
   })) {
-    it(`is refused with the name of an invalid ${field}`, () => {
+    it(`refuses a mesh file with an invalid or missing ${field}, naming the field`, () => {
       expect(codeOf(withField(field, value))).to.deep.equal({ code: "mesh-file-damaged", field });
       expect(codeOf(withField(field, undefined))).to.deep.equal({ code: "mesh-file-damaged", field });
     });
   }
 
-  it("is refused without the API key in an endpoint's address", () => {
+  it("keeps an endpoint's API key out of the error for an invalid mesh file", () => {
     const text = withField("rpc", "https://example.org/secret");
     expect(() => parseMeshFile(text, "mesh.json")).to.throw(/^(?!.*secret).*field rpc/);
   });
 
-  it("is refused with a typed error for any other content", () => {
+  it("refuses arbitrary text as a mesh file with a typed error", () => {
     fc.assert(
       fc.property(fc.oneof(fc.string(), fc.json()), (text) => {
         expect(codeOf(text).code).to.equal("mesh-file-damaged");

@@ -23,16 +23,16 @@ async function waitsOf(kind: "urgent" | "background", steps: readonly number[]):
 }
 
 describe("long work", () => {
-  it("lets the event loop turn after each 10 ms", async () => {
+  it("yields to the event loop after every 10 ms of work", async () => {
     expect(await waitsOf("urgent", [4, 5])).to.deep.equal([]);
     expect(await waitsOf("urgent", [4, 5, 1, 9, 30, 2])).to.deep.equal([0, 0]);
   });
 
-  it("rests in the background for twice the busy time, but goes on in a process that is always busy", async () => {
+  it("pauses background work for twice its busy time, but at most 50 ms", async () => {
     expect(await waitsOf("background", [6, 6, 3, 20, 5_000])).to.deep.equal([24, 46, 50]);
   });
 
-  it("gives way to a callback that waits", async () => {
+  it("lets a pending callback run during long work", async () => {
     let hasTurned = false;
     setImmediate(() => (hasTurned = true));
     const pace = new Pace("urgent");
@@ -43,7 +43,7 @@ describe("long work", () => {
     expect(hasTurned).to.equal(true);
   });
 
-  it("of several callers goes on in different turns", async () => {
+  it("resumes concurrent callers in separate turns of the event loop", async () => {
     const order: string[] = [];
     const work = async (name: string): Promise<void> => {
       await ownTurn();
@@ -55,7 +55,7 @@ describe("long work", () => {
     expect(order.filter((name) => name !== "turn")).to.deep.equal(["a", "b", "c", "d"]);
   });
 
-  it("hashes with OpenSSL to the same bytes", () => {
+  it("computes the same SHA-256 with OpenSSL as in JavaScript", () => {
     for (let length = 0; length < 200; length++) {
       const input = new Uint8Array(length + 1).fill(length).subarray(1);
       expect(nativeSha256(input)).to.deep.equal(sha256(input));

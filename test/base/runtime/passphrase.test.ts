@@ -27,7 +27,7 @@ describe("passphrases", () => {
   const save = (content: string | Uint8Array, mode = 0o600): Promise<void> =>
     writeFile(file, content, { mode }).then(() => chmod(file, mode));
 
-  it("are read from the caller's file, then the environment's file, then the environment", async () => {
+  it("prefers a passphrase file to a passphrase in the environment", async () => {
     await save("from a file\n");
     const environment = { SWARMKEEP_PASSPHRASE: "from the environment" };
     expect(await readPassphrase({ file, environment })).to.equal("from a file");
@@ -37,7 +37,7 @@ describe("passphrases", () => {
     expect(await readPassphrase({ environment })).to.equal("from the environment");
   });
 
-  it("are the same from a file in any encoding, and from the environment", async () => {
+  it("reads the same passphrase regardless of Unicode encoding and surrounding whitespace", async () => {
     for (const text of [`${MEANT}\n`, `  ${MEANT}  \n\n`]) {
       for (const [form, bytes] of Object.entries(savedForms(text))) {
         await save(bytes);
@@ -50,7 +50,7 @@ describe("passphrases", () => {
     }
   });
 
-  it("open a folder that was sealed when surrounding spaces were significant", async () => {
+  it("keeps a passphrase's surrounding whitespace for a folder that was sealed with it", async () => {
     for (const [i, [content, former]] of [
       [`\ufeff${MEANT}\r\n`, `\ufeff${MEANT}`],
       [`${MEANT}  \n`, `${MEANT}  `],
@@ -76,7 +76,7 @@ describe("passphrases", () => {
     expect(await readPassphrase({ file, environment: {} }, fresh)).to.equal(MEANT);
   });
 
-  it("of such a folder also open it in commands, including its keystore", async () => {
+  it("opens an operator's folder and keystore that were sealed with a trailing space", async () => {
     const path = join(folder, "operator");
     const options = { rootName: "Root", externalRoot: undefined, parameters: LOCAL_PARAMETERS, now: 1_800_000_000 };
     const made = await createOperatorFolder(path, `${MEANT}  `, { ...options, cost: LIGHT_KDF });
@@ -86,7 +86,7 @@ describe("passphrases", () => {
     await withOperator(context, async ({ address }) => expect(address).to.equal(made.address));
   });
 
-  it("are refused if they are missing, empty, or readable by others", async () => {
+  it("refuses a passphrase that is missing, empty, or in a file that others can read", async () => {
     expect(await codeOf(readPassphrase({ environment: {} }))).to.equal("passphrase-missing");
     for (const nothing of ["", "\ufeff\r\n"]) {
       expect(await codeOf(readPassphrase({ environment: { SWARMKEEP_PASSPHRASE: nothing } }))).to.equal(
@@ -98,7 +98,7 @@ describe("passphrases", () => {
     expect(await codeOf(readPassphrase({ file: join(folder, "none"), environment: {} }))).to.equal("file-missing");
   });
 
-  it("are refused in another encoding than UTF-8, which could make several equal, unless they have sealed the folder", async () => {
+  it("refuses a passphrase with invalid UTF-8, unless the folder was already sealed with it", async () => {
     const latin1 = Uint8Array.from(Buffer.from(`${MEANT}\n`, "latin1"));
     await save(latin1);
     const environment = { SWARMKEEP_PIN_FILE: file };
@@ -113,7 +113,7 @@ describe("passphrases", () => {
     expect(await readPassphrase({ file, environment }, sealed)).to.equal(former);
   });
 
-  it("are accepted with the permissions of systemd credentials, and from no other file that a group may read", async () => {
+  it("accepts a group-readable passphrase file only as a systemd credential", async () => {
     await save(`${MEANT}\n`, 0o440);
     expect(await codeOf(readPassphrase({ file, environment: {} }))).to.equal("passphrase-exposed");
     const elsewhere = { CREDENTIALS_DIRECTORY: join(folder, "other") };
@@ -124,7 +124,7 @@ describe("passphrases", () => {
     expect(await codeOf(readPassphrase({ environment }))).to.equal("passphrase-exposed");
   });
 
-  it("differ from PINs, whose spaces are kept, since a token is blocked after some wrong ones", async () => {
+  it("keeps the spaces in a PIN, since wrong attempts lock a token", async () => {
     await save("\ufeff12 34 \r\n");
     expect(await readPin({ environment: { SWARMKEEP_PIN_FILE: file } })).to.equal("12 34 ");
     expect(await codeOf(readPin({ environment: { SWARMKEEP_PIN: "\r\n" } }))).to.equal("pin-empty");

@@ -26,7 +26,7 @@ describe("sealed files", () => {
   });
   after(removeScratchFolders);
 
-  it("return the sealed content, also after restarts, for the same passphrase and purpose", async () => {
+  it("decrypts a sealed file after a restart with the same passphrase and purpose", async () => {
     const first = await openSealer(join(folder, "sealing.json"), "correct horse", LIGHT_KDF);
     await first.write(join(folder, "share"), "share/1", secret);
     const second = await openSealer(join(folder, "sealing.json"), "correct horse");
@@ -34,13 +34,13 @@ describe("sealed files", () => {
     expect(await second.readIfPresent(join(folder, "none"), "share/1")).to.equal(undefined);
   });
 
-  it("refuse another passphrase before any file is read", async () => {
+  it("refuses a wrong passphrase before reading any sealed file", async () => {
     await openSealer(join(folder, "sealing.json"), "correct horse", LIGHT_KDF);
     expect(await codeOf(openSealer(join(folder, "sealing.json"), "wrong horse"))).to.equal("wrong-passphrase");
     expect(exitCode(await openSealer(join(folder, "sealing.json"), "x").catch((error: unknown) => error))).to.equal(3);
   });
 
-  it("cannot be exchanged, or opened after any byte was changed", async () => {
+  it("refuses a sealed file that was altered or sealed for another purpose", async () => {
     const sealer = await openSealer(join(folder, "sealing.json"), "correct horse", LIGHT_KDF);
     const path = join(folder, "share");
     await sealer.write(path, "share/1", secret);
@@ -57,7 +57,7 @@ describe("sealed files", () => {
     }
   });
 
-  it("never contain the secret, and cannot be read once the sealing key is erased", async () => {
+  it("leaves no readable secret once the sealing key is wiped", async () => {
     const sealer = await openSealer(join(folder, "sealing.json"), "correct horse", LIGHT_KDF);
     await sealer.write(join(folder, "share"), "share/1", secret);
     await expectNoSecretInFolder(folder, [secret, "correct horse"]);
@@ -65,7 +65,7 @@ describe("sealed files", () => {
     expect(await codeOf(sealer.read(join(folder, "share"), "share/1"))).to.equal("sealer-closed");
   });
 
-  it("have the key of each file overwritten after use, and the sealing key when it is erased", async () => {
+  it("zeroes encryption keys in memory after use", async () => {
     const sealer = await openSealer(join(folder, "sealing.json"), "correct horse", LIGHT_KDF);
     const derivations = mock.method(crypto, "hkdfSync").mock;
     syncBuiltinESMExports();
@@ -83,7 +83,7 @@ describe("sealed files", () => {
     expect(sealingKey.some(Boolean)).to.equal(false);
   });
 
-  it("refuse a key derivation that would exhaust the memory", async () => {
+  it("refuses key derivation parameters that are invalid or would exhaust the memory", async () => {
     const path = join(folder, "sealing.json");
     await openSealer(path, "correct horse", LIGHT_KDF);
     const header = JSON.parse(await readFile(path, "utf8")) as Record<string, unknown>;
@@ -101,7 +101,7 @@ describe("keystores", () => {
   });
   after(removeScratchFolders);
 
-  it("EIP-2335: stores a BLS secret, refuses a wrong passphrase and other files", async () => {
+  it("stores a BLS key in an EIP-2335 keystore that only its passphrase opens", async () => {
     const path = join(folder, "bls.json");
     const publicKey = bls12_381.longSignatures.getPublicKey(secret).toBytes(true);
     await writeBlsKeystore(path, "correct horse", { secretKey: secret, publicKey }, "identity", LIGHT_KDF);
@@ -114,7 +114,7 @@ describe("keystores", () => {
     expect(await codeOf(readBlsKeystore(join(folder, "none"), "correct horse"))).to.equal("file-missing");
   });
 
-  it("EIP-2335: opens the standard's example, whose passphrase has characters beyond ASCII", async () => {
+  it("opens the test vector of EIP-2335, whose passphrase is not ASCII", async () => {
     // EIP-2335, test vectors, PBKDF2 (fewer seconds than the scrypt one).
     const keystore = {
       crypto: {
@@ -153,7 +153,7 @@ describe("keystores", () => {
     );
   });
 
-  it("Web3 Secret Storage: stores an account that ethers opens too", async () => {
+  it("stores an account in a Web3 Secret Storage file that ethers can open", async () => {
     const path = join(folder, "account.json");
     const wallet = Wallet.createRandom();
     await writeAccountKeystore(path, "correct horse", wallet, LIGHT_KDF);

@@ -14,7 +14,7 @@ describe("Keccak-256 in WebAssembly", () => {
     expect(hash, "hash-wasm is installed").to.be.a("function");
   });
 
-  it("equals the portable one around the lengths of its blocks and of its buffer, at any offset", () => {
+  it("computes the same Keccak-256 in WebAssembly as in JavaScript, around block and buffer sizes", () => {
     const lengths = [...Array.from({ length: 3 * 136 + 2 }, (_, length) => length), 16_383, 16_384, 16_385, 39_000];
     for (const length of lengths) {
       const input = bytes.subarray(length % 7, (length % 7) + length);
@@ -24,7 +24,7 @@ describe("Keccak-256 in WebAssembly", () => {
     }
   });
 
-  it("returns results that later calls do not change", () => {
+  it("returns digests that later calls do not overwrite", () => {
     const first = hash(bytes.subarray(0, 65));
     hash(bytes.subarray(1, 66));
     expect(first).to.deep.equal(keccak_256(bytes.subarray(0, 65)));

@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { FairQueue, KeyedQueues, WorkQueue } from "../../../src/base/runtime/work-queue.js";
 
 describe("a queue of work", () => {
-  it("runs a limited number in order, and refuses work behind 4,096 others", async () => {
+  it("runs queued tasks in order, with limits on running and waiting tasks", async () => {
     const queue = new WorkQueue(2, () => new Error("full"));
     let finish = (): void => undefined;
     const finished = new Promise<void>((resolve) => (finish = resolve));
@@ -22,7 +22,7 @@ describe("a queue of work", () => {
     expect(queue.isBusy).to.equal(false);
   });
 
-  it("lets keys take turns, and makes room in a full queue at the cost of the key with the most", async () => {
+  it("shares a queue fairly among keys, dropping tasks of the busiest key when it is full", async () => {
     const queue = new FairQueue(1, () => new Error("full"));
     const begun: string[] = [];
     const start = (key: string, i: number): Promise<unknown> =>
@@ -36,7 +36,7 @@ describe("a queue of work", () => {
     expect(await start("a", 1)).to.equal("done");
   });
 
-  it("runs one at a time for each key, goes on after a failure, and lets other keys pass", async () => {
+  it("runs one task at a time for each key, even after a failure", async () => {
     const queues = new KeyedQueues();
     const begun: string[] = [];
     const fail = new Map<string, (error: Error) => void>();

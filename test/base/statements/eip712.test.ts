@@ -19,7 +19,7 @@ describe("EIP-712 statements", () => {
   const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length });
 
   for (const name of Object.keys(STATEMENTS) as StatementName[]) {
-    it(`${name} has the digest of an independent implementation`, () => {
+    it(`computes the same EIP-712 digest of ${name} as ethers`, () => {
       const fields = typedDataTypes(name)[name] ?? [];
       const values = fc.record(
         Object.fromEntries(
@@ -62,7 +62,7 @@ describe("EIP-712 statements", () => {
     });
   }
 
-  it("refuses a missing field, a wrong length and an integer out of range by name", () => {
+  it("names a statement's field that is missing or out of range", () => {
     const separator = new Uint8Array(32);
     expect(() => statementDigest(separator, "KeyCertification", { generation: 1n })).to.throw(/certificateHash/);
     expect(() =>
@@ -75,11 +75,11 @@ describe("EIP-712 statements", () => {
 });
 
 describe("quorum", () => {
-  it("has the published sizes", () => {
+  it("computes the documented quorum for each committee size", () => {
     expect([4, 7, 10, 16, 25, 32].map((n) => quorumOf(n).t)).to.deep.equal([3, 5, 7, 11, 17, 22]);
   });
 
-  it("has an honest member in common between any two quorums, and lets the honest members sign alone", () => {
+  it("picks quorums that overlap in an honest member and that honest members can reach alone", () => {
     for (let n = 4; n <= 32; n++) {
       const { f, t, a } = quorumOf(n);
       expect(2 * t - n).to.be.greaterThan(f);
@@ -87,13 +87,13 @@ describe("quorum", () => {
     }
   });
 
-  it("refuses committees outside 4 to 32", () => {
+  it("refuses a committee size outside 4 to 32", () => {
     for (const n of [3, 33, 4.5, NaN]) expect(() => quorumOf(n)).to.throw(RangeError);
   });
 });
 
 describe("scopes", () => {
-  it("contain deeper paths by whole segments and longer geohashes by prefix", () => {
+  it("nests group scopes by whole path segments, and geohashes by prefix", () => {
     expect(scopeContains("grp:city/north", "grp:city/north/lamps")).to.equal(true);
     expect(scopeContains("grp:city/north", "grp:city/northern")).to.equal(false);
     expect(scopeContains("geo:u33", "geo:u33dc")).to.equal(true);
@@ -102,7 +102,7 @@ describe("scopes", () => {
     expect(scopesOverlap("grp:city/north/lamps", "grp:city")).to.equal(true);
   });
 
-  it("refuse all other formats", () => {
+  it("refuses malformed scopes", () => {
     for (const text of [
       "",
       "geo:",

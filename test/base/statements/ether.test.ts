@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { formatEther, parseEther } from "../../../src/base/statements/ether.js";
 
 describe("amounts", () => {
-  it("are formatted in ether with all significant digits", () => {
+  it("formats amounts in ether with all significant digits", () => {
     expect([0n, 1n, 10n ** 18n, 105n * 10n ** 16n, 1_200n * 10n ** 18n].map(formatEther)).to.deep.equal([
       "0 ETH",
       "0.000000000000000001 ETH",
@@ -14,7 +14,7 @@ describe("amounts", () => {
     ]);
   });
 
-  it("are parsed with their unit, and formatted values are parsed as the same", () => {
+  it("parses amounts in ETH, gwei and wei without loss", () => {
     expect(["0.5ETH", "20 gwei", "7wei", "1.50 eth", " 0.1GWEI"].map(parseEther)).to.deep.equal([
       5n * 10n ** 17n,
       20n * 10n ** 9n,
@@ -25,7 +25,7 @@ describe("amounts", () => {
     fc.assert(fc.property(fc.bigInt({ min: 0n, max: 1n << 90n }), (wei) => parseEther(formatEther(wei)) === wei));
   });
 
-  it("are refused without a unit, below a wei, or in another format", () => {
+  it("refuses an amount that is malformed, lacks a unit or has a fraction of a wei", () => {
     for (const bad of [
       "",
       "1",

@@ -14,7 +14,7 @@ const problemOf = (text: string): string => {
 };
 
 describe("JSON edited by hand", () => {
-  it("is parsed like by JSON.parse", () => {
+  it("parses standard JSON like JSON.parse", () => {
     fc.assert(
       fc.property(fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 5 })), fc.nat(4), (value, indent) => {
         const text = JSON.stringify(value, undefined, indent);
@@ -26,7 +26,7 @@ describe("JSON edited by hand", () => {
     );
   });
 
-  it("may have comments, trailing commas and other kinds of spaces", () => {
+  it("accepts comments, trailing commas and Unicode spaces in JSON", () => {
     const text = `\u00a0{ // one\r\n "a": [1, 2, ], /* two\n lines */ "b": {"c": "// text",},\n}\n// end`;
     expect(parse(text).fields).to.deep.equal({ a: [1, 2], b: { c: "// text" } });
   });
@@ -36,7 +36,7 @@ describe("JSON edited by hand", () => {
     expect(fields).to.deep.equal({ a: "2500000000000000001", b: "2500000000000000000", c: 1000, d: 1.5, e: 1e300 });
   });
 
-  it("returns the lines of its fields", () => {
+  it("returns the line of each top-level JSON field", () => {
     const { lineOf } = parse('{\r\n  "a": 1,\r\n\r\n  "b": {"a": 2}\r\n}');
     expect([lineOf("a"), lineOf("b"), lineOf("c")]).to.deep.equal(["line 2: ", "line 4: ", ""]);
   });
@@ -61,7 +61,7 @@ describe("JSON edited by hand", () => {
     ['{"a": 1 /* }', "line 1, column 9: a comment has no closing */"],
     [`{"a": ${"[".repeat(40)}`, "line 1, column 38: more than 32 lists and objects are nested"],
   ] as const) {
-    it(`is refused with the position of ${JSON.stringify(text.slice(0, 30))}`, () => {
+    it(`explains the syntax error in ${JSON.stringify(text.slice(0, 30))}`, () => {
       expect(problemOf(text)).to.equal(problem);
     });
   }

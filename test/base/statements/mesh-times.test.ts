@@ -27,20 +27,20 @@ const namesOf = (times: MeshTimes, pace?: ChainPace): string[] =>
   brokenBounds(times, pace).map(({ parameter }) => parameter);
 
 describe("the times of a mesh", () => {
-  it("are too short if the chain takes longer than a phase to finalise a block", () => {
+  it("reports the time parameters that are too short for a chain's finality", () => {
     expect(namesOf(SHORT, ETHEREUM)).to.deep.equal(["phaseSeconds", "headLifetimeSeconds"]);
     expect(timeBounds(SHORT, ETHEREUM)[0]).to.include({ parameter: "phaseSeconds", least: 2_352 });
     expect(namesOf(SHORT, { blockSeconds: 5, finalitySeconds: 240 })).to.deep.equal([]);
   });
 
-  it("allow a member two responses in a phase: an acknowledgement, and the activation once it is final", () => {
+  it("requires a ceremony phase long enough for two transactions to become final in turn", () => {
     const pace = { blockSeconds: 2, finalitySeconds: 30 };
     const times = { ...SHORT, headSeconds: 20, tickSeconds: 4, headLifetimeSeconds: 60 };
     expect(namesOf({ ...times, phaseSeconds: 67 }, pace)).to.deep.equal(["phaseSeconds"]);
     expect(namesOf({ ...times, phaseSeconds: 68 }, pace)).to.deep.equal([]);
   });
 
-  it("allow the next head to be signed before the last one expires", () => {
+  it("requires a revocation head to stay valid until the next one can be signed", () => {
     const least = 600 + 30 + 1_152 + 24;
     expect(namesOf({ ...SHORT, phaseSeconds: 2_400, headLifetimeSeconds: least - 1 }, ETHEREUM)).to.deep.equal([
       "headLifetimeSeconds",
@@ -48,13 +48,13 @@ describe("the times of a mesh", () => {
     expect(namesOf({ ...SHORT, phaseSeconds: 2_400, headLifetimeSeconds: least }, ETHEREUM)).to.deep.equal([]);
   });
 
-  it("allow members to see a request for recovery before its window is over", () => {
+  it("requires a recovery window long enough for members to see the request", () => {
     const times = { ...fittingTimes(SHORT, ETHEREUM), recoverySeconds: 600 };
     expect(namesOf(times, ETHEREUM)).to.deep.equal(["recoverySeconds"]);
     expect(fittingTimes(times, ETHEREUM).recoverySeconds).to.be.at.least(86_400);
   });
 
-  it("follow only the ledger's own rules without a known chain", () => {
+  it("applies only the contracts' bounds on time parameters if the chain is unknown", () => {
     expect(namesOf(SHORT)).to.deep.equal([]);
     expect(namesOf({ ...SHORT, headLifetimeSeconds: 599 })).to.deep.equal(["headLifetimeSeconds"]);
     expect(namesOf({ ...SHORT, probationSeconds: 2_399 })).to.deep.equal(["probationSeconds"]);
@@ -62,7 +62,7 @@ describe("the times of a mesh", () => {
     expect(namesOf({ ...SHORT, unbondingSeconds: 4 * 600 + 1_800 + 7_200 })).to.deep.equal(["unbondingSeconds"]);
   });
 
-  it("are raised until they fit the chain, and never lowered", () => {
+  it("raises time parameters until they fit the chain, and never lowers them", () => {
     const seconds = (least = 1): fc.Arbitrary<number> => fc.integer({ min: least, max: 100_000 });
     const times: fc.Arbitrary<MeshTimes> = fc
       .record({

@@ -7,13 +7,13 @@ import { expect } from "chai";
 import { when } from "../../../src/base/statements/time.js";
 
 describe("times in messages", () => {
-  it("are in UTC, and invalid times are shown unchanged", () => {
+  it("formats a valid timestamp in UTC, and leaves an invalid one as a number", () => {
     expect(when(1_900_000_000)).to.equal("2030-03-17T17:46:40Z");
     expect(when(2 ** 64)).to.equal("18446744073709552000");
     expect(when(Number.NaN)).to.equal("NaN");
   });
 
-  it("replace all numbers of seconds since 1970", () => {
+  it("finds no message in the source that prints a raw Unix timestamp", () => {
     const source = fileURLToPath(new URL("../../../src", import.meta.url));
     const bare = /\$\{(?:[\w.]+\.)?(?:expir(?:y|es)|issued|notBefore|notAfter|validFrom|validUntil)(?: \+ [\w.]+)?\}/g;
     const found = readdirSync(source, { recursive: true, encoding: "utf8" })

@@ -7,7 +7,7 @@ import { formatParameters, parseParameters } from "../../../src/committee/client
 import { brokenBounds } from "../../../src/base/statements/mesh-times.js";
 
 describe("parameters by chain", () => {
-  it("are accepted by the ledger, with times that the chain can meet", () => {
+  it("provides valid parameters for each known chain, with times that it can meet", () => {
     for (const [name, parameters] of Object.entries(CHAIN_PARAMETERS)) {
       expect(parseParameters(formatParameters(parameters), name)).to.deep.equal(parameters);
       const own = {
@@ -19,20 +19,20 @@ describe("parameters by chain", () => {
     }
   });
 
-  it("have phases of more than twice Ethereum's finality, and heads valid for an hour there", () => {
+  it("gives Ethereum phases of over twice its finality, and revocation heads valid for an hour", () => {
     for (const name of ["ethereum", "sepolia"] as const) {
       expect(CHAIN_PARAMETERS[name].phaseSeconds).to.be.at.least(2_400);
       expect(CHAIN_PARAMETERS[name].headLifetimeSeconds).to.equal(3_600);
     }
   });
 
-  it("are those of Ethereum by default, since no chain with checkpoints is slower", () => {
+  it("defaults to parameters that fit Ethereum, Gnosis and their testnets", () => {
     for (const name of ["ethereum", "sepolia", "hoodi", "gnosis", "chiado"] as const) {
       expect(brokenBounds(CHAIN_PARAMETERS[DEFAULT_CHAIN], CHAINS[name].pace), name).to.deep.equal([]);
     }
   });
 
-  it("match the manual", () => {
+  it("lists each chain's time parameters correctly in the manual", () => {
     const manual = readFileSync(new URL("../../../docs/protocol/times.md", import.meta.url), "utf8");
     const rows = manual.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
     for (const [name, { pace }] of Object.entries(CHAINS)) {
@@ -44,7 +44,7 @@ describe("parameters by chain", () => {
     }
   });
 
-  it("identify a chain by its number", () => {
+  it("identifies a known chain by its chain id", () => {
     expect(chainOf(11_155_111n)).to.include({ name: "sepolia" });
     expect(chainOf(31_337n)).to.equal(undefined);
   });

@@ -27,7 +27,7 @@ describe("the ledger of an operator's command", () => {
 
   const open = (rpc: readonly string[], ownNode?: boolean) => openLedger(mesh, rpc, ownNode);
 
-  it("is the first endpoint that responds, if all responding ones return the same contracts", async () => {
+  it("connects to the ledger only if all reachable endpoints report the same contracts", async () => {
     for (const rpc of [
       [served.url, proxy.url],
       ["http://127.0.0.1:9", proxy.url],

@@ -11,7 +11,7 @@ const parse = (change: Partial<MeshParameters>): MeshParameters =>
   parseParameters(formatParameters({ ...PUBLIC_PARAMETERS, ...change }), "mesh-parameters.json");
 
 describe("parameters of a mesh", () => {
-  it("are refused by name if the ledger would refuse them", () => {
+  it("names a mesh parameter that the contracts would refuse", () => {
     const cases: [Partial<MeshParameters>, string][] = [
       [{ committeeSize: 33 }, "committeeSize must be a whole number from 4 to 32, not 33"],
       [{ admission: 2 }, "admission must be a whole number from 0 to 1, not 2"],

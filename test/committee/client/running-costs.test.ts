@@ -17,7 +17,7 @@ const ETHER = 10n ** 18n;
 const onEthereum = (seats: number) => ({ chainId: 1n, seats, parameters: CHAIN_PARAMETERS.ethereum });
 
 describe("running costs", () => {
-  it("are estimated within 5% of the measured gas", () => {
+  it("estimates running costs within 5% of the measured gas", () => {
     const rows = JSON.parse(readFileSync("bench/results/gas.json", "utf8")) as { operation: string; gas: number }[];
     const gas = (name: string): number => rows.find(({ operation }) => operation === name)?.gas ?? NaN;
     for (const seats of [7, 16]) {
@@ -27,7 +27,7 @@ describe("running costs", () => {
     }
   });
 
-  it("follow the posting of heads, which is every head on a development chain", () => {
+  it("bases the daily cost on how often revocation heads are posted", () => {
     expect(postingInterval(onEthereum(7), "auto")).to.equal(3);
     expect(postingInterval({ ...onEthereum(7), chainId: 31_337n }, "auto")).to.equal(1);
     expect(dailyGas(onEthereum(7), 0).heads).to.equal(0);
@@ -36,7 +36,7 @@ describe("running costs", () => {
     );
   });
 
-  it("count for one member the heads of the seat that has most turns", () => {
+  it("bases a member's cost on the seat that posts most often", () => {
     for (const seats of [4, 6, 7, 16]) {
       const numbers = Array.from({ length: seats }, (_, i) => 20 * i);
       const most = numbers.filter((number) => placeInTurn(seats, number, seats) === 0).length;
@@ -46,7 +46,7 @@ describe("running costs", () => {
     }
   });
 
-  it("give the days of a balance beyond a reserve, and a warning below two weeks", () => {
+  it("estimates how many days a balance lasts, with a warning below two weeks", () => {
     const at = (balance: bigint, spent = 0n) => fundsOf(balance, GWEI, 10_000_000, spent);
     expect(at((142n * ETHER) / 1_000n)).to.include({ daysLeft: 14, warning: undefined });
     expect(at((141n * ETHER) / 1_000n).warning).to.equal(

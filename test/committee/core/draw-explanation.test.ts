@@ -41,7 +41,7 @@ describe("the explanation of a draw", () => {
     expect(all.map(({ position }) => position)).to.deep.equal([1, 2, 3, 4, 5, undefined]);
   });
 
-  it("shows members, candidates that did not accept, their replacements, and those without weight", () => {
+  it("labels each candidate with its outcome in the draw", () => {
     expect(all.map(({ outcome }) => outcome)).to.deep.equal([
       "seated",
       "drawn, not seated",
@@ -60,14 +60,14 @@ describe("the explanation of a draw", () => {
     ]);
   });
 
-  it("distinguishes drawn candidates from members until their committee is in office, or if another took its epoch", () => {
+  it("describes a candidate as drawn, not as a member, unless its committee took office", () => {
     const [drawn] = explainDraw({ ...inputs, committee: undefined });
     expect(drawn?.words).to.match(/ is drawn for the committee of epoch \d+, which is not in office yet: /);
     const [displaced] = explainDraw({ ...inputs, committee: undefined, isDisplaced: true });
     expect(displaced?.words).to.match(/ is drawn for epoch \d+, whose committee took office by a re-key/);
   });
 
-  it("contains the numbers of the draw, also as text", () => {
+  it("explains each candidate's place in the draw with the numbers behind it", () => {
     for (const { words, account: who, rank, weight, position, step } of all) {
       expect(words).to.include(who).and.to.include("epoch 7");
       if (step === undefined) {
@@ -87,13 +87,13 @@ describe("the explanation of a draw", () => {
     expect(all.reduce((sum, { share }) => sum + share, 0)).to.be.greaterThan(0.999_999);
   });
 
-  it("contains the factors of quality and reputation", () => {
+  it("shows how quality and reputation scale a candidate's weight", () => {
     const { words, made: parts } = all.find(({ rank }) => rank === 3) ?? {};
     expect(parts).to.deep.equal({ units: 1_000, qualityFactor: 128, reputationFactor: 192, weight: 375 });
     expect(words).to.include("times 50.0% for quality").and.to.include("times 75.0% for reputation");
   });
 
-  it("is refused for a weight that does not follow from stake, quality and reputation", () => {
+  it("refuses to explain a weight that does not follow from stake, quality and reputation", () => {
     const raised = weights.map((weight, rank) => (rank === 4 ? weight + 1 : weight));
     expect(() => explainDraw({ ...inputs, weights: raised })).to.throw(
       SwarmkeepError,

@@ -88,7 +88,7 @@ const combine = (
 describe("a FROST signature", () => {
   beforeEach(reset);
 
-  it("can cover several messages at once, with all members", async () => {
+  it("signs several messages in one FROST run", async () => {
     const { signatures } = await combine();
     for (const [i, message] of messages.entries()) {
       expect(ed25519.verify(signatures[i] as Uint8Array, message, key.groupKey)).to.equal(true);
@@ -97,7 +97,7 @@ describe("a FROST signature", () => {
   });
 
   for (const cheat of ["wrong-share", "no-point", "silent"] as const) {
-    it(`succeeds without a member that is ${cheat}, which is identified`, async () => {
+    it(`identifies a faulty FROST signer (${cheat}) and signs without it`, async () => {
       (members[1] as Member).cheat = cheat;
       const { signatures } = await combine();
       expect(ed25519.verify(signatures[0] as Uint8Array, messages[0] as Uint8Array, key.groupKey)).to.equal(true);
@@ -105,7 +105,7 @@ describe("a FROST signature", () => {
     });
   }
 
-  it("fails with all dishonest members identified if fewer than t others are left", async () => {
+  it("names all faulty FROST signers if fewer than t others are left", async () => {
     (members[0] as Member).cheat = "wrong-share";
     (members[1] as Member).cheat = "silent";
     const error = await combine().then(
@@ -130,20 +130,20 @@ describe("a dishonest FROST combiner", () => {
   const session = ({ committed }: ReturnType<typeof round>): Uint8Array =>
     (committed[0] as { session: Uint8Array }).session;
 
-  it("gets no second share from a session, whether the first one was used or not", () => {
+  it("gives a combiner only one signature share per session", () => {
     const begun = round(first);
     one().sign(session(begun), begun.commitments);
     expect(() => one().sign(session(begun), begun.commitments)).to.throw("session-unknown");
   });
 
-  it("gets no second message signed under one nonce: the member determines the message", () => {
+  it("refuses and closes a FROST session that gets another session's commitments", () => {
     const [begun, other] = [round(first), round(second)];
     // Sessions of one message with the commitments of another one are refused and used up.
     expect(() => one().sign(session(begun), other.commitments)).to.throw(CryptoError, "no signature share");
     expect(() => one().sign(session(begun), begun.commitments)).to.throw("session-unknown");
   });
 
-  it("gets no valid signature from sessions of two rounds", async () => {
+  it("yields no signature if a combiner mixes commitments of two runs", async () => {
     const earlier = round(first);
     const mixed = (member: Member, id: Uint8Array, { commitments }: SigningSession): Uint8Array =>
       member.sign(
@@ -154,7 +154,7 @@ describe("a dishonest FROST combiner", () => {
     expect(error).to.be.instanceOf(GatherError);
   });
 
-  it("gets nothing with a list without some members, or with strangers", () => {
+  it("refuses a list of FROST commitments with missing or unknown signers", () => {
     const begun = round(first);
     expect(() => one().sign(session(begun), begun.commitments.slice(1))).to.throw(CryptoError);
     const again = round(first);
@@ -164,7 +164,7 @@ describe("a dishonest FROST combiner", () => {
     );
   });
 
-  it("cannot block others by withholding data: the next one starts again, and open sessions are erased", async () => {
+  it("expires abandoned FROST sessions without blocking other combiners", async () => {
     const [begun, half] = [round(first), round(first)];
     one().sign(session(half), half.commitments);
     const { signatures } = await combine();
@@ -181,7 +181,7 @@ describe("a dishonest FROST combiner", () => {
       .with.property("code", "used");
   });
 
-  it("finds no session in a member that was restored from a copy of its disk", () => {
+  it("has no FROST sessions in a member that was restored from a copy of its disk", () => {
     const begun = round(first);
     const copy = one().restored();
     expect(() => copy.sign(session(begun), begun.commitments)).to.throw("session-unknown");

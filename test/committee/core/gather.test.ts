@@ -5,8 +5,8 @@ import { byNearness } from "../../../src/ca/core/nearness.js";
 
 const members = [1, 2, 3, 4, 5, 6, 7];
 
-describe("collecting parts", () => {
-  it("contacts only the required members and the spare one if all respond", async () => {
+describe("collecting partial signatures", () => {
+  it("contacts only a quorum and one spare member if all respond", async () => {
     const asked: number[] = [];
     const result = await gather({
       members,
@@ -20,7 +20,7 @@ describe("collecting parts", () => {
     expect(result.parts.map(({ part }) => part)).to.deep.equal([10, 20, 30, 40, 50]);
   });
 
-  it("skips members that fail", async () => {
+  it("collects partial signatures from other members when some fail", async () => {
     const result = await gather({
       members,
       needed: 5,
@@ -33,7 +33,7 @@ describe("collecting parts", () => {
     expect(result.failures.map(({ member }) => member)).to.deep.equal([1, 2]);
   });
 
-  it("contacts another member if one does not respond, and still accepts the late response", async () => {
+  it("contacts another member if one does not respond in time", async () => {
     const result = await gather({
       members,
       needed: 5,
@@ -46,7 +46,7 @@ describe("collecting parts", () => {
     expect(result.parts).to.have.length(5);
   });
 
-  it("verifies parts together, and replaces members whose parts are found invalid", async () => {
+  it("replaces a member whose partial signature fails the batch verification", async () => {
     const checked: number[][] = [];
     const result = await gather({
       members,
@@ -64,7 +64,7 @@ describe("collecting parts", () => {
     expect(result.failures.map(({ member }) => member)).to.deep.equal([2]);
   });
 
-  it("fails if too few members are left, with the error of each", async () => {
+  it("reports the members' errors if too few are left for a quorum", async () => {
     const error = await gather({
       members,
       needed: 5,
@@ -80,7 +80,7 @@ describe("collecting parts", () => {
     expect((error as Error).message).to.contain("connection refused");
   });
 
-  it("waits for pending responses before it fails, so that a refusal by more than f is distinguished from a lie", async () => {
+  it("collects the pending refusals before it reports a missed quorum", async () => {
     const committee = [1, 2, 3, 4];
     const error = await gather({
       members: committee,
@@ -95,7 +95,7 @@ describe("collecting parts", () => {
     expect(said).to.deep.equal(["away", "revoked", "revoked", "revoked"]);
   });
 
-  it("waits for a member that does not respond no longer than for others", async () => {
+  it("stops waiting for silent members once a quorum is out of reach", async () => {
     const error = await gather({
       members: [1, 2, 3, 4],
       needed: 3,
@@ -105,7 +105,7 @@ describe("collecting parts", () => {
     expect((error as GatherError<number>).failures).to.have.length(2);
   });
 
-  it("has two reasons in its message, and all in its data", async () => {
+  it("quotes two members' errors in its message, and keeps all in its data", async () => {
     const error = await gather({
       members,
       needed: 1,
@@ -117,7 +117,7 @@ describe("collecting parts", () => {
     expect(failures).to.have.length(members.length);
   });
 
-  it("stops at a refusal that is final for all members", async () => {
+  it("asks no further member after a refusal that is final", async () => {
     const asked: number[] = [];
     await gather({
       members,
@@ -132,7 +132,7 @@ describe("collecting parts", () => {
     expect(asked).to.deep.equal([1, 2, 3, 4, 5]);
   });
 
-  it("stops on the caller's signal", async () => {
+  it("stops collecting partial signatures when aborted", async () => {
     const caller = new AbortController();
     const pending = gather({ members, needed: 5, signal: caller.signal, ask: () => new Promise(() => undefined) });
     caller.abort(new Error("enough"));
@@ -145,10 +145,10 @@ describe("collecting parts", () => {
   });
 });
 
-describe("nearness", () => {
+describe("the order in which members are asked", () => {
   const at = (seat: number, scope: string) => ({ seat, scope });
 
-  it("prefers the own scope, then the measured latency, and uses those that failed last", () => {
+  it("orders members by scope and then latency, with failed ones last", () => {
     const order = byNearness(
       [at(1, "grp:other"), at(2, "grp:city"), at(3, "grp:city"), at(4, "grp:other"), at(5, "grp:city")],
       "grp:city/lamps",

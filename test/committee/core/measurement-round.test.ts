@@ -33,7 +33,7 @@ function due(round: RoundFacts | undefined, now: number, own: Partial<OwnPart> |
 }
 
 describe("a round of measurements", () => {
-  it("is begun by a member in office at its own time, and joined by the others once they see it", () => {
+  it("commits to a measurement report at its own start time, or once another member has", () => {
     expect(due(undefined, 49)).to.equal(undefined);
     expect(due(undefined, 50)).to.equal("commit");
     expect(due(undefined, 50, "away")).to.equal(undefined);
@@ -42,7 +42,7 @@ describe("a round of measurements", () => {
     expect(due(opened, 10, "away")).to.equal(undefined);
   });
 
-  it("is revealed by members that committed, once all have or the time is over", () => {
+  it("reveals a committed report once all members have committed or the deadline has passed", () => {
     expect(due(opened, 101, { seat: 2 })).to.equal("reveal");
     expect(due(opened, 101), "too late to commit").to.equal(undefined);
     const full = { ...opened, commitments: all };
@@ -52,14 +52,14 @@ describe("a round of measurements", () => {
     expect(due(full, 60, { sample: undefined }), "its report is lost").to.equal(undefined);
   });
 
-  it("ignores a report on another sample, unless it only lacks new candidates at its end", () => {
+  it("reveals a report only if its sample of candidates is a prefix of the round's", () => {
     const full = { ...opened, commitments: all };
     expect(due({ ...full, sample: { first: 0, sampled: 7 } }, 60)).to.equal("reveal");
     expect(due({ ...full, sample: { first: 64, sampled: 6 } }, 60)).to.equal(undefined);
     expect(due({ ...full, sample: { first: 0, sampled: 5 } }, 60)).to.equal(undefined);
   });
 
-  it("is settled by any account when all have revealed or the time is over, then credited, then paid if there is a pool", () => {
+  it("settles, credits and pays a finished measurement round in that order", () => {
     expect(due(opened, 201, "away")).to.equal("settle");
     expect(due({ ...opened, commitments: all, reports: all }, 60, "away")).to.equal("settle");
     const settled = { ...opened, isMeasured: true };
@@ -69,7 +69,7 @@ describe("a round of measurements", () => {
     expect(due({ ...opened, isMeasured: false }, 300), "too few reports").to.equal(undefined);
   });
 
-  it("has the commitment that the ledger computes", () => {
+  it("computes a report's commitment like the contract", () => {
     const account = new Uint8Array(20).fill(9);
     const report: Report = {
       epoch: 7,
@@ -85,13 +85,13 @@ describe("a round of measurements", () => {
     expect(hexlify(commitmentOf(report, account))).to.equal(keccak256(encoded));
   });
 
-  it("begins as late as possible, and not before half of the epoch", () => {
+  it("starts a measurement round as late as possible, and not before the middle of the epoch", () => {
     expect(commitTime(1_000, 86_400, 600)).to.deep.equal({ from: 1_000 + 82_800, spread: 300 });
     expect(commitTime(1_000, 20, 8)).to.deep.equal({ from: 1_010, spread: 1 });
     expect(commitTime(1_000, 13, 30)).to.deep.equal({ from: 1_007, spread: 0 });
   });
 
-  it("follows the remaining probes of the epoch for a late member", () => {
+  it("sends proportionally fewer probes if it starts late in the epoch", () => {
     expect(probesLeft(24, 1_000, 2_000, 900)).to.equal(24);
     expect(probesLeft(24, 1_000, 2_000, 1_000)).to.equal(24);
     expect(probesLeft(24, 1_000, 2_000, 1_500)).to.equal(12);
@@ -99,7 +99,7 @@ describe("a round of measurements", () => {
     expect(probesLeft(3, 1_000, 2_000, 2_000)).to.equal(0);
   });
 
-  it("measures one word of candidates, selected by the committee's keys", () => {
+  it("samples up to 64 consecutive candidates, chosen by the committee's keys and the epoch", () => {
     const root = new Uint8Array(32).fill(5);
     expect(sampleOf(0, root, 1n)).to.deep.equal({ first: 0, sampled: 0 });
     expect(sampleOf(64, root, 1n)).to.deep.equal({ first: 0, sampled: 64 });

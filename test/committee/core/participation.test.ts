@@ -5,7 +5,7 @@ import { Participation } from "../../../src/committee/core/participation.js";
 const SEATS = [1, 2, 4];
 
 describe("a member's participation", () => {
-  it("is 15 if it performed all duties, and 0 for none or without duties", () => {
+  it("rates participation as 15 for all duties performed, and as 0 for none", () => {
     const seen = new Participation(SEATS);
     for (const statement of ["head 1", "head 2"]) {
       seen.voted(statement, 1);
@@ -15,7 +15,7 @@ describe("a member's participation", () => {
     expect(new Participation(SEATS).classOf(1)).to.equal(0);
   });
 
-  it("counts a vote once, also after the statement was decided, and none on an undecided statement", () => {
+  it("counts each vote on a decided statement once, even if it arrives late", () => {
     const seen = new Participation(SEATS);
     for (const statement of ["a", "b", "c"]) seen.decided(statement);
     seen.voted("a", 1);
@@ -43,7 +43,7 @@ describe("a member's participation", () => {
     expect(seen.classOf(1)).to.equal(15);
   });
 
-  it("has the same weight for each kind of duty, however often it occurs", () => {
+  it("weights each kind of duty equally, however often it occurs", () => {
     const seen = new Participation(SEATS);
     for (let i = 0; i < 300; i++) {
       seen.voted(`head ${i}`, 1);

@@ -6,7 +6,7 @@ import { type Measures, lowerMedian, qualitiesOf, qualityOf } from "../../../src
 const good: Measures = { asked: 3, answered: 3, latencies: [5, 6, 7], works: [20, 21, 22] };
 
 describe("the quality of a candidate", () => {
-  it("follows the table of the protocol: a third each for availability, round trip and work, and a point less for twice the time", () => {
+  it("deducts a quality point for each doubling of latency or computing time", () => {
     expect(qualityOf(good, 20)).to.equal(15);
     const points = (latency: number, work: number): number =>
       qualityOf({ asked: 1, answered: 1, latencies: [latency], works: [work] }, 10);
@@ -35,14 +35,14 @@ describe("the quality of a candidate", () => {
     }
   });
 
-  it("falls with each missing response: 0 without any, at least 1 with one", () => {
+  it("lowers a candidate's quality with each missed probe, to 0 only if it answers none", () => {
     const there = (answered: number): number => qualityOf({ ...good, asked: 10, answered }, 20);
     expect([10, 9, 5, 1].map(there)).to.deep.equal([15, 13, 7, 1]);
     expect(qualityOf({ ...good, asked: 100, answered: 1 }, 20)).to.equal(1);
     expect(qualityOf({ asked: 3, answered: 0, latencies: [], works: [] }, 20)).to.equal(0);
   });
 
-  it("never falls for more, closer or faster responses", () => {
+  it("never lowers a candidate's quality for more or faster responses", () => {
     const milliseconds = fc.integer({ min: 0, max: 6_000 });
     const measured = fc.record({ asked: fc.integer({ min: 1, max: 20 }), latency: milliseconds, work: milliseconds });
     fc.assert(
@@ -59,7 +59,7 @@ describe("the quality of a candidate", () => {
     );
   });
 
-  it("compares the work with the median of all: only a candidate that is slower than others loses points", () => {
+  it("rates a candidate's computing time against the median of all candidates", () => {
     const candidate = (work: number): Measures => ({ asked: 1, answered: 1, latencies: [1], works: [work] });
     const all = (works: readonly number[]): number[] => [
       ...qualitiesOf(new Map(works.map((work, rank) => [rank, candidate(work)]))).values(),

@@ -23,14 +23,14 @@ describe("signing sessions", () => {
     wiped = [];
   });
 
-  it("return the nonces of a session once", () => {
+  it("returns the nonces of a signing session only once", () => {
     const sessions = book(4);
     const id = sessions.open(session(7), "device 1");
     expect(sessions.take(id)?.nonces).to.equal(7);
     expect(sessions.take(id)).to.equal(undefined);
   });
 
-  it("drop and erase an expired session", () => {
+  it("erases an expired signing session instead of returning it", () => {
     const sessions = book(4);
     const id = sessions.open(session(7), "device 1");
     now = 100;
@@ -38,7 +38,7 @@ describe("signing sessions", () => {
     expect(wiped).to.deep.equal([7]);
   });
 
-  it("are erased on request once they have expired", () => {
+  it("erases only the expired signing sessions in a sweep", () => {
     const sessions = book(4);
     sessions.open(session(7), "device 1");
     now = 50;
@@ -49,14 +49,14 @@ describe("signing sessions", () => {
     expect(sessions.take(later)?.nonces).to.equal(8);
   });
 
-  it("are limited in number, erasing the oldest", () => {
+  it("erases the oldest signing session when the store is full", () => {
     const sessions = book(2);
     const ids = [1, 2, 3].map((nonces) => sessions.open(session(nonces), `device ${nonces}`));
     expect(wiped).to.deep.equal([1]);
     expect(ids.map((id) => sessions.take(id)?.nonces)).to.deep.equal([undefined, 2, 3]);
   });
 
-  it("of the client with most are dropped first if there are too many", () => {
+  it("evicts signing sessions of the busiest client first", () => {
     const sessions = book(6);
     const other = sessions.open(session(0), "device 1");
     const ids = Array.from({ length: 7 }, (_, i) => sessions.open(session(i + 1), "seat 2"));
@@ -65,7 +65,7 @@ describe("signing sessions", () => {
     expect(wiped).to.deep.equal([1, 2]);
   });
 
-  it("of one client with many replace only its own", () => {
+  it("limits the signing sessions of one client without affecting others", () => {
     const sessions = book(64);
     const other = sessions.open(session(0), "device 1");
     const ids = Array.from({ length: 60 }, (_, i) => sessions.open(session(i + 1), "seat 2"));
@@ -78,11 +78,11 @@ describe("signing sessions", () => {
 describe("pre-shared key identities", () => {
   const mesh = new Uint8Array(32).fill(1);
 
-  it("contain a device of this mesh", () => {
+  it("reads the device index from a pre-shared key identity", () => {
     expect(indexOfIdentity(mesh, preSharedKeyIdentity(mesh, 4711))).to.equal(4711);
   });
 
-  it("of another mesh, or malformed, contain none", () => {
+  it("finds no device in a pre-shared key identity that is malformed or of another mesh", () => {
     for (const identity of [
       preSharedKeyIdentity(new Uint8Array(32), 1),
       "",

@@ -22,8 +22,8 @@ function book(changes: Partial<VoteStoreOptions> = {}): VoteStore {
   });
 }
 
-describe("vote book", () => {
-  it("completes at the threshold in every order of votes", () => {
+describe("the store of votes", () => {
+  it("completes a signature at the threshold, in any order of votes", () => {
     fc.assert(
       fc.property(fc.shuffledSubarray([1, 2, 3, 4, 5, 6, 7], { minLength: 5 }), (order) => {
         const votes = book();
@@ -47,7 +47,7 @@ describe("vote book", () => {
     expect(verified).to.equal(0);
   });
 
-  it("finds any invalid partial signatures, which block neither their seats nor the statement", () => {
+  it("completes a signature despite forged votes for any seats", () => {
     fc.assert(
       fc.property(
         fc.array(fc.record({ seat: fc.integer({ min: 1, max: 7 }), forged: fc.boolean() }), { maxLength: 30 }),
@@ -65,7 +65,7 @@ describe("vote book", () => {
     );
   });
 
-  it("refuses an invalid partial signature on arrival once there was one", () => {
+  it("verifies each partial signature on arrival after one was invalid", () => {
     const invalid: number[] = [];
     const votes = book({ onInvalid: (_, seat) => invalid.push(seat) });
     votes.propose("x", message);
@@ -77,7 +77,7 @@ describe("vote book", () => {
     expect(votes.add("x", 4, good(4)).kind).to.equal("complete");
   });
 
-  it("counts each seat once, and ignores others", () => {
+  it("counts one vote per seat, and none for unknown seats", () => {
     const votes = book();
     votes.propose("x", message);
     votes.add("x", 1, good(1));
@@ -85,7 +85,7 @@ describe("vote book", () => {
     expect(votes.add("x", 8, good(8))).to.deep.equal({ kind: "refused", reason: "not-a-seat" });
   });
 
-  it("stores a limited number of statements", () => {
+  it("forgets the oldest statement when the store of votes is full", () => {
     const votes = book({ capacity: 2 });
     for (const id of ["a", "b", "c"]) votes.propose(id, message);
     for (const seat of [1, 2, 3, 4, 5]) votes.add("a", seat, good(seat));

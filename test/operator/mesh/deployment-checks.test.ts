@@ -27,7 +27,7 @@ async function checked(lag: number, parameters: MeshParameters): Promise<Pick<Sw
 }
 
 describe("a deployment on a known chain", () => {
-  it("uses the chain's longest finality, at any time, and names every time that is too short", async () => {
+  it("refuses to deploy with times that are too short for the chain's worst-case finality", async () => {
     for (const lag of [64, 95]) {
       expect((await checked(lag, CHAIN_PARAMETERS.sepolia)).code).to.equal("deployable");
       const { code, message } = await checked(lag, PUBLIC_PARAMETERS);
@@ -38,7 +38,7 @@ describe("a deployment on a known chain", () => {
     }
   });
 
-  it("waits while the chain finalises nothing", async () => {
+  it("refuses to deploy while the chain's finality is stalled", async () => {
     const { code, message } = await checked(250, CHAIN_PARAMETERS.sepolia);
     expect(code).to.equal("behind");
     expect(message).to.include("the newest final block of sepolia is 3000 s old, but normally at most 1152 s");

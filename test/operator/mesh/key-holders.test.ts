@@ -44,7 +44,7 @@ async function answered(answer: string | undefined, isAgreed = false): Promise<{
 }
 
 describe("the owner of a root CA", () => {
-  it("sees the holders of the keys, and which of them are not among the first of the genesis list", async () => {
+  it("shows the root CA's owner who holds the keys, marking reserves and latecomers", async () => {
     const { code, shown } = await answered("y");
     expect(code).to.equal("certified");
     const [, first, second, hosts, question] = shown.split("\n");
@@ -56,12 +56,12 @@ describe("the owner of a root CA", () => {
     expect(question).to.match(/\[y\/N\] $/);
   });
 
-  it("certifies nothing at a terminal without a confirmation", async () => {
+  it("certifies the group keys at a terminal only after a confirmation", async () => {
     for (const answer of ["", "n", "yep", "no"]) expect((await answered(answer)).code).to.equal("not-confirmed");
     for (const answer of ["Y", "yes "]) expect((await answered(answer)).code).to.equal("certified");
   });
 
-  it("is not asked in a script, nor with --yes", async () => {
+  it("asks for no confirmation in a script or with --yes", async () => {
     expect(await answered(undefined)).to.include({ code: "certified" });
     const agreed = await answered("n", true);
     expect(agreed.code).to.equal("certified");

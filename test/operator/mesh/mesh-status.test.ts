@@ -6,7 +6,7 @@ describe("the ceremony in a mesh's status", () => {
   const line = (number: number, moves: number): string =>
     describeCeremony({ moves, ceremony: { number, attempt: 1, phase: "active", accepted: 4, deadline: 0 } });
 
-  it("explains the jump of its number after a move, and only then", () => {
+  it("explains a jump in the ceremony number only after a move to new contracts", () => {
     expect(line(10_003, 1)).to.equal("number 10003 (a move skips 10000 numbers), attempt 1, active");
     expect(line(10_003, 0)).to.equal("number 10003, attempt 1, active");
     expect(line(3, 1)).to.equal("number 3, attempt 1, active");

@@ -23,14 +23,14 @@ function status(seat: number, change: Partial<Status> = {}): Reply {
 describe("the check whether a mesh can sign", () => {
   const withThird = (third: Reply) => signingOf([status(1), status(2), third, DOWN], term);
 
-  it("needs a quorum of members that answer, hold a share and follow the ledger", () => {
+  it("reports that a mesh can sign only if a quorum is reachable, has shares and is in sync", () => {
     expect(withThird(status(3))).to.deep.equal({ canSign: true, ready: 3, needed: 3 });
     for (const third of [DOWN, status(0), status(2), status(3, { blockTime: 8_000 }), status(3, { epoch: 4 })]) {
       expect(withThird(third)).to.deep.equal({ canSign: false, ready: 2, needed: 3 });
     }
   });
 
-  it("fails after four missed heads where blocks are final at once, however long a head lasts", () => {
+  it("reports a stalled ledger after four missed heads on a chain with instant finality", () => {
     const canSign = (age: number, finalityBlocks: number): boolean => {
       const replies = [1, 2, 3].map((seat) => status(seat, { blockTime: 9_000 - age }));
       return signingOf(replies, { ...term, headLifetimeSeconds: 3_600, finalityBlocks }).canSign;
@@ -43,16 +43,16 @@ describe("the check whether a mesh can sign", () => {
     ]);
   });
 
-  it("accepts the previous committee while the handover is not final", () => {
+  it("counts the previous committee as able to sign while the handover is not final", () => {
     const previous = [1, 2, 3].map((seat) => status(seat, { epoch: 4 }));
     expect(signingOf(previous, term).canSign).to.equal(true);
   });
 
-  it("fails before the first committee", () => {
+  it("reports that a mesh cannot sign before its first committee", () => {
     for (const committee of [[], [ZeroAddress]]) expect(signingOf([], { ...term, committee }).canSign).to.equal(false);
   });
 
-  it("names the problem of each validator, and none for a candidate without a seat", () => {
+  it("names the reason why a member cannot sign", () => {
     expect(presenceOf("a", DOWN, term)).to.deep.equal({ answers: false, problem: "connection refused" });
     expect(presenceOf("a", status(0), term).problem).to.equal("it has no share of the group keys");
     expect(presenceOf("a", status(1, { blockTime: 8_000 }), term).problem).to.equal("its ledger is 1000 s old");

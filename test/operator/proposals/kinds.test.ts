@@ -86,9 +86,9 @@ function fileOf(kind: AnyProposalKind): string {
   }
 }
 
-describe("proposals to the swarm", () => {
+describe("proposals to the committee", () => {
   for (const kind of PROPOSAL_KINDS) {
-    it(`of ${kind.command.name} are unchanged after writing and reading, also as a request to validators`, () => {
+    it(`round-trips a proposal of ${kind.command.name} as a file and as a request to validators`, () => {
       const file = fileOf(kind);
       const proposal = kind.parse(file);
       expect(kind.parse(kind.format(proposal))).to.deep.equal(proposal);
@@ -98,7 +98,7 @@ describe("proposals to the swarm", () => {
     });
   }
 
-  it("are unchanged after writing and reading their file", async () => {
+  it("round-trips proposal files with and without the ledger state that they are bound to", async () => {
     const { grant, admission, successor, rekey, resize, cancellation } = await proposals(await loadFixture(opened));
     expect(RESIZE.parse(RESIZE.format(resize))).to.deep.equal(resize);
     // Proposals for contracts of release 2 depend on the state for which they are made.
@@ -117,7 +117,7 @@ describe("proposals to the swarm", () => {
     expect(SUCCESSOR.parse(SUCCESSOR.format(successor))).to.deep.equal(successor);
   });
 
-  it("have the digest of the ledger, which validators are asked to sign", async () => {
+  it("computes proposal digests whose signatures the contracts accept", async () => {
     const mesh = await loadFixture(opened);
     const { grant, admission, successor, rekey, resize, cancellation } = await proposals(mesh);
     const files = [
@@ -150,7 +150,7 @@ describe("proposals to the swarm", () => {
     );
   });
 
-  it("describe the effect of an approval", async () => {
+  it("describes what approving a proposal will do", async () => {
     const { admission, successor, resize } = await proposals(await loadFixture(opened));
     expect(parseProposal(RESIZE.format(resize)).description)
       .to.contain("7 members")
@@ -168,7 +168,7 @@ describe("proposals to the swarm", () => {
     }
   });
 
-  it("are refused if the ledger has left the state for which they were made", async () => {
+  it("refuses a proposal that was made for another state of the ledger", async () => {
     const mesh = await loadFixture(opened);
     const { rekey, resize } = await proposals(mesh);
     const ledger = { contracts: mesh, release: () => Promise.resolve(2) } as unknown as MeshLedger;
@@ -184,7 +184,7 @@ describe("proposals to the swarm", () => {
     }
   });
 
-  it("are refused with the name of the invalid field", async () => {
+  it("names the invalid field of a proposal file", async () => {
     const { admission, successor, resize } = await proposals(await loadFixture(opened));
     const changed = (file: string, change: object): string => JSON.stringify({ ...JSON.parse(file), ...change });
     for (const [file, field, value] of [

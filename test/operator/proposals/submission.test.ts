@@ -27,7 +27,7 @@ describe("an approved proposal", () => {
     await served.close();
   });
 
-  it("is submitted with the signature of the validators, who build its digest themselves", async () => {
+  it("submits a proposal with the signature of validators that compute its digest themselves", async () => {
     const key = blstBls.publicKey(GROUP_SECRET);
     /** One member has the complete group key, and signs requests in the domain of the contract that receives them. */
     const request = async ({ body }: { body: Uint8Array }) => {

@@ -48,7 +48,7 @@ describe("rewards", () => {
     await served.close();
   });
 
-  it("are paid in by a registrar for its grant, earned by members in office, claimed, and shown in a validator's history", async () => {
+  it("pays members their rewards from a pool that a registrar funds", async () => {
     expect(REGISTRAR.address).to.equal(mesh.registrar.address);
     const paid = await by(8, (sender) => payIntoPool(ledger, sender, { amount: ETHER, grantId: undefined }));
     expect(paid).to.include({ grantId: 1n, amount: ETHER, unallotted: ETHER });
@@ -90,7 +90,7 @@ describe("rewards", () => {
     expect(() => validatorHistory(history, nobody)).to.throw(SwarmkeepError, nobody);
   });
 
-  it("are refused as a payment if the mesh was founded without them", async () => {
+  it("refuses a payment into the reward pool if the mesh was founded without rewards", async () => {
     const other = await deployMesh(mesh.on, 2n);
     await submit(other, await genesisOf(other, { rewardBps: 0 }));
     await other.ceremony.install(officeOf(other));

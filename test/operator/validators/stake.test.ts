@@ -45,7 +45,7 @@ describe("the stake of a validator", () => {
     await served.close();
   });
 
-  it("can be increased, and withdrawn after the unbonding time, not before", async () => {
+  it("withdraws the initial and added stake only after the unbonding time", async () => {
     const { stake } = await by(OWN, (sender) => addStake(ledger, sender, 5n));
     expect(stake).to.equal(BigInt(minimumStake) + 5n);
     expect(await codeOf(by(OWN, (sender) => withdrawStake(ledger, sender)))).to.equal("wrong-state");
@@ -60,7 +60,7 @@ describe("the stake of a validator", () => {
     expect(Number(unbondingSeconds)).to.be.greaterThan(0);
   });
 
-  it("of a member with a seat starts to unbond with the first withdrawal afterwards, and is paid by the second", async () => {
+  it("starts unbonding a member's stake at its first withdrawal after leaving office", async () => {
     const SEATED = 0;
     const seated = mesh.members[SEATED] as Signer;
     const registration = await registrationOf(mesh, seated.address, secretOf(101n), 2n);
@@ -82,7 +82,7 @@ describe("the stake of a validator", () => {
     expect(paid).to.include({ amount: BigInt(minimumStake) });
   });
 
-  it("is refused to accounts that are not validators", async () => {
+  it("refuses exit, withdrawal and release from jail for an account that is not a validator", async () => {
     for (const work of [startExit, withdrawStake, leaveJail]) {
       expect(await codeOf(by(9, (sender) => work(ledger, sender)))).to.equal("wrong-state");
     }

@@ -24,7 +24,7 @@ describe("threshold ECDSA among honest members", () => {
       expect(peers.faults).to.deep.equal([]);
     });
 
-    it(`hands a key over between committees of 4, 7 and 5 seats, and within one, on ${curve}`, async () => {
+    it(`reshares an ECDSA key between committees of 4, 7 and 5 seats, on ${curve}`, async () => {
       let committee = await committeeWithKey(curve, 4);
       const { key } = committee;
       for (const next of [new Committee(curve, 7), new Committee(curve, 5), undefined]) {
@@ -41,7 +41,7 @@ describe("threshold ECDSA among honest members", () => {
     });
   }
 
-  it("signs digests with 2k - 1 custodians for a client, and ethers recovers the key", async () => {
+  it("makes ECDSA signatures among three custodians from which ethers recovers the key", async () => {
     const custodians = await committeeWithKey("secp256k1", { n: 3, f: 1, t: 3 });
     custodians.digestOf = (subject) => subject;
     const peers = custodians.peers();
@@ -55,7 +55,7 @@ describe("threshold ECDSA among honest members", () => {
     }
   });
 
-  it("refuses sizes without an honest majority of signers", () => {
+  it("refuses threshold parameters without an honest majority of signers", () => {
     for (const [n, f, t] of [
       [4, 2, 4],
       [4, 1, 2],

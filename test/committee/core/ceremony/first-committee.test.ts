@@ -4,7 +4,7 @@ import { canStartKeyGeneration } from "../../../../src/committee/core/ceremony/f
 import { deployMesh, register } from "../../../contracts/ceremony-fixture.js";
 
 describe("the first committee", () => {
-  it("is complete under the same conditions as in the contract", async () => {
+  it("agrees with the contract on when the first key generation can start", async () => {
     const mesh = await deployMesh(4, 6, 6);
     const { time } = mesh.chain.networkHelpers;
     const { certificatePeriodSeconds } = await mesh.anchor.parameters();

@@ -35,13 +35,13 @@ describe("the funds of a validator", () => {
     return { state, metrics, later };
   }
 
-  it("are unknown, not zero, until the ledger answers", async () => {
+  it("reports a validator's funds as unknown, not zero, until the ledger answers", async () => {
     const { metrics, later } = watched();
     expect(await later(undefined)).to.deep.equal({ balanceWei: null, fundsDaysLeft: null, fundsWarning: null });
     expect(await metrics.text()).not.to.contain("swarmkeep_funds");
   });
 
-  it("are a warning in health, metrics and once a day in the log when they run low, until they are refilled", async () => {
+  it("warns of low funds in health, metrics and log until they are refilled", async () => {
     const { state, metrics, later } = watched();
     expect(await later(ETHER)).to.include({ balanceWei: String(ETHER), fundsDaysLeft: 468.7, fundsWarning: null });
     expect((await later(ETHER / 100n)).fundsWarning).to.contain("0xabc has 0.01 ETH, which lasts about 3.7 days");
@@ -54,7 +54,7 @@ describe("the funds of a validator", () => {
     expect(await later(ETHER)).to.include({ fundsWarning: null });
   });
 
-  it("follow what the account spends if that is more than the estimate, except for one stake", async () => {
+  it("forecasts funds from actual spending if that exceeds the estimate, ignoring a stake", async () => {
     const [staking, attesting] = [watched(), watched()];
     for (let hour = 0n; hour < 8n; hour++) {
       await staking.later(hour === 0n ? 33n * ETHER : ETHER);

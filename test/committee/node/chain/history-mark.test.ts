@@ -19,7 +19,7 @@ const ledger = (history: string, fork = 0): LedgerSource =>
 describe("a validator's mark of the last finalised block", () => {
   after(removeScratchFolders);
 
-  it("is updated every sixteen blocks, and a start with another history is refused", async () => {
+  it("refuses to start on a chain that contradicts the last recorded final block", async () => {
     const path = join(await scratchFolder(), "finalised.json");
     const mark = new HistoryMark(path);
     await mark.check(ledger("b"));
@@ -29,7 +29,7 @@ describe("a validator's mark of the last finalised block", () => {
     expect(await errorOf(new HistoryMark(path).check(ledger("b")))).to.include({ code: "reorganised" });
   });
 
-  it("keeps a block that changed: no start succeeds until it is back or an operator has removed the file", async () => {
+  it("refuses to start after a reorganisation until the block is back or its record is removed", async () => {
     const path = join(await scratchFolder(), "finalised.json");
     const mark = new HistoryMark(path);
     await mark.move(block(32));
@@ -50,7 +50,7 @@ describe("a validator's mark of the last finalised block", () => {
     await new HistoryMark(path).check(fork);
   });
 
-  it("prevents the start if it cannot be read", async () => {
+  it("refuses to start if the record of the last final block is damaged", async () => {
     const path = join(await scratchFolder(), "finalised.json");
     await writeFile(path, "{");
     expect(await errorOf(new HistoryMark(path).check(ledger("a")))).to.include({ code: "history-mark-damaged" });
