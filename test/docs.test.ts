@@ -21,7 +21,8 @@ const docs = readdirSync(join(project, "docs"), { recursive: true, encoding: "ut
 const ofParts = readdirSync(join(project, "src"))
   .map((part) => join("src", part, "README.md"))
   .filter((page) => existsSync(join(project, page)));
-const pages = ["README.md", "CONTRIBUTING.md", "SECURITY.md", ...docs.map((name) => join("docs", name)), ...ofParts];
+const topPages = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
+const pages = [...topPages, ...docs.map((name) => join("docs", name)), ...ofParts];
 
 /** Returns all paths and tables of paths in the cores of the parts and of snapshots: constants named `PATH` or `..._PATH`. */
 function pathsOfRoutes(): string[] {
@@ -139,7 +140,7 @@ describe("docs/protocol", () => {
 });
 
 describe("generated pages", () => {
-  it("match the sources", async () => {
+  it("matches each generated page with its sources", async () => {
     const made = await generatedPages(project);
     expect([...made.keys()]).to.include.members(["docs/reference/commands.md", "docs/reference/library/verify.md"]);
     for (const [page, text] of made) expect(read(page), `${page} is stale: run \`npm run docs\``).to.equal(text);
