@@ -103,7 +103,7 @@ const LINES: Readonly<Record<string, Tries>> = {
       "a proof from before the revocation is refused by verifiers that have seen a newer head",
     ],
     "ca/core/verify.test.ts": ["refuses a presentation without a current proof that the device is not revoked"],
-    "device/lifecycle.test.ts": ["ignores a validator with an older head than one seen before, also after a restart"],
+    "device/lifecycle.test.ts": ["refuses a revocation head older than one seen before, also after a restart"],
   },
   "a copied certificate authenticates": {
     "e2e/enrolment.test.ts": ["a copied certificate is useless without its key"],
@@ -118,8 +118,8 @@ const LINES: Readonly<Record<string, Tries>> = {
   },
   "an account has devices revoked, or keys kept, that are not its own": {
     "committee/node/signing/signing-requests.test.ts": [
-      "a revocation by the registrar of every device in it, for this mesh, with a short expiry",
-      "channel keys from the registrar, for its own devices, and stores them only encrypted",
+      "signs a registrar's revocation only for its own devices, in this mesh, with a short expiry",
+      "stores channel keys encrypted, and only from the registrar of their devices",
     ],
   },
   "a certificate counts outside its scope": {
@@ -132,7 +132,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     "ca/core/issuance.test.ts": ["derives every byte to be signed from the request and the mesh"],
     "committee/core/votes.test.ts": ["refuses votes on a statement that it has not built"],
     "committee/node/signing/signing-requests.test.ts": [
-      "a grant exactly as its operator approved it, and for this mesh",
+      "signs a grant only exactly as its operator approved it, and for this mesh",
     ],
   },
   "a nonce is used twice": {
@@ -144,19 +144,17 @@ const LINES: Readonly<Record<string, Tries>> = {
       "sign with any shares that reach the threshold, and not with fewer",
       "do not combine with shares of the previous version",
     ],
-    "custody/core/threshold-x25519.test.ts": [
-      "results in the sender's secret with any t shares, and in another one with fewer",
+    "custody/core/threshold-x25519.test.ts": ["computes the X25519 shared secret with t shares, but not with fewer"],
+    "custody/core/threshold-oprf.test.ts": [
+      "reproduces the OPRF test vectors of RFC 9497 with t shares, but not with fewer",
     ],
-    "custody/core/threshold-oprf.test.ts": ["has the outputs of RFC 9497 with any t shares, and others with fewer"],
   },
   "a thief of the customer's client, or of another user's, moves a custody key to its own machines": {
     "custody/client/replacement.test.ts": [
       "is replaced only after the delay of that change, which custodians cannot hide",
       "accepts a new one in no other way",
     ],
-    "custody/core/policy.test.ts": [
-      "permits new shares only of the same key, and requires an approval for all but a refresh",
-    ],
+    "custody/core/policy.test.ts": ["allows resharing only of the same key, with approval for anything but a refresh"],
   },
   "a thief of one approver of a custody key prevents its own replacement": {
     "custody/client/recovery.test.ts": [
@@ -190,9 +188,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     "custody/core/threshold-x25519.test.ts": [
       "refuses points of small order, of the twist and outside the subgroup before it uses a share",
     ],
-    "custody/core/threshold-oprf.test.ts": [
-      "refuses the identity, points of small order and other encodings before it uses a share",
-    ],
+    "custody/core/threshold-oprf.test.ts": ["refuses an invalid OPRF input point before it uses a share"],
     "custody/client/decryption.test.ts": [
       "refuse other clients, points outside the subgroup, exceeded quotas and expired keys",
     ],
@@ -217,14 +213,18 @@ const LINES: Readonly<Record<string, Tries>> = {
   },
   "evidence of a machine counts for another subject, key, mesh or time": {
     "attestation/core/attestation.test.ts": [
-      "is about evidence for one subject, key, mesh, policy and revocation head",
+      "binds the attestation nonce to device, key, mesh, policy and revocation head",
     ],
-    "attestation/evidence/policy.test.ts": ["does not judge evidence that is bound to something else"],
+    "attestation/evidence/policy.test.ts": ["refuses to appraise evidence with another request's nonce"],
     "device/attestation/attestation.test.ts": ["is refused with evidence for another nonce, before anything is sent"],
   },
   "expired collateral or a debug build passes a policy that does not allow it": {
-    "attestation/evidence/kinds.test.ts": ["is refused if its certificates are not valid at the time"],
-    "attestation/evidence/policy.test.ts": ["refuses another image, an older firmware, a debug build and another kind"],
+    "attestation/evidence/kinds.test.ts": [
+      "refuses evidence whose certificates are not valid at the time of the verdict",
+    ],
+    "attestation/evidence/policy.test.ts": [
+      "fails a machine with another image, older firmware, debugging or another kind of evidence",
+    ],
   },
   "two heads of the attestation log are valid at one number": {
     "contracts/AttestationLog.test.ts": ["accepts only one of two signed batches with the same number"],
@@ -270,8 +270,8 @@ const LINES: Readonly<Record<string, Tries>> = {
       "power failure: all validators are killed at once, and return with their shares and records",
     ],
     "committee/node/signing/signature-records.test.ts": [
-      "allow one for each kind and number, the same again, and no other after a restart",
-      "contain no vote that could not be stored, also when it is repeated",
+      "refuses a conflicting vote for the same kind and number, also after a restart",
+      "refuses a vote that it could not store, also when it is repeated",
     ],
     "ca/client/provisioning/keystore.test.ts": ["returns identity and further keys after a restart"],
   },
@@ -300,7 +300,7 @@ const LINES: Readonly<Record<string, Tries>> = {
     ],
     "ca/node/callers.test.ts": ["refuses a P-256 client certificate that is not the twin of a valid original"],
     "acme/node/server-revocation.test.ts": [
-      "A P-256 leaf without a valid twin renews or revokes anything: impossible by ACME",
+      "refuses an ACME revocation of a P-256 certificate that is not the twin of a valid original",
     ],
   },
 };
@@ -310,7 +310,7 @@ const LEFT_OUT = /\b(?:describe|context|it|specify)\.(?:skip|only)\b|\bx(?:descr
 
 describe("attacks and faults that must be impossible", () => {
   for (const [line, tries] of Object.entries(LINES)) {
-    it(`keeps the tests that rule out that ${line}`, () => {
+    it(`keeps the tests against this threat: ${line}`, () => {
       for (const [file, titles] of Object.entries(tries)) {
         const source = readFileSync(new URL(file, import.meta.url), "utf8");
         for (const title of titles) {

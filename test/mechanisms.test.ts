@@ -151,7 +151,7 @@ const sources = readdirSync("src", { recursive: true, encoding: "utf8" })
 
 describe("small mechanisms", () => {
   for (const { name, use, pattern, examples, allowed } of RULES) {
-    it(`finds no second ${name} in the source`, () => {
+    it(`finds no duplicate of a shared mechanism: ${name}`, () => {
       for (const example of examples) expect(example).to.match(pattern);
       const found = sources.filter(({ code }) => pattern.test(code)).map(({ path }) => path);
       expect(found, `use ${use}`).to.have.members(Object.keys(allowed));

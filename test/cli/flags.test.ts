@@ -33,7 +33,7 @@ describe("names on the command line", () => {
     expect(mixed.map(([flag, names]) => `${flag}: ${[...names].join(", ")}`)).to.deep.equal([]);
   });
 
-  it("has one flag for a validity and one for a device, and one name for a duration and a number", () => {
+  it("uses no synonyms for the flags and value names of validity, device, duration and number", () => {
     const second = /^--(valid|validity|expires|expires-in|expiry|age|ttl|index) |<(duration|n)>/;
     const found = commands.flatMap((command) => optionsOf(command).map(({ flags }) => [nameOf(command), flags]));
     expect(found.filter(([, flags = ""]) => second.test(flags))).to.deep.equal([]);
@@ -47,7 +47,7 @@ describe("names on the command line", () => {
     expect((await parsed(["explorer", "run"])).name).to.equal("explorer");
   });
 
-  it("takes a former name of a command, and does not show it", async () => {
+  it("accepts a command's former name as a hidden alias", async () => {
     for (const [name, former] of Object.entries(FORMER_COMMANDS)) {
       const command = commands.find((one) => nameOf(one) === name) as Command;
       const [, ...words] = shellWords(examplesOf(command)[0]?.replace(/ run\b/, ` ${former}`) ?? "");
@@ -59,7 +59,7 @@ describe("names on the command line", () => {
     }
   });
 
-  it("gives a former flag the effect of the present one, also of a required one, and does not show it", async () => {
+  it("accepts a flag's former name as a hidden alias", async () => {
     for (const [name, flags] of Object.entries(FORMER_FLAGS)) {
       const command = commands.find((one) => nameOf(one) === name) as Command;
       for (const [former, flag] of Object.entries(flags)) {

@@ -46,7 +46,7 @@ for (const release of RELEASES)
       released = (await readFile(new URL(`./surface-${release}.txt`, import.meta.url), "utf8")).trimEnd().split("\n");
     });
 
-    it("still has its exports in the package", async () => {
+    it("keeps every package export of the released version", async () => {
       const promised = released.filter((line) => line.startsWith("export "));
       const paths = new Set(promised.map((line) => line.split(" ")[1] ?? ""));
       const found = new Set((await Promise.all([...paths].map(exportsOf))).flat());
@@ -54,7 +54,7 @@ for (const release of RELEASES)
       expect(promised.filter((line) => !found.has(line))).to.deep.equal([]);
     });
 
-    it("still has its commands with their options", async () => {
+    it("keeps every command and option of the released version", async () => {
       const promised = released.filter((line) => line.startsWith("command "));
       const found = new Set(commandsBelow(await wholeProgram(), []));
       expect(promised).to.have.length.above(200);

@@ -17,7 +17,7 @@ import { gatewayPreSharedKey } from "../../src/ca/core/pre-shared-key.js";
 import { expectRefusal, fromHex, hex, meshId, seed } from "../ca/core/fixtures.js";
 
 describe("messages of CoAP", () => {
-  it("has the bytes of RFC 7252, figure 17", () => {
+  it("encodes the example CoAP request of RFC 7252, figure 17", () => {
     const path = new TextEncoder().encode("temperature");
     const message = { type: 0, code: CODE.get, id: 0x7d35, token: Uint8Array.of(0x20), payload: new Uint8Array() };
     const request = { ...message, options: [[OPTION.uriPath, path] as const] };
@@ -25,7 +25,7 @@ describe("messages of CoAP", () => {
     expect(decodeCoapMessage(encodeCoapMessage(request))).to.deep.equal(request);
   });
 
-  it("decodes what it encodes, with extended deltas and lengths", () => {
+  it("round-trips CoAP messages with extended option deltas and lengths", () => {
     const edge = fc.constantFrom(0, 12, 13, 14, 268, 269, 270, 1_034);
     const option = fc.tuple(
       fc.oneof(edge, fc.nat(0xffff)),
@@ -58,10 +58,10 @@ describe("messages of CoAP", () => {
     "33 options": `40010001${"00".repeat(33)}`,
     "a marker without payload": "40010001ff",
   })) {
-    it(`refuses ${what}`, () => expectRefusal(() => decodeCoapMessage(fromHex(bytes)), "malformed"));
+    it(`refuses to decode ${what}`, () => expectRefusal(() => decodeCoapMessage(fromHex(bytes)), "malformed"));
   }
 
-  it("encodes numbers and blocks in the fewest bytes", () => {
+  it("encodes CoAP integer and block options in the fewest bytes", () => {
     const encoded = [0, 255, 256, 65_536, 2 ** 32 - 1].map((value) => hex(uintOption(OPTION.maxAge, value)[1]));
     expect(encoded).to.deep.equal(["", "ff", "0100", "010000", "ffffffff"]);
     const block = { number: 300, more: true, size: 64 };
@@ -72,7 +72,7 @@ describe("messages of CoAP", () => {
 });
 
 describe("the key for a CoAP gateway", () => {
-  it("is derived as the protocol says, and differs for each gateway and mesh", () => {
+  it("derives a separate pre-shared key for each CoAP gateway and mesh, as specified", () => {
     const key = (gateway: string, mesh = meshId): string =>
       Buffer.from(gatewayPreSharedKey(seed("psk"), mesh, gateway)).toString();
     const expected = hkdfSync("sha256", seed("psk"), meshId, "swarmkeep/gateway-psk/v1hall-3", 16);

@@ -6,7 +6,7 @@ import { NOW, meshId } from "../ca/core/fixtures.js";
 import { madeChain } from "../ca/core/issuer/made-chain.js";
 
 describe("the issuer chain in a CoAP gateway", () => {
-  it("does not go back to a revoked issuer after a chain without any", async () => {
+  it("refuses a rollback to an older issuer chain after all issuers were revoked", async () => {
     const { chain, first, trust } = await madeChain({ meshId, now: NOW });
     const revoked = await createIssuerChain({ ...chain, sequence: 2, issuers: [] }, first.sign);
     const restored = await createIssuerChain({ ...chain, sequence: 3 }, first.sign);

@@ -50,15 +50,15 @@ async function apply(mesh: Mesh, index: number, meshId = mesh.meshId): Promise<u
   }
 }
 
-describe("a gateway applies as a candidate", () => {
-  it("with the batch that contains it, and its account is admitted", async () => {
+describe("a gateway's application as a candidate", () => {
+  it("gets a gateway's account admitted as a candidate", async () => {
     const mesh = await loadFixture(withDevices);
     await apply(mesh, 258);
     const { state, operator } = await mesh.registry.validator(mesh.stranger);
     expect([state, operator]).to.deep.equal([1n, deviceOperator(258)]);
   });
 
-  it("and gets an error if it belongs to another mesh, or the ledger does not have the device", async () => {
+  it("refuses the application of a gateway that is unregistered or of another mesh", async () => {
     const mesh = await loadFixture(withDevices);
     for (const [index, meshId, code] of [
       [258, word(5), "wrong-mesh"],

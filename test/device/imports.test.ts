@@ -27,7 +27,7 @@ function packagesOf(file: string, seen = new Set<string>(), packages = new Set<s
 }
 
 describe("the agent of a device", () => {
-  it("loads no chain library, no server and no X.509 library", () => {
+  it("loads no chain library, server or X.509 library in the device agent", () => {
     expect([...packagesOf(entry)].sort()).to.deep.equal([
       "@chainsafe/blst",
       "@hpke/core",
@@ -42,7 +42,7 @@ describe("the agent of a device", () => {
     ]);
   });
 
-  it("does not import code of the ledger or the validator", () => {
+  it("imports no ledger or validator code into the device agent", () => {
     const source = join(dirname(entry), "..");
     const seen = new Set<string>();
     packagesOf(entry, seen);

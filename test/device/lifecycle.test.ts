@@ -38,7 +38,7 @@ describe("a device with a certificate", () => {
       checks,
     });
 
-  it("renews with its current key, using the next certificate of the period", async () => {
+  it("renews a certificate with the same key and a new serial", async () => {
     const first = await device.agent.certificate();
     later(60);
     const second = await device.agent.renew();
@@ -68,7 +68,7 @@ describe("a device with a certificate", () => {
     expect(judge(await device.agent.prove(CHALLENGE)).accepted).to.equal(true);
   });
 
-  it("renews after its certificate's expiry within the fleet's grace period; later it has to enrol", async () => {
+  it("renews an expired certificate within the grace period, and has to enrol again after it", async () => {
     later(LIFETIME_SECONDS + 100);
     await device.agent.renew();
     later(LIFETIME_SECONDS + 8_000);
@@ -76,13 +76,13 @@ describe("a device with a certificate", () => {
     await device.agent.enrol();
   });
 
-  it("renews under the Ed25519 key if it was enrolled under the BLS key", async () => {
+  it("switches from the BLS to the Ed25519 group key at a renewal if asked to", async () => {
     expect((await device.agent.renew({ algorithm: COSE_ALG.eddsa })).algorithm).to.equal(COSE_ALG.eddsa);
     expect((await device.agent.renew()).algorithm).to.equal(COSE_ALG.eddsa);
     expect(judge(await device.agent.prove(CHALLENGE)).accepted).to.equal(true);
   });
 
-  it("stops at the fleet's quota and reports it", async () => {
+  it("reports when renewals have used up the fleet's quota", async () => {
     for (let k = 1; k < 8; k++) await device.agent.renew();
     await expectFailure(device.agent.renew(), "quota-exceeded");
   });
@@ -103,7 +103,7 @@ describe("a device with a certificate", () => {
     expect(certificate?.expires).to.be.greaterThan(now());
   });
 
-  it("reports failures while it keeps its certificate valid, and continues", async () => {
+  it("reports a failed automatic renewal and tries again", async () => {
     const controller = new AbortController();
     const events: string[] = [];
     later(LIFETIME_SECONDS);
@@ -155,7 +155,7 @@ describe("a device with a certificate", () => {
     await expectFailure(device.agent.prove(new Uint8Array(3)), "malformed");
   });
 
-  it("ignores a validator with an older head than one seen before, also after a restart", async () => {
+  it("refuses a revocation head older than one seen before, also after a restart", async () => {
     await device.agent.head();
     await device.agent.close();
     mesh.headNumber = 99;
@@ -164,14 +164,14 @@ describe("a device with a certificate", () => {
     expect(error.message).to.contain("head 99 is older than head 100");
   });
 
-  it("ignores a validator with an invalid signature of a known head", async () => {
+  it("ignores a validator that sends a known revocation head with an invalid signature", async () => {
     await device.agent.head();
     for (const seat of [1, 2, 3]) mesh.validator(seat).misbehaviour = "garbles-signatures";
     const proof = await device.agent.drlProof();
     expect(decodeDrlProof(proof).signature).to.deep.equal(decodeDrlProof(mesh.proof("/257?alg=bls")).signature);
   });
 
-  it("accepts no delta CRL as the complete list, and no older list, also after a restart", async () => {
+  it("refuses a delta CRL or an older CRL in place of the current one, also after a restart", async () => {
     for (const seat of [1, 2, 3]) mesh.validator(seat).misbehaviour = "delta-crl";
     const older = await device.agent.crl();
     expect(decodeCrl(older).base).to.equal(undefined);
@@ -185,7 +185,7 @@ describe("a device with a certificate", () => {
     expect(error.message).to.match(/the revocation list of [^ ]+ is older than that of [^ ]+, which was seen before/);
   });
 
-  it("accepts lists after one with an unreachable number", async () => {
+  it("accepts newer CRLs after one with an excessively high number", async () => {
     mesh.headNumber = 2 ** 50;
     await device.agent.crl();
     mesh.headNumber = 101;
@@ -195,7 +195,7 @@ describe("a device with a certificate", () => {
     expect(decodeCrl(await device.agent.crl()).number).to.equal(101);
   });
 
-  it("revokes itself despite one dishonest validator, and gets no further certificate", async () => {
+  it("revokes its own certificate despite one dishonest validator", async () => {
     mesh.validator(2).misbehaviour = "wrong-partial";
     await device.agent.revoke(REVOCATION_REASON.keyCompromise);
     expect(mesh.revoked.has(257)).to.equal(true);
@@ -208,19 +208,19 @@ describe("a device with a certificate", () => {
       .that.contains("swarmkeep device renew");
   });
 
-  it("can be revoked before it has a certificate, with its manifest key", async () => {
+  it("revokes itself with its manifest key before it has a certificate", async () => {
     const fresh = await makeDevice(mesh);
     await fresh.agent.adoptBundle(mesh.bundle);
     await fresh.agent.revoke(REVOCATION_REASON.cessationOfOperation);
     expect(mesh.revoked.has(257)).to.equal(true);
   });
 
-  it("accepts no object once the root's certificate for the keys has expired", async () => {
+  it("refuses to renew once the root's certificate for the group keys has expired", async () => {
     later(1_000_001);
     await expectFailure(device.agent.renew(), "bundle-expired");
   });
 
-  it("accepts keys that the old ones did not sign only from its owner, by their certificate", async () => {
+  it("accepts recovered group keys only with the fingerprint that the device's owner confirms", async () => {
     const [bundle, fingerprint] = await mesh.recoveredBundle();
     await expectFailure(device.agent.adoptBundle(bundle), "wrong-mesh");
     await expectFailure(device.agent.adoptBundle(bundle, new Uint8Array(32)), "wrong-mesh");
@@ -230,19 +230,19 @@ describe("a device with a certificate", () => {
     await expectFailure(device.agent.adoptBundle(mesh.bundle, fingerprint), "generation-old");
   });
 
-  it("has a certificate that any verifier accepts", async () => {
+  it("stores a certificate that verifies under the mesh's group keys", async () => {
     verifyCertificate((await device.store.certificate()) as Uint8Array, mesh.trust, now(), checks);
   });
 });
 
 describe("the times of a device", () => {
-  it("schedule a renewal after two thirds of the lifetime, up to a tenth of it earlier", () => {
+  it("schedules a renewal at two thirds of the lifetime, or up to a tenth earlier", () => {
     const certificate = { notBefore: 1_000, expires: 4_000 };
     expect(renewalTime(certificate, 0)).to.equal(3_000);
     expect(renewalTime(certificate, 0.999)).to.equal(2_700);
   });
 
-  it("double waits up to a minute, with half of them random", () => {
+  it("doubles the retry delay up to a minute, with jitter", () => {
     expect(backoffMilliseconds(0, 0)).to.equal(250);
     expect(backoffMilliseconds(1, 0.5)).to.equal(750);
     expect(Math.round(backoffMilliseconds(50, 0.999999))).to.equal(60_000);

@@ -58,7 +58,7 @@ describe("facts that several pages of the explorer show", () => {
   });
   after(() => stage.close());
 
-  it("has the same totals in the overview and in each period of the trends, also with a chain ahead of the clock", async () => {
+  it("shows the same totals in the overview and the trends, even if the chain is ahead of the clock", async () => {
     stage.set({ now: T + 100 });
     const { totals } = await stage.answer<Overview>("/overview");
     expect(totals).to.include({ devices: 26, revoked: 3 });
@@ -84,7 +84,7 @@ describe("facts that several pages of the explorer show", () => {
     expect(await origins(5)).to.deep.equal([["either", undefined]]);
   });
 
-  it("counts the seats of the next committee by the swarm's last decision", () => {
+  it("takes the next committee's size from the last decision to resize it", () => {
     expect(factsOf(stage.context).candidates).to.deep.equal({ eligible: 7, seats: 4 });
   });
 
@@ -106,14 +106,14 @@ describe("facts that several pages of the explorer show", () => {
     }
     const away = { awaySince: T + 203 };
 
-    it("a member that does not answer is down before it has missed a duty", () => {
+    it("shows an unreachable member as down before it has missed a duty", () => {
       expect(judged({}), judged({}).words).to.include({ level: "good", spare: 2 });
       const health = judged({ 4: away });
       expect(health).to.include({ level: "warning", spare: 1, brief: "Seat 4 down" });
       expect(health.words).to.contain("Seat 4 does not answer: 1 more may fail.");
     });
 
-    it("the swarm cannot sign if too few answer, sign and have a share, although its last signature is recent", () => {
+    it("reports that the committee cannot sign if too few members are up, despite a recent signature", () => {
       const withoutShare = { generation: 1, epoch: 1 };
       const health = judged({ 2: away, 4: { refusal: "its clock is slow" }, 6: { withoutShare } });
       expect(health).to.include({ level: "bad", spare: -1 });
@@ -122,7 +122,7 @@ describe("facts that several pages of the explorer show", () => {
       expect(downIn(judged({ 6: { withoutShare: { generation: 1, epoch: 0 } } }))).to.deep.equal([]);
     });
 
-    it("members that wait for the dead ones are up, and show their own state", () => {
+    it("shows members that are waiting for a quorum as up", () => {
       const waits = { refusal: "no quorum", condition: conditionOf("quorum", "three seats are unreachable") };
       const health = judged({ 1: waits, 2: away, 3: waits, 4: away, 5: waits, 6: away, 7: waits });
       expect(downIn(health)).to.deep.equal([2, 4, 6]);
@@ -131,14 +131,14 @@ describe("facts that several pages of the explorer show", () => {
       expect(judged({ 1: waits }, [1]).words).to.match(/^The committee cannot sign: seat 1 waits \(quorum\)/);
     });
 
-    it("ports that fail while their validators post are reported as such", () => {
+    it("reports only a metrics problem if a validator with an unreachable health port still posts", () => {
       const long = { awaySince: T + 30 };
       const health = judged({ 1: long, 2: long, 3: long });
       expect(health).to.include({ level: "warning", problem: "Metrics", spare: 2 });
       expect(downIn(health)).to.deep.equal([]);
     });
 
-    it("an address that has never answered is assigned only if no other validator lacks one", () => {
+    it("attributes a health port that never answered to a validator only if that is unambiguous", () => {
       const nameless = { ...away, account: undefined };
       expect(downIn(judged({ 3: nameless, 5: nameless }))).to.deep.equal([3, 5]);
       const health = judged({ 3: nameless }, [1, 2, 3]);
@@ -147,7 +147,7 @@ describe("facts that several pages of the explorer show", () => {
     });
   });
 
-  it("keeps the account of a side port that stops answering, and reads the reason of one that does not sign", async () => {
+  it("remembers which validator a health port belongs to after it stops answering", async () => {
     const account = accountOf(1);
     const health = () => ({ ok: false, account: getAddress(account), silence: "no ledger", seat: 1 });
     const side = await startSideServer({ port: 0, metrics: createMetrics(false), health });

@@ -4,7 +4,7 @@ import { expect } from "chai";
 import { expectationOf } from "../../src/explorer/views/contracts/types.js";
 
 describe("the explorer's contracts", () => {
-  it("accept values of each type, and name what they expect", () => {
+  it("validates a contract form's input for each Solidity type", () => {
     for (const [type, good, bad] of [
       ["uint64", ["0", "0xff", String(2n ** 64n - 1n)], ["", "-1", "1.5", "ten", String(2n ** 64n)]],
       ["uint256", [String(2n ** 256n - 1n)], [String(2n ** 256n)]],

@@ -13,7 +13,7 @@ const weigh = (rank: number, account: number, weight: number): StagedEvent => [
 ];
 
 describe("a draw in the explorer", () => {
-  it("disregards replaced and later weights, and ranks that are not candidates", async () => {
+  it("replays a draw with the candidates and weights at the time of its freeze", async () => {
     const beacon = new Uint8Array(32).fill(7);
     const events: StagedEvent[] = [
       weigh(3, 13, 40),

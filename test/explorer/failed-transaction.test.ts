@@ -18,7 +18,7 @@ async function reasonAfter(details: { readonly message: string; readonly data?: 
 }
 
 describe("the reason of a failed transaction", () => {
-  it("is that of the contract", async () => {
+  it("shows the contract's revert reason for a failed transaction", async () => {
     const data = `0x08c379a0${AbiCoder.defaultAbiCoder().encode(["string"], ["too late"]).slice(2)}`;
     expect(await reasonAfter({ message: "execution reverted", data })).to.match(/: too late$/);
     expect(await reasonAfter({ message: "execution reverted" })).to.match(/: no reason given$/);
@@ -34,13 +34,13 @@ describe("the reason of a failed transaction", () => {
     }
   });
 
-  it("is the beginning of bytes that are not a valid error", async () => {
+  it("shows undecodable revert data as an unknown error", async () => {
     for (const data of ["0x01", "0x08c379a0", "0x12345678"]) {
       expect(await reasonAfter({ message: "execution reverted", data })).to.contain(`: unknown error ${data}`);
     }
   });
 
-  it("is unknown if the node has dropped the state of its block", async () => {
+  it("explains that a failed transaction cannot be replayed if the node has pruned its state", async () => {
     const message = `historical state ${ZeroHash.slice(2)} is not available`;
     expect(await reasonAfter({ message })).to.equal(`the node cannot repeat it: ${message}`);
   });

@@ -20,14 +20,14 @@ const registered = (endpoint: string) =>
 describe("hostile texts and bytes", () => {
   const decoder = new Decoder(ADDRESSES);
 
-  it("texts lose invisible characters and changes of direction, and are truncated", () => {
+  it("sanitises invisible characters and excessive length in text from the chain", () => {
     expect(shownText("a\u202eb\u0000c\u200bd\u2028e")).to.equal("a\ufffdb\ufffdc\ufffdd\ufffde");
     expect(shownText("x".repeat(100_000)))
       .to.have.length.below(600)
       .and.to.contain("100000 characters");
   });
 
-  it("an endpoint with markup is shown as text, and its event is described", () => {
+  it("treats markup in a validator's endpoint as plain text", () => {
     const markup = '<img src=x onerror="alert(1)"><a href="javascript:alert(1)">here</a>';
     const { name, args } = decoder.log({ address: ADDRESSES.registry, ...registered(markup) });
     expect(args["endpoint"]).to.equal(markup);
@@ -37,7 +37,7 @@ describe("hostile texts and bytes", () => {
     ).to.deep.equal(["validator"]);
   });
 
-  it("an event about a single device is described in the singular", () => {
+  it("describes an event about one device in the singular", () => {
     const joined = (count: string): string =>
       eventInWords("BatchAppended", { fleetId: "2", base: "256", count })
         .map((part) => (typeof part === "string" ? part : part.value))
@@ -46,14 +46,14 @@ describe("hostile texts and bytes", () => {
     expect(joined("2")).to.match(/^2 devices joined /);
   });
 
-  it("a text that is not valid UTF-8 is shown as empty, and its event is still described", () => {
+  it("decodes an event with invalid UTF-8, leaving that text empty", () => {
     const { topics, data } = registered("abcd");
     const broken = data.replace(Buffer.from("abcd").toString("hex"), "fffefdfc");
     const { name, args } = decoder.log({ address: ADDRESSES.registry, topics, data: broken });
     expect([name, args["endpoint"]]).to.deep.equal(["ValidatorRegistered", ""]);
   });
 
-  it("bytes that only resemble an event or a call are shown as unknown", () => {
+  it("treats a malformed event or call as unknown", () => {
     const { topics } = registered("a");
     expect(decoder.log({ address: ADDRESSES.registry, topics, data: "0x1234" }).name).to.equal(undefined);
     expect(decoder.log({ address: ADDRESSES.registry, topics: [], data: "0x" }).name).to.equal(undefined);
@@ -65,7 +65,7 @@ describe("hostile texts and bytes", () => {
     expect(callInWords("fleets", null, {}, "0")[0]).to.equal("called ");
   });
 
-  it("long lists and long bytes are truncated, with their original length", () => {
+  it("truncates long lists and byte strings in decoded calls and events", () => {
     const words = Array.from({ length: 500 }, (_, i) => i);
     const input = INTERFACES.revocations.encodeFunctionData("revoke", [
       words,
@@ -84,7 +84,7 @@ describe("hostile texts and bytes", () => {
     expect(devices(shown["entries"] ?? null).at(-1)).to.equal(" and more");
   });
 
-  it("entries of any bytes are decoded to devices only", () => {
+  it("decodes revocation entries into device ranges, ignoring incomplete ones", () => {
     expect([...entriesOf("0x")]).to.deep.equal([]);
     expect([...entriesOf(`0x${"0".repeat(71)}`)]).to.deep.equal([]);
     const [entry] = [...entriesOf(`0x00000002${"0".repeat(62)}0e`)];

@@ -70,7 +70,7 @@ describe("verification of X.509 in the browser", () => {
     signX509(deviceCertificateToSign(certificateFields(changes), [], by));
   const states = ({ checks }: Verdict) => checks.map(({ title, state }) => `${title} ${state}`);
 
-  it("a device certificate is valid, and checks that a file alone does not permit are reported as open", async () => {
+  it("accepts a device's certificate, marking revocation and key possession as unchecked", async () => {
     const verdict = await judge(device({ index: 77 }));
     expect(verdict).to.include({ accepted: true, kind: "X.509 certificate of a device", index: 77 });
     expect(states(verdict)).to.deep.equal([
@@ -84,7 +84,7 @@ describe("verification of X.509 in the browser", () => {
     ]);
   });
 
-  it("a device is not blamed for an expired head of the explorer, and stays revoked under it", () => {
+  it("reports a device's status as unknown under an expired head, unless it is listed as revoked", () => {
     const underOldHead = (index: number): Verdict => {
       const trial = new Trial();
       tryRevocation(trial, decodeDrlProof(listProof({ index })), index, meshOf(trust), NOW + 1_000_000);
@@ -97,7 +97,7 @@ describe("verification of X.509 in the browser", () => {
     expect(underOldHead(70_001)).to.include({ accepted: false, code: "revoked" });
   });
 
-  it("a device certificate is refused with the reason: time, mesh, generation, signature", async () => {
+  it("gives the reason for refusing a device's certificate", async () => {
     const own = device();
     const other = { ...authority, label: "00112233" };
     const forged = signedBySwarm(
@@ -117,7 +117,7 @@ describe("verification of X.509 in the browser", () => {
     }
   });
 
-  it("certificates with a P-384 key are valid, and a server's own revocation is reported as open", async () => {
+  it("verifies device and server certificates with a P-384 key", async () => {
     const { publicKey } = generateKeyPairSync("ec", { namedCurve: "P-384" });
     const key = { type: "p384", bytes: publicKey.export({ format: "der", type: "spki" }) } as const;
     const fields = { ...certificateFields(), key, account: new Uint8Array(32) };
@@ -131,7 +131,7 @@ describe("verification of X.509 in the browser", () => {
     });
   });
 
-  it("certificates of a validator, the mesh, the root and the keys are distinguished", async () => {
+  it("distinguishes the certificates of a validator, the mesh, the root and the group keys", async () => {
     const member = memberCertificateToSign(memberFields(), authority);
     for (const [encoded, kind] of [
       [signX509(member), "X.509 certificate of a validator"],
@@ -153,7 +153,7 @@ describe("verification of X.509 in the browser", () => {
     expect(verdict).to.include({ accepted: false, code: "generation-unknown" });
   });
 
-  it("a revocation list is valid until it expires", () => {
+  it("accepts a CRL until it expires", () => {
     const fields = { number: 7, base: undefined, thisUpdate: NOW - 300, nextUpdate: NOW + 900, entries: [] };
     const list = signX509(crlToSign(fields, authority));
     expect(judgeCrl(list, meshOf(trust), NOW)).to.include({ accepted: true, kind: "X.509 revocation list" });

@@ -17,7 +17,7 @@ describe("the explorer's labels", () => {
     return readLabels(path);
   }
 
-  it("are read from a file, whose errors name the line and the value", async () => {
+  it("reads a file of labels, explaining any invalid entry", async () => {
     const account = accountOf(3);
     const labels = await read(`{"${account.toUpperCase().replace("0X", "0x")}": " Harbour ", "Fleet 2": "Lamps"}`);
     expect([...labels]).to.deep.equal([
@@ -62,7 +62,7 @@ describe("the explorer's labels", () => {
     const get = async (path: string): Promise<{ items: Record<string, unknown>[] }> =>
       (await (await fetch(`${server.url}/api${path}`)).json()) as { items: Record<string, unknown>[] };
 
-    it("are found by the search for everything", async () => {
+    it("finds labels in the global search", async () => {
       const found = async (text: string): Promise<unknown> => (await get(`/search?q=${text}`)).items[0];
       expect(await found("harbour")).to.deep.equal({
         kind: "Validator",
@@ -73,7 +73,7 @@ describe("the explorer's labels", () => {
       expect(await found("lamps")).to.include({ title: "Street lamps (fleet 2)", path: "/fleets/2" });
     });
 
-    it("are found by the search in lists", async () => {
+    it("finds labels in the search within a list", async () => {
       expect((await get("/validators?q=Harbour")).items.map(({ account }) => account)).to.deep.equal([accountOf(3)]);
       expect((await get("/fleets?q=street")).items.map(({ fleetId }) => fleetId)).to.deep.equal([2]);
       expect((await get("/fleets?q=city+works")).items).to.have.length(3);

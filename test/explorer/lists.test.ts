@@ -68,7 +68,7 @@ describe("the explorer's lists", () => {
     return found;
   }
 
-  it("find the revocations of a device by its number, and those of a fleet or an account", async () => {
+  it("filters revocations by device, fleet or account", async () => {
     const counts = async (values: Record<string, string>): Promise<unknown[]> =>
       (await list("/revocation/changes", values)).items.map(({ count }) => count);
     expect(await counts({})).to.deep.equal([1, 3]);
@@ -80,7 +80,7 @@ describe("the explorer's lists", () => {
     expect(await counts({ account: accountOf(1) })).to.deep.equal([]);
   });
 
-  it("are also those of a tenant, a grant, a fleet and a ceremony", async () => {
+  it("lists the items that belong to one tenant, grant, fleet or ceremony", async () => {
     expect(await all("/fleets", "fleetId", { account: REGISTRAR, sort: "devices" })).to.deep.equal([2, 3, 1]);
     expect(await all("/fleets", "fleetId", { account: accountOf(1) })).to.deep.equal([]);
     expect(await all("/fleets", "fleetId", { grant: "1" })).to.deep.equal([3, 2, 1]);
@@ -91,20 +91,20 @@ describe("the explorer's lists", () => {
     expect(steps).to.include.ordered.members(["Invited", "Accepted", "Seated", "Dealt", "Acknowledged"]);
   });
 
-  it("find a large number with and without separators", async () => {
+  it("finds a large number with or without thousands separators", async () => {
     for (const q of ["register 1,000,000 devices", "register 1000000 devices"]) {
       expect(await all("/events", "name", { q }), q).to.deep.equal(["GrantGiven"]);
     }
   });
 
-  it("count the refused devices of a fleet", async () => {
+  it("counts the revoked and held devices of a fleet", async () => {
     const fleet = (id: string): Promise<Record<string, unknown>> => stage.answer("/fleets/:fleet", { fleet: id });
     expect(await fleet("1")).to.include({ devices: 400, revoked: 3, held: 0 });
     expect(await fleet("2")).to.include({ devices: 500, revoked: 1, held: 0 });
     expect(await fleet("3")).to.include({ devices: 400, revoked: 0, held: 0 });
   });
 
-  it("show all devices of a change, who ordered it and why", async () => {
+  it("shows a revocation with all its devices, its sender and its reason", async () => {
     const [newest, older] = (await list<{ id: number }>("/revocation/changes")).items;
     const change = await list("/revocation/changes/:id", { id: String(older?.id) });
     expect(change).to.deep.include({ kind: "revoked", count: 3, reason: "key compromise", by: REGISTRAR });
@@ -126,7 +126,7 @@ describe("the explorer's lists", () => {
     expect(await devices(newest?.id, { fleet: "2" })).to.deep.equal([[2, 1]]);
   });
 
-  it("search the displayed text, and events that name an account or a fleet", async () => {
+  it("filters lists by displayed text, account or fleet", async () => {
     const names = async (values: Record<string, string>): Promise<unknown[]> =>
       (await list("/events", values)).items.map(({ name }) => name);
     expect(await names({ q: "revoked key compromise" })).to.deep.equal(["Revoked"]);
@@ -138,7 +138,7 @@ describe("the explorer's lists", () => {
     expect((await list("/ceremonies", { account: accountOf(1) })).items).to.have.length(2);
   });
 
-  it("are limited to a time range, in both orders and with any page size", async () => {
+  it("limits a list to a time range, in either order and across pages", async () => {
     const range = { from: String(T + 100), to: "2023-11-14T22:16:40Z" };
     const numbers = await all("/revocation/heads", "issued", range);
     expect(numbers).to.deep.equal([
@@ -157,7 +157,7 @@ describe("the explorer's lists", () => {
     expect(await all("/fleets", "fleetId", { from: String(T + 24), to: String(T + 25) })).to.deep.equal([2]);
   });
 
-  it("are sorted by a column without gaps or repetitions", async () => {
+  it("sorts a list by a column without gaps or repeats across pages", async () => {
     const accounts = await all("/validators", "account", { sort: "account" });
     expect(accounts).to.deep.equal([7, 6, 5, 4, 3, 2, 1].map(accountOf));
     expect(await all("/validators", "account", { sort: "stake", order: "asc", q: "v3.example" })).to.deep.equal([
@@ -184,7 +184,7 @@ describe("the explorer's lists", () => {
     );
   });
 
-  it("sort ceremonies by duration, attempts and failures, also one that runs", async () => {
+  it("sorts ceremonies, including a running one, by duration, attempts or failures", async () => {
     const mesh = new StagedMesh().found(T).handOver(T + 10);
     const { height } = mesh;
     const { ceremony } = mesh.startCeremony(T + 100, mesh.members);
@@ -204,7 +204,7 @@ describe("the explorer's lists", () => {
     other.close();
   });
 
-  it("return to earlier ratings and sums after a reorganisation", async () => {
+  it("restores earlier ratings and totals after a chain reorganisation", async () => {
     const mesh = new StagedMesh().found(T).registerFleets(T + 2, 1, 256);
     const { height } = mesh;
     mesh.measure(T + 9, 1, [7]).appendBatch(T + 10, 1, 256);
@@ -220,7 +220,7 @@ describe("the explorer's lists", () => {
     other.close();
   });
 
-  it("refuse filters that they do not support", async () => {
+  it("refuses an unsupported filter or sort order", async () => {
     for (const [path, values] of [
       ["/blocks", { account: accountOf(1) }],
       ["/validators", { sort: "operator; DROP TABLE blocks" }],
@@ -232,7 +232,7 @@ describe("the explorer's lists", () => {
     }
   });
 
-  it("are downloaded completely, with the filters", async () => {
+  it("downloads a whole filtered list as CSV or JSON", async () => {
     const get = (path: string): Promise<Response> => fetch(`${server.url}/api${path}`);
     const csv = await get("/validators?format=csv&limit=2&sort=account&order=asc");
     expect(csv.headers.get("content-disposition")).to.equal('attachment; filename="validators.csv"');
@@ -247,7 +247,7 @@ describe("the explorer's lists", () => {
     expect(await (await get("/shards?format=json")).json()).to.deep.equal([]);
   });
 
-  it("contain no formulas in downloaded cells", () => {
+  it("escapes spreadsheet formulas in CSV cells", () => {
     for (const text of ["=1+1", "+cmd|' /C calc'!A0", "-1+1", "@SUM(A1)", "\t=1", " =1", "\uff1d1", "'=1", '"=1'])
       expect(csvCell(text).replace(/^"/, ""), text).to.match(/^'/);
     expect(["-5", "12.5", "0xab", "a=b", 'a"b', "a,b"].map(csvCell)).to.deep.equal([
@@ -260,7 +260,7 @@ describe("the explorer's lists", () => {
     ]);
   });
 
-  it("match only complete numbers", () => {
+  it("matches a searched number only as a whole", () => {
     const cells = cellsOf({ id: 17, words: ["device ", { kind: "device", value: "4" }], hash: "0x17f4", time: 4 });
     expect(cells.get("words")).to.equal("device 4");
     expect(["4", "17", "device 4", "17f"].map((text) => contains(cells, text))).to.deep.equal([true, true, true, true]);

@@ -11,7 +11,7 @@ const [gateway, other] = [`0x${"1".repeat(40)}`, `0x${"2".repeat(40)}`] as const
 const DEVICE = 258;
 
 describe("reasons why a validator is not drawn", () => {
-  it("include the revocation or hold of its device, from its block to the release", async () => {
+  it("names a device's revocation or hold, while it lasts, as the reason why it is not drawn", async () => {
     const database = await Database.open(":memory:");
     database.exec(
       `CREATE TABLE events (id INTEGER PRIMARY KEY, block INTEGER, name TEXT, args TEXT); ${TABLES}${LIST_TABLES}`,

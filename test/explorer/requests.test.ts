@@ -23,7 +23,7 @@ function validator() {
 }
 
 describe("certificate requests in the trends", () => {
-  it("are counted by the answers to them, also after a restart of the validator", async () => {
+  it("counts certificate requests from a validator's metrics, also across its restart", async () => {
     const { text, answer } = validator();
     expect(countersIn(await text())).to.deep.equal({ answers: 0, seconds: 0, timed: 0 });
     answer("/v1/issue", "200", 0.25);
@@ -39,7 +39,7 @@ describe("certificate requests in the trends", () => {
     expect(addedSince({ answers: 5, seconds: 9, timed: 9 }, counters)).to.deep.equal(counters);
   });
 
-  it("include those of EST and ACME, but not their other routes", () => {
+  it("counts only the issuing routes of EST and ACME as certificate requests", () => {
     const lines = [
       ["est", "/.well-known/est/simpleenroll"],
       ["p256_est", "/.well-known/est/:label/simplereenroll"],
@@ -49,7 +49,7 @@ describe("certificate requests in the trends", () => {
     expect(countersIn(lines.join("\n")).answers).to.equal(111);
   });
 
-  it("are recorded by hour, without those before the first sample, and redirects are not followed", async () => {
+  it("records certificate requests by hour from the first sample on, without following redirects", async () => {
     const { text, answer } = validator();
     answer("/v1/issue", "200", 7);
     let asked = 0;

@@ -33,7 +33,7 @@ describe("the description of the explorer's API", () => {
     stage?.close();
   });
 
-  it("has the paths of all released versions", () => {
+  it("keeps the explorer's API paths of all released versions", () => {
     expect(releasedRoutes("explorer")).to.have.length.above(70);
     const paths = new Set(routes.map(({ path }) => path));
     expect(releasedRoutes("explorer").filter((path) => !paths.has(path))).to.deep.equal([]);
@@ -53,7 +53,7 @@ describe("the description of the explorer's API", () => {
     };
   }
 
-  it("has every route of every view, each with a description", () => {
+  it("describes every public route of the explorer's API", () => {
     const known = stage.views
       .filter(({ manifest }) => !manifest.isPrivate)
       .flatMap((view) => view.routes.map(({ path }) => path));
@@ -61,7 +61,7 @@ describe("the description of the explorer's API", () => {
     for (const { path, about } of routes) expect(about.length, path).to.be.above(10);
   });
 
-  it("has examples that this mesh answers", async () => {
+  it("gives API examples that work on the current mesh", async () => {
     let answered = 0;
     for (const route of routes) {
       const { path, example, method, isList } = route;
@@ -78,7 +78,7 @@ describe("the description of the explorer's API", () => {
     expect(routes.find(({ path }) => path === "/shards/:fleet/:subject")).not.to.have.property("example");
   });
 
-  it("names every parameter, whose invalid values the server refuses", async () => {
+  it("refuses an invalid value of each documented API parameter, naming the parameter", async () => {
     let refused = 0;
     for (const route of routes) {
       const { path, parameters, isList, example = "" } = route;
@@ -102,7 +102,7 @@ describe("the description of the explorer's API", () => {
     expect(await request(api.refused)).to.include({ status: 400, name: "limit" });
   });
 
-  it("says which routes return 404 for an object that does not exist", async () => {
+  it("documents which routes return 404 for an object that does not exist", async () => {
     const absent: Readonly<Record<string, string>> = {
       account: accountOf(99),
       address: accountOf(99),

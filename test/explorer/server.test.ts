@@ -41,7 +41,7 @@ describe("the explorer's server", () => {
     ]);
   });
 
-  it("limits the requests of an address, and says how many are left", async () => {
+  it("limits the request rate of an address, with the remainder in response headers", async () => {
     const limited = await startExplorerServer(options);
     const ask = () => fetch(`${limited.url}/api/status`);
     try {

@@ -17,7 +17,7 @@ describe("SQLite as WebAssembly, for a Node without SQLite", () => {
 
   after(() => rmSync(folder, { recursive: true }));
 
-  it("returns the same values as Node's own, from the same file", async () => {
+  it("reads the same values with WebAssembly SQLite as with Node's built-in SQLite", async () => {
     const native = await openSqlite(path);
     native.exec("PRAGMA journal_mode = WAL; CREATE TABLE t (number INTEGER, text TEXT, bytes BLOB, other)");
     const insert = native.prepare("INSERT INTO t VALUES (?, ?, ?, ?)");
@@ -39,7 +39,7 @@ describe("SQLite as WebAssembly, for a Node without SQLite", () => {
     again.close();
   });
 
-  it("copies a database and drops a table after a query for one row", () => {
+  it("leaves no statement open after a single-row query that would block VACUUM or DROP", () => {
     const portable = openWebAssembly(join(folder, "other.sqlite"));
     portable.exec("CREATE TABLE t (a); CREATE TABLE u (a); INSERT INTO t VALUES (1), (2)");
     const first = portable.prepare("SELECT a FROM t ORDER BY rowid");
@@ -53,7 +53,7 @@ describe("SQLite as WebAssembly, for a Node without SQLite", () => {
     copy.close();
   });
 
-  it("opens a file whose last process was killed", () => {
+  it("opens a database despite the stale lock of a killed process", () => {
     mkdirSync(`${path}.lock`);
     const database = openWebAssembly(path);
     expect(database.prepare("SELECT 1 AS one").get()).to.deep.equal({ one: 1 });

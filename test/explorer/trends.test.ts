@@ -69,7 +69,7 @@ describe("the trends of a mesh", () => {
     });
   });
 
-  it("compares the period with the one before it", async () => {
+  it("compares a period's totals with those of the previous period", async () => {
     const { items, sums } = await stage.answer<Trends>("/trends", { period: "day" });
     const total = (key: "gas" | "registered" | "revoked" | "missedDuties"): number =>
       items.reduce((sum, line) => sum + line[key], 0);
@@ -83,14 +83,14 @@ describe("the trends of a mesh", () => {
     stage.set({ now: stage.context.status().blockTime });
   });
 
-  it("name the validators that missed duties", async () => {
+  it("names the validators that missed duties", async () => {
     const { items } = await stage.answer<{ items: MissedLine[] }>("/missed-duties", { period: "month" });
     expect(items.map(({ account, missed, duty }) => [account, missed, duty])).to.deep.equal(
       [4, 6].map((seat) => [accountOf(seat), 1, "did not accept in time"]),
     );
   });
 
-  it("compares epochs from the time at which their committees took office", async () => {
+  it("sums up each epoch from the time at which its committee took office", async () => {
     const [first, second] = await Promise.all(
       ["1", "2"].map((epoch) => stage.answer<EpochTrend>("/trends/epochs/:epoch", { epoch })),
     );
@@ -100,7 +100,7 @@ describe("the trends of a mesh", () => {
     expect(second).not.to.have.property("until");
   });
 
-  it("forgets what belongs to removed blocks", () => {
+  it("forgets missed duties of blocks that a reorganisation removed", () => {
     const { database, views } = stage;
     const rows = (): unknown => database.get("SELECT count(*) AS duties FROM missedDuties");
     expect(rows()).to.deep.include({ duties: 2 });

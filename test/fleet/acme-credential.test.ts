@@ -11,12 +11,12 @@ const textOf = ({ secret }: { secret: Uint8Array }): string => Buffer.from(secre
 const countingFrom = (next: number) => (length: number) => new Uint8Array(length).fill(next++);
 
 describe("the secret of an ACME credential", () => {
-  it("follows from its capsule and the swarm's signature", () => {
+  it("recovers an ACME credential's secret from its capsule with the committee's signature", () => {
     const { secret, capsule } = drawSecret(groupKey);
     expect(decapsulate(capsule, nobleBls.sign(GROUP_SECRET, capsuleIdentity(capsule)))).to.deep.equal(secret);
   });
 
-  it("is drawn again if a command line would read it as an option", () => {
+  it("generates another ACME secret if the first would look like a command-line option", () => {
     // The value also shows that the library encodes the pairing as it did when credentials were made.
     expect(textOf(encapsulate(groupKey, countingFrom(97)))).to.equal("-X0Udsn4z9DlQwmgsj98z905CxT1eB9HPVass4rv0Qc");
     expect(drawSecret(groupKey, countingFrom(97))).to.deep.equal(encapsulate(groupKey, countingFrom(98)));

@@ -17,7 +17,7 @@ function plan(changes: readonly object[], isNew = false, ahead = 0) {
 }
 
 describe("the grant at a start of the local mesh", () => {
-  it("is given to a registrar without one, and again after its end", () => {
+  it("gives the local registrar a grant if it has none or its grant has expired", () => {
     expect(plan([]).action).to.equal("give");
     expect(plan([{ ...VALID, registrar: OTHER }]).action).to.equal("give");
     expect(plan([VALID])).to.deep.equal({ action: "none", expired: [], valid: 1n });
@@ -26,7 +26,7 @@ describe("the grant at a start of the local mesh", () => {
     expect(plan([EXPIRED, VALID])).to.deep.equal({ action: "none", expired: [1n], valid: 2n });
   });
 
-  it("does not repeat grants with other terms, or move fleets to them, and is not given beside a valid one", () => {
+  it("does not renew or override a grant with custom terms", () => {
     for (const other of [{ scopes: ["grp:guests"] }, { indexes: 10n }, { candidates: 0n }]) {
       expect(plan([other])).to.deep.equal({ action: "none", expired: [], valid: undefined });
       expect(plan([EXPIRED, other]).action).to.equal("none");
@@ -40,13 +40,13 @@ describe("the grant at a start of the local mesh", () => {
     }
   });
 
-  it("is given ahead of its end, once, and not beside a valid one with other terms", () => {
+  it("renews the default grant once, shortly before it expires", () => {
     expect(plan([VALID], false, 10)).to.deep.equal({ action: "give", expired: [1n], valid: undefined });
     expect(plan([VALID, { expiry: 2_000n }], false, 10)).to.deep.equal({ action: "none", expired: [1n], valid: 2n });
     expect(plan([{ ...VALID, indexes: 10n }, VALID], false, 10).action).to.equal("none");
   });
 
-  it("is withheld after a cancellation, except from a new key", () => {
+  it("gives no new grant after a cancellation, unless the registrar's key is new", () => {
     expect(plan([CANCELLED]).action).to.equal("withheld");
     expect(plan([EXPIRED, CANCELLED]).action).to.equal("withheld");
     expect(plan([CANCELLED], true).action).to.equal("give");

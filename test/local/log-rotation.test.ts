@@ -10,7 +10,7 @@ import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js"
 describe("the log of a local process", () => {
   after(removeScratchFolders);
 
-  it("is moved aside when it is long, and continued by the process that has it open", async () => {
+  it("rotates a long log file while its process keeps writing", async () => {
     const path = join(await scratchFolder(), "validator.log");
     const file = await open(path, "a");
     const stop = new AbortController();

@@ -4,12 +4,12 @@ import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import { parseHex } from "../../src/terminal/command.js";
 
 describe("hexadecimal values of options", () => {
-  it("are read with or without the prefix, and may be empty", () => {
+  it("reads a hexadecimal option that is empty, or with or without 0x", () => {
     for (const text of ["aB01", " 0xab01\n"]) expect(parseHex(text, "--key", 2)).to.deep.equal(Uint8Array.of(0xab, 1));
     expect(parseHex("", "--associated-data")).to.have.length(0);
   });
 
-  it("are refused with the option's name, also if the prefix is doubled", () => {
+  it("names the option whose hexadecimal value is invalid", () => {
     for (const [text, length] of [["abc"], ["xy"], ["ab", 2], ["0x0xab"], ["0x0xab", 2]] as const) {
       expect(() => parseHex(text, "--key", length), text)
         .to.throw(SwarmkeepError, "--key must be")

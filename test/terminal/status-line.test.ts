@@ -32,12 +32,12 @@ describe("the status line", () => {
   });
   afterEach(() => stop());
 
-  it("writes nothing for short work", async () => {
+  it("shows no status line for work that takes under a second", async () => {
     await during("quick", async (report) => after(999, report));
     expect(written).to.equal("");
   });
 
-  it("shows time, share and the innermost steps, and leaves nothing after a failure", async () => {
+  it("shows elapsed time, progress and the current step only while work is running", async () => {
     const seen: string[] = [];
     await during("mesh deploy", async (outer) => {
       seen.push(...after(1_600, outer));
@@ -48,7 +48,7 @@ describe("the status line", () => {
     expect(screenOf(written)).to.deep.equal([""]);
   });
 
-  it("stays below other output, and away from a question", async () => {
+  it("keeps the status line below other output, and hides it during a prompt", async () => {
     await during("work", async (report) => {
       after(1_600, report);
       stdout.write("result\n");
@@ -62,7 +62,7 @@ describe("the status line", () => {
     });
   });
 
-  it("keeps a user's text within one row", async () => {
+  it("escapes and truncates a user's text to fit the status line", async () => {
     const rows = await during("work", async (report) => after(1_600, report, `a\n\u001b[2J${"b".repeat(99)}`));
     expect(rows).to.have.length(1);
     expect(rows[0])

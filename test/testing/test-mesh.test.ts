@@ -17,7 +17,7 @@ async function expectFailure(work: Promise<unknown>, code: string, text: string)
 }
 
 describe("a test mesh", () => {
-  it("is found from its anchor, uses no account of the test, and ends its impersonation", async () => {
+  it("deploys a test mesh without using the test's accounts or leaving one impersonated", async () => {
     const { anchor, addresses } = await loadFixture(deployed);
     expect(await addressesOf(anchor, ethers.provider)).to.deep.equal(addresses);
     for (const signer of await ethers.getSigners()) expect(await signer.getNonce()).to.equal(0);
@@ -27,7 +27,7 @@ describe("a test mesh", () => {
     );
   });
 
-  it("adds devices at the same time, with their own terms or those of the first", async () => {
+  it("adds test devices concurrently, with their own settings or the mesh's defaults", async () => {
     const { addDevice } = await loadFixture(deployed);
     const devices = await Promise.all([
       addDevice(),
@@ -45,7 +45,7 @@ describe("a test mesh", () => {
     ]);
   });
 
-  it("revokes a device for good, also twice, and holds another until its release", async () => {
+  it("releases a held test device, but never a revoked one", async () => {
     const { device, addDevice, contracts } = await loadFixture(deployed);
     const { revocations } = contracts;
     const other = await addDevice();
@@ -60,7 +60,7 @@ describe("a test mesh", () => {
     expect(await refused()).to.deep.equal([false, true]);
   });
 
-  it("returns to a snapshot, and refuses a removed device whose index another one has taken", async () => {
+  it("refuses to use a test device that a snapshot rollback has removed", async () => {
     const { device, addDevice, contracts } = await loadFixture(deployed);
     const removed = await addDevice();
     await device.revoke();
@@ -72,7 +72,7 @@ describe("a test mesh", () => {
     }
   });
 
-  it("follows the chain's time for a century", async () => {
+  it("keeps a test mesh working after the chain's time advances by a century", async () => {
     const { device, addDevice } = await loadFixture(deployed);
     const now = BigInt(await time.increase(time.duration.years(100)));
     expect(await device.sign({ address: ZeroAddress }, "0x2a")).to.include({ signedAt: now, content: "0x2a" });
@@ -81,7 +81,7 @@ describe("a test mesh", () => {
     await (await addDevice()).revoke();
   });
 
-  it("works without automatic mining, and notices when a snapshot has removed it", async () => {
+  it("runs a test mesh without automatic mining, until a snapshot rollback removes it", async () => {
     const manual = await network.create({ override: { mining: { auto: false } } });
     const empty = await manual.networkHelpers.takeSnapshot();
     const { device, addDevice, contracts } = await deployTestMesh(manual.provider);
@@ -91,7 +91,7 @@ describe("a test mesh", () => {
     await expectFailure(addDevice(), "rolled-back", "the test mesh");
   });
 
-  it("refuses a public chain's id, and a development id at a node that is not a simulator, after reading only", async () => {
+  it("refuses to deploy a test mesh outside a development chain, before sending anything", async () => {
     for (const [answers, problem] of [
       [{ eth_chainId: "0x1", hardhat_getAutomine: true }, "this is chain 1"],
       [{ eth_chainId: "0x7a69" }, "neither Hardhat nor anvil"],
@@ -106,7 +106,7 @@ describe("a test mesh", () => {
     }
   });
 
-  it("names what a network lacks", async () => {
+  it("explains what a network lacks to run a test mesh", async () => {
     const old = await network.create({ override: { hardfork: "prague" } });
     await expectFailure(deployTestMesh(old.provider), "hardfork-too-old", "P256VERIFY");
     const small = await network.create({ override: { blockGasLimit: 1_000_000 } });
@@ -114,7 +114,7 @@ describe("a test mesh", () => {
     await expectFailure(deployTestMesh(ethers.provider as never), "bad-provider", "request");
   });
 
-  it("names an invalid value", async () => {
+  it("names an invalid argument of the test mesh's functions", async () => {
     const { device, addDevice } = await loadFixture(deployed);
     await expectFailure(deployTestMesh(provider, { scope: "plant" }), "bad-test-value", "not 'plant'");
     await expectFailure(addDevice({ lifetimeSeconds: 59 }), "bad-test-value", "not 59");

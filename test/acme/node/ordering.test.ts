@@ -69,7 +69,7 @@ describe("ACME orders at a busy committee", () => {
     return authorization;
   }
 
-  it("asks members about 8 challenges at a time, and proves all names", async () => {
+  it("validates a burst of ACME challenges eight at a time", async () => {
     let [open, most] = [0, 0];
     answer = async (seat) => {
       if (seat !== 2) return;
@@ -82,7 +82,7 @@ describe("ACME orders at a busy committee", () => {
     expect([most, ...new Set(all.map(({ order }) => statusOfOrder(order)))]).to.deep.equal([8, "ready"]);
   });
 
-  it("waits a minute for busy members, but gives a client's wrong answer four attempts", async () => {
+  it("retries a challenge for a minute if members are busy, but briefly if the answer is wrong", async () => {
     const until = clock.now() + 40_000;
     answer = async (seat) => (seat > 2 && clock.now() < until ? Promise.reject(overloaded(2)) : undefined);
     expect((await authorized(41)).status).to.equal("valid");
@@ -93,7 +93,7 @@ describe("ACME orders at a busy committee", () => {
     expect((await authorized(7)).error?.code).to.equal("challenge-failed");
   });
 
-  it("signs 3 orders at a time, and answers the others as being processed", async () => {
+  it("signs three ACME orders at a time while the others stay in 'processing'", async () => {
     let open = 0;
     collect = () => (open++, clock.sleep(1_000).then(() => CERTIFICATE));
     const orders = Array.from({ length: 10 }, () => newOrder("valid").order);
@@ -104,7 +104,7 @@ describe("ACME orders at a busy committee", () => {
     expect([...new Set(orders.map(statusOfOrder))]).to.deep.equal(["valid"]);
   });
 
-  it("repeats the same request while members are busy", async () => {
+  it("retries an ACME order with the same signing request while members are busy", async () => {
     const requests: string[] = [];
     collect = async (request) => (requests.push(request.join()) < 9 ? Promise.reject(overloaded(2)) : CERTIFICATE);
     const { order } = newOrder("valid");
@@ -114,7 +114,7 @@ describe("ACME orders at a busy committee", () => {
     expect([statusOfOrder(order), new Set(requests).size]).to.deep.equal(["valid", 1]);
   });
 
-  it("reports an error to the client that waits, and a later one in the order", async () => {
+  it("returns an early signing error to the ACME client, and stores a late one in the order", async () => {
     const { order } = newOrder("valid");
     collect = () => Promise.reject(refused("revoked", "the device is revoked", "Use another one."));
     expect([await codeOf(finalize(order)), statusOfOrder(order)]).to.deep.equal(["revoked", "ready"]);

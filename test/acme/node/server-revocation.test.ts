@@ -44,7 +44,7 @@ describe("certificates of ACME clients", () => {
   const signed = (header: object, given = certificate, reason?: number, by = client): Uint8Array =>
     by.jws(header, { certificate: base64url(given), ...(reason === undefined ? {} : { reason }) });
 
-  it("are revoked by the account that ordered them, or by their own key", () => {
+  it("accepts an ACME revocation signed by the ordering account or by the certificate's key", () => {
     expect(revoke(signed({ kid: kidOf(key) }, certificate, 1))).to.deep.include({ index: fields.index, reason: 1 });
     const spki = Buffer.from(subjectPublicKeyInfo(holder.key));
     const jwk = createPublicKey({ key: spki, format: "der", type: "spki" }).export({ format: "jwk" });
@@ -56,7 +56,7 @@ describe("certificates of ACME clients", () => {
     expect(revoke(body)).to.deep.include({ index: fields.index, reason: 0 });
   });
 
-  it("A P-256 leaf without a valid twin renews or revokes anything: impossible by ACME", async () => {
+  it("refuses an ACME revocation of a P-256 certificate that is not the twin of a valid original", async () => {
     const { older } = await madeTwins(NOW);
     const twin = twinOf(certificate, older);
     expect(revoke(signed({ kid: kidOf(key) }, twin))).to.deep.include({ index: fields.index, reason: 0 });
@@ -65,7 +65,7 @@ describe("certificates of ACME clients", () => {
     }
   });
 
-  it("are not revoked by others, and neither are other certificates", () => {
+  it("refuses an ACME revocation with the wrong signer, certificate or reason", () => {
     const stranger = new AcmeClient();
     const theirs = JSON.stringify({ crv, kty, x: stranger.jwk.x, y: stranger.jwk.y });
     const forged = certificate.slice();

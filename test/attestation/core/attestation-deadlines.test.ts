@@ -17,7 +17,7 @@ const tableOf = (words: number): DeadlineTable =>
   );
 
 describe("the table of deadlines", () => {
-  it("has the deadline of each device's newest record, whatever the order and the batches", () => {
+  it("keeps the deadline of each device's newest attestation record, in any order of arrival", () => {
     const below = numbers(7);
     for (let run = 0; run < 20; run++) {
       const beats = Array.from({ length: 60 }, (): Heartbeat => {
@@ -37,7 +37,7 @@ describe("the table of deadlines", () => {
     }
   });
 
-  it("begins each term without deadlines, and leaves the previous table unchanged", () => {
+  it("starts a new policy term without deadlines, leaving the previous table unchanged", () => {
     const first = tableOf(1);
     const later = { fleetId: 1, term: 3 };
     const second = first.after([{ ...later, index: 1, issued: 1, deadline: 5 }]);
@@ -45,7 +45,7 @@ describe("the table of deadlines", () => {
     expect([first.deadlineOf(0, DUTY), first.deadlineOf(0, later)]).to.deep.equal([9, 0]);
   });
 
-  it("is read in pages, and not beyond the number of words that have devices", async () => {
+  it("reads the deadline table in pages, and refuses more entries than expected", async () => {
     for (const words of [1, PAGE_WORDS, PAGE_WORDS + 1]) {
       const { root, words: all } = tableOf(words);
       const page = async (from: number) => encodeDeadlineWords(all.slice(from, from + PAGE_WORDS));

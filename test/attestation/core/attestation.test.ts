@@ -37,13 +37,13 @@ const codeOf = (record: Uint8Array, now = NOW): string =>
   codeOfCall(() => verifyAttestationRecord(record, trust, now, checks.bls));
 
 describe("an attestation record", () => {
-  it("verifies, and never exceeds its maximum length", () => {
+  it("verifies an attestation record with the longest fields, within its size limit", () => {
     const record = recordOf();
     expect(record.length).to.be.at.most(MAXIMUM_RECORD_LENGTH);
     expect(verifyAttestationRecord(record, trust, NOW, checks.bls)).to.deep.equal(fields);
   });
 
-  it("is refused if it was changed, is of another mesh or generation, or is not valid now", () => {
+  it("refuses an attestation record that is altered, signed under other keys, or not valid now", () => {
     const record = recordOf();
     const changed = Uint8Array.from(record);
     // A digit of the nonce.
@@ -57,7 +57,7 @@ describe("an attestation record", () => {
     expect(codeOf(record, Number.NaN)).to.equal("not-yet-valid");
   });
 
-  it("is about evidence for one subject, key, mesh, policy and revocation head", () => {
+  it("binds the attestation nonce to device, key, mesh, policy and revocation head", () => {
     const head = { number: 7, root: seed("root"), bls: seed("signature") };
     const subject = { index: 1, key: ed25519Holder().key, policyHash: seed("policy") };
     const nonces = [

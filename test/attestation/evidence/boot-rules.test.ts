@@ -55,7 +55,7 @@ const quoted = (registers: ReadonlyMap<number, Uint8Array>, eventLog: Uint8Array
 };
 
 describe("rules over the event log", () => {
-  it("admit the machine that they were made from, and name the event that differs in another", () => {
+  it("names the boot event in which a machine departs from the policy's reference machine", () => {
     expect(detailAfter(GOOD)).to.equal("");
     const cases = [
       [{ secureBoot: 0 }, /^secureBoot: event 2 of PCR 7 \(SecureBoot, \w{8}\) shows that it is off$/],
@@ -70,7 +70,7 @@ describe("rules over the event log", () => {
     expect(detailAfter(bootEvents({ revoked: ["old shim", "old grub", "more"] }))).to.equal("");
   });
 
-  it("ignore types and labels, which are not measured", () => {
+  it("ignores the types and labels of boot events, since the TPM does not measure them", () => {
     expect(detailAfter(GOOD.map((event) => ({ ...event, type: 2 })))).to.equal("");
     const evil = `${LINE} init=/bin/sh`;
     const relabelled = [...bootEvents({ line: evil }).with(14, grub(evil)), grub(LINE, "kernel_cmdline")];
@@ -84,7 +84,7 @@ describe("rules over the event log", () => {
     expect(detailAfter(GOOD.toSpliced(11, 0, disguised))).to.match(/^bootChains: event 12 /);
   });
 
-  it("are not satisfied by events that the system appends", () => {
+  it("does not let events appended after boot satisfy a boot rule", () => {
     const on = variable("global", "SecureBoot", Uint8Array.of(1));
     expect(detailAfter([...bootEvents({ secureBoot: 0 }), on])).to.match(/is off$/);
     const hidden = bootEvents({ secureBoot: 0 }).map((event, at) => (at === 1 ? { ...event, data: "nothing" } : event));
@@ -101,7 +101,7 @@ describe("rules over the event log", () => {
     expect(detailAfter(GOOD.toSpliced(13, 1))).to.equal("bootChains: only 2 of 3 programs have started");
   });
 
-  it("do not count Secure Boot with a debugger, or if shim does not verify", () => {
+  it("does not count Secure Boot as on with a debugger, or if shim's verification is off", () => {
     expect(detailAfter([{ register: 7, measured: "UEFI Debug Mode" }, ...GOOD])).to.match(/shows a debugger$/);
     const unchecked = [...GOOD, variable("shim", "MokSBState", Uint8Array.of(1))];
     expect(detailAfter(unchecked)).to.match(/^secureBoot: event 17 .*MokSBState/);
@@ -110,7 +110,7 @@ describe("rules over the event log", () => {
     );
   });
 
-  it("see the command lines and add-ons of systemd's stub", () => {
+  it("checks the command lines and add-ons that systemd-stub measures", () => {
     const passed = (text: string): MadeEvent => ({ register: 12, measured: Buffer.from(`${text}\0`, "utf16le") });
     const image = GOOD.filter(({ register }) => register !== 8);
     const policy = rulesPolicy(image);
@@ -122,7 +122,7 @@ describe("rules over the event log", () => {
     expect(detailAfter(image)).to.equal("commandLines: no command line was measured");
   });
 
-  it("match command lines word by word", () => {
+  it("matches kernel command lines against patterns word by word", () => {
     const cases = [
       ["/vmlinuz-* root=UUID=*-* ro", "/vmlinuz-6.1  root=UUID=a-b-c ro", undefined],
       ["/k root=*", "/k root=x init=/bin/sh", "init=/bin/sh"],
@@ -140,7 +140,7 @@ describe("rules over the event log", () => {
       expect(unmatchedWord([pattern], line), `${pattern} on ${line}`).to.equal(word);
   });
 
-  it("limit the work of patterns that make other matchers go back", () => {
+  it("bounds the work for command-line patterns that would cause backtracking", () => {
     const commandLines = Array.from({ length: 256 }, (_, at) => `/${"*a".repeat(120)}*b${at}`);
     const lines = (count: number, length: number): MadeEvent[] =>
       Array<MadeEvent>(count).fill(grub(`/${"a".repeat(length - 1)}`));
@@ -151,7 +151,7 @@ describe("rules over the event log", () => {
       expect(detailAfter(events, only({ commandLines }))).to.match(/exceeds the limits/);
   });
 
-  it("are widened by another release, but never to a machine without Secure Boot", () => {
+  it("extends boot rules to a new kernel, but never to a machine without Secure Boot", () => {
     const next = bootEvents({ kernel: "linux-2", initrd: "initrd 2", line: `${LINE} quiet` });
     const policy = throughFile(policyWith(rulesPolicy(), TPM2, claimsAfter(next)));
     expect([GOOD, next].map((events) => detailAfter(events, policy))).to.deep.equal(["", ""]);
@@ -162,7 +162,7 @@ describe("rules over the event log", () => {
     );
   });
 
-  it("fix PCR 8 and 12 if the command line is unreadable, and are not made unless both are quoted", () => {
+  it("pins PCR 8 and 12 in the policy if the kernel command line is unreadable", () => {
     const binary = (value: number) => ({ register: 12, measured: Uint8Array.of(1, 0, 1, 64, value, 0) });
     const claims = claimsAfter([...GOOD, binary(1)]);
     const policy = throughFile(policyFor(TPM2, claims, 3_600, { rules: true }));
@@ -175,7 +175,7 @@ describe("rules over the event log", () => {
     expect(codeOfCall(() => policyFor(TPM2, partial, 3_600, { rules: true }))).to.equal("rules-unsatisfied");
   });
 
-  it("have one encoding, and leave that of other policies as it was", () => {
+  it("encodes boot rules canonically, without changing the encoding of older policies", () => {
     const [age, [row]] = decodeCbor(encodePolicy(rulesPolicy()), "policy") as [number, [CborValue[]]];
     const withRules = (rules: CborValue): Uint8Array => encodeCbor([age, [[...row.slice(0, 5), rules]]]);
     for (const rules of [new Map(), new Map([[2, false]]), new Map([[7, ["b", "a"]]]), new Map([[10, true]])]) {
@@ -197,7 +197,7 @@ describe("rules over the event log", () => {
     expect(codeOfCall(() => decodePolicy(Uint8Array.from(later.subarray(0, -1)).with(7, 0x85)))).to.equal("malformed");
   });
 
-  it("are refused in a file if they are misspelt or cannot have an effect", () => {
+  it("refuses a policy file with misspelt or ineffective boot rules", () => {
     const cases = [
       [{ eventLog: { secureboot: true } }, /eventLog.secureboot is not known/],
       [{ eventLog: { secureBoot: "yes" } }, /must be true or false, not "yes"/],
@@ -218,7 +218,7 @@ describe("rules over the event log", () => {
 describe("the default policy of a TPM", () => {
   const policy = (): AttestationPolicy => throughFile(policyFor(TPM2, claimsAfter(GOOD), 3_600));
 
-  it("covers command line, initrd and kernel image, and names the new event", () => {
+  it("detects a changed command line, initrd or kernel image with the default TPM policy", () => {
     expect(detailAfter(GOOD, policy())).to.equal("");
     expect(detailAfter(bootEvents({ line: "/vmlinuz single" }), policy())).to.match(/^pcr8: event 13 .*vmlinuz single/);
     expect(detailAfter([...GOOD, { register: 11, measured: ".linux" }], policy())).to.match(/^pcr11: event 17 /);
@@ -228,12 +228,12 @@ describe("the default policy of a TPM", () => {
     );
   });
 
-  it("keeps its requirement of Secure Boot when a machine without it is added", () => {
+  it("keeps requiring Secure Boot when a machine without it is added to the policy", () => {
     const off = claimsAfter(bootEvents({ secureBoot: 0 }));
     expect(detailOf(off, policyWith(policy(), TPM2, off))).to.equal("secureBoot");
   });
 
-  it("tells devices what to quote", () => {
+  it("derives from a policy which PCRs and banks a device has to quote", () => {
     const wide = { ...only({}).kinds[0]!, measurements: [{ name: "pcr14", values: [new Uint8Array(48)] }] };
     expect(quoteNeeds({ maximumAge: 3_600, kinds: [wide] })).to.deep.equal({
       registers: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 12, 14],
@@ -252,7 +252,7 @@ describe("registers that were extended after the firmware's log", () => {
   const separators = [0, 1, 2, 3, 4, 5, 6, 7, 9, 12].map((register) => ({ register, measured: "os-separator" }));
   const log = logOf(GOOD);
 
-  it("are genuine, but satisfy no rule that needs the log", () => {
+  it("fails only those boot rules whose PCR the event log does not explain", () => {
     const claims = quoted(registersAfter([...GOOD, { register: 7, measured: "later" }]), log);
     expect([claims.measurements.has("pcr7"), claims.measurements.has("secureBoot"), claims.revision]).to.deep.equal([
       true,
@@ -267,7 +267,7 @@ describe("registers that were extended after the firmware's log", () => {
     expect(quoted(registersAfter([...GOOD, { register: 9, measured: "later" }]), log).revision).to.equal(undefined);
   });
 
-  it("are explained by what systemd has measured, also for members of revision 1", () => {
+  it("completes the firmware's event log with systemd's later measurements", () => {
     const own = ["nvpcr-init:hardware:0x1d10200:000b12", "nvpcr-separator"].map((measured) => ({
       register: 9,
       measured,
@@ -294,7 +294,7 @@ describe("registers that were extended after the firmware's log", () => {
     }
   });
 
-  it("cost a machine no verdict of revision 1 if the policy does not need the log", () => {
+  it("omits an incomplete event log unless the policy needs it, for the sake of older members", () => {
     const options = {
       log,
       bank: "sha256",
@@ -308,7 +308,7 @@ describe("registers that were extended after the firmware's log", () => {
 describe("signatures of systemd-measure over PCR 11", () => {
   const file = Buffer.from(`${JSON.stringify(signed.signatures)}\0\0`);
 
-  it("give the fingerprint of the signer for each signed phase and bank, and for no other value", () => {
+  it("identifies an image's signer only for the values of PCR 11 that it signed", () => {
     for (const bank of ["sha256", "sha384"] as const) {
       for (const value of signed.values[bank].map((hex) => Buffer.from(hex, "hex"))) {
         const signature = imageSignatureFor(file, signed.publicKey, bank, value)!;
@@ -322,7 +322,7 @@ describe("signatures of systemd-measure over PCR 11", () => {
     }
   });
 
-  it("let one policy admit each image of the signer", () => {
+  it("accepts every image of an approved signer under one policy", () => {
     const [first, second] = signed.values.sha256.map((hex, at) => {
       const events = bootEvents({ kernel: `image-${at}`, initrd: `initrd ${at}` }).filter(
         ({ register }) => register !== 8,

@@ -25,7 +25,7 @@ const claimsOf = ({ kind, evidence }: Made, time = NOW): Claims => kind.verify(e
 const refusal = (made: Made, time = NOW): string => codeOfCall(() => claimsOf(made, time));
 
 describe("evidence of every kind", () => {
-  it("is bound to a nonce, and has the measurements and versions that policies may name", async () => {
+  it("extracts the nonce, measurements and versions from every kind of evidence", async () => {
     for (const made of await oneOfEachKind()) {
       const { name, measurements, versions } = made.kind;
       const claims = claimsOf(made);
@@ -40,26 +40,26 @@ describe("evidence of every kind", () => {
     }
   });
 
-  it("has a name and a number of its own", () => {
+  it("gives each kind of evidence a unique name and number", () => {
     expect(new Set(EVIDENCE_KINDS.map(({ name }) => name)).size).to.equal(EVIDENCE_KINDS.length);
     for (const kind of EVIDENCE_KINDS) expect(evidenceKind(kind.number)).to.equal(kind);
     expect(codeOfCall(() => evidenceKind(99))).to.equal("evidence-unsupported");
   });
 
-  it("is refused from a vendor that is not pinned", () => {
+  it("refuses evidence under a vendor root that is not pinned", () => {
     for (const made of [snpMachine(), intelMachine("sgx"), intelMachine("tdx"), nitroEnclave()]) {
       const real = evidenceKind(made.kind.number);
       expect(refusal({ ...made, kind: real }), real.name).to.equal("evidence-untrusted");
     }
   });
 
-  it("is refused if its certificates are not valid at the time", () => {
+  it("refuses evidence whose certificates are not valid at the time of the verdict", () => {
     for (const made of [snpMachine(), intelMachine("sgx"), intelMachine("tdx"), nitroEnclave()]) {
       expect(refusal(made, Date.parse("2025-12-31") / 1_000), made.kind.name).to.equal("evidence-expired");
     }
   });
 
-  it("may have certificates that the vendor issued since the time of the verdict, but not much later", () => {
+  it("tolerates vendor certificates issued up to an hour after the time of the verdict", () => {
     for (const made of [snpMachine(), intelMachine("sgx"), nitroEnclave()]) {
       const from = made.kind.name === "sgx" ? Date.parse("2026-12-20") / 1_000 : FROM;
       expect(refusal(made, from - 3_600), made.kind.name).to.equal("done");
@@ -67,7 +67,7 @@ describe("evidence of every kind", () => {
     }
   });
 
-  it("says whether the host can read the machine's memory", () => {
+  it("flags debuggable and migratable machines, whose memory the host can read", () => {
     const machines = [
       snpMachine({ isDebug: true }),
       intelMachine("sgx", { isDebug: true }),
@@ -81,7 +81,7 @@ describe("evidence of every kind", () => {
 });
 
 describe("SEV-SNP reports", () => {
-  it("have the versions of each generation, for which their key is certified", () => {
+  it("reads the firmware versions of an SEV-SNP report only if its certificate matches", () => {
     expect([...claimsOf(snpMachine()).versions.keys()]).to.deep.equal(["bootloader", "tee", "snp", "microcode"]);
     const turin = claimsOf(snpMachine({ root: "Turin", snp: 4 })).versions;
     expect([...turin]).to.deep.equal([
@@ -95,13 +95,13 @@ describe("SEV-SNP reports", () => {
     expect(refusal(snpMachine({ certifiedChip: new Uint8Array(64) }))).to.equal("evidence-forged");
   });
 
-  it("show the privilege level that asked, and the policy of the guest", () => {
+  it("reads the privilege level and guest policy of an SEV-SNP report", () => {
     const { measurements } = claimsOf(snpMachine({ vmpl: 1 }));
     expect(measurements.get("vmpl")).to.deep.equal(Uint8Array.of(1));
     expect(measurements.get("guestPolicy")).to.deep.equal(Uint8Array.of(0, 0, 0, 0, 0, 3, 0, 0));
   });
 
-  it("are refused if a list of AMD in the evidence has one of their certificates", () => {
+  it("refuses an SEV-SNP report whose certificate is on an enclosed CRL of AMD", () => {
     expect(refusal(snpMachine({ revokedByRoot: [7] }))).to.equal("evidence-revoked");
     expect(refusal(snpMachine({ revokedByAuthority: [7] }))).to.equal("evidence-revoked");
     const { versions } = claimsOf(snpMachine({ revokedByRoot: [8], revokedByAuthority: [] }));
@@ -112,13 +112,13 @@ describe("SEV-SNP reports", () => {
     expect(refusal({ kind, evidence: foreign })).to.equal("evidence-untrusted");
   });
 
-  it("may be signed by the key of a cloud provider", () => {
+  it("accepts an SEV-SNP report signed by a cloud provider's key", () => {
     expect(claimsOf(snpMachine({ isProviders: true })).nonce).to.deep.equal(NONCE);
   });
 });
 
 describe("SGX and TDX quotes", () => {
-  it("have the worst status of platform, quoting enclave and module", () => {
+  it("reports the worst TCB status among platform, quoting enclave and TDX module", () => {
     const status = (tee: "sgx" | "tdx", machine: object): string | undefined =>
       claimsOf(intelMachine(tee, machine)).status;
     expect(status("tdx", {})).to.equal("UpToDate");
@@ -130,7 +130,7 @@ describe("SGX and TDX quotes", () => {
     );
   });
 
-  it("are refused from a revoked platform", () => {
+  it("refuses an SGX or TDX quote from a revoked platform", () => {
     for (const tee of ["sgx", "tdx"] as const) {
       expect(refusal(intelMachine(tee, { revoked: [3, PLATFORM_SERIAL] })), tee).to.equal("evidence-revoked");
       expect(refusal(intelMachine(tee, { revoked: [3] })), tee).to.equal("done");
@@ -138,13 +138,13 @@ describe("SGX and TDX quotes", () => {
     }
   });
 
-  it("are refused if the root revoked the authority for platforms, or the signer of the collateral", () => {
+  it("refuses an SGX quote if Intel's root revoked the platform CA or the collateral's signer", () => {
     for (const serial of [8, 9]) {
       expect(refusal(intelMachine("sgx", { revokedByRoot: [serial] })), `${serial}`).to.equal("evidence-revoked");
     }
   });
 
-  it("are refused with collateral that is old, or for other platforms, enclaves or modules", () => {
+  it("refuses an Intel quote whose collateral has expired or does not match it", () => {
     const old = { nextUpdate: "2026-12-31T23:59:59Z" };
     expect(refusal(intelMachine("sgx", { tcbInfo: old }))).to.equal("evidence-expired");
     expect(refusal(intelMachine("sgx", { identity: old }))).to.equal("evidence-expired");
@@ -179,7 +179,7 @@ describe("SGX and TDX quotes", () => {
     }
   });
 
-  it("show the older evaluation of Intel's, so that a policy can refuse collateral from before a vulnerability", () => {
+  it("reports the lower TCB evaluation number, so that a policy can refuse old collateral", () => {
     const number = (tcbInfo: number, identity: number): number | undefined => {
       const [info, enclave] = [tcbInfo, identity].map((tcbEvaluationDataNumber) => ({ tcbEvaluationDataNumber }));
       return claimsOf(intelMachine("tdx", { tcbInfo: info!, identity: enclave! })).versions.get("tcbEvaluation");
@@ -187,7 +187,7 @@ describe("SGX and TDX quotes", () => {
     expect([number(18, 18), number(17, 18), number(18, 16)]).to.deep.equal([18, 17, 16]);
   });
 
-  it("are refused with collateral that Intel did not sign, or for the other technology", () => {
+  it("refuses forged collateral or a TDX quote as SGX evidence", () => {
     const other = intelMachine("tdx");
     const changed = intelMachine("sgx", {
       change: (collateral) => ({ ...collateral, tcbInfo: new TextEncoder().encode('{"id":"SGX"}') }),
@@ -196,34 +196,34 @@ describe("SGX and TDX quotes", () => {
     expect(refusal({ kind: intelMachine("sgx").kind, evidence: other.evidence })).to.equal("malformed");
   });
 
-  it("are accepted in version 4 from SGX too", () => {
+  it("accepts an SGX quote of version 4", () => {
     expect(claimsOf(intelMachine("sgx", { version: 4 })).nonce).to.deep.equal(NONCE);
   });
 });
 
 describe("Nitro documents", () => {
-  it("are refused from another signer or with another algorithm", () => {
+  it("refuses a Nitro document with the wrong signer or algorithm", () => {
     expect(refusal(nitroEnclave({ signer: issue("other", "P-384") }))).to.equal("evidence-forged");
     expect(refusal(nitroEnclave({ algorithm: -7 }))).to.equal("evidence-unsupported");
   });
 
-  it("without a nonce are bound to nothing", () => {
+  it("reports an empty nonce for a Nitro document without one", () => {
     expect(claimsOf(nitroEnclave({ nonce: null })).nonce.length).to.equal(0);
   });
 });
 
 describe("TPM quotes", () => {
-  it("are accepted from keys of each type", () => {
+  it("accepts TPM quotes signed with ECDSA, RSASSA or RSA-PSS", () => {
     for (const scheme of ["ecdsa", "rsassa", "rsapss"] as const) {
       expect(claimsOf(tpmMachine({ scheme })).nonce, scheme).to.deep.equal(NONCE);
     }
   });
 
-  it("are refused from keys that sign data from outside the TPM", () => {
+  it("refuses a TPM quote from an unrestricted signing key", () => {
     expect(refusal(tpmMachine({ attributes: 0x0004_0072 }))).to.equal("malformed");
   });
 
-  it("are refused if the TPM did not make them, or if they are about something else", () => {
+  it("refuses signed data that is not a TPM's quote of the given PCRs", () => {
     expect(refusal(tpmMachine({ magic: 0xff544346 }))).to.equal("malformed");
     // TPM_ST_ATTEST_CERTIFY
     expect(refusal(tpmMachine({ type: 0x8017 }))).to.equal("malformed");
@@ -233,7 +233,7 @@ describe("TPM quotes", () => {
     expect(refusal(tpmMachine({ registers: uneven }))).to.equal("evidence-forged");
   });
 
-  it("have the registers that follow from the log, and the state of Secure Boot", () => {
+  it("reads the PCRs and the Secure Boot state from a TPM quote and its event log", () => {
     for (const state of [0, 1]) {
       const { measurements } = claimsOf(tpmMachine(bootedMachine(state)));
       expect(measurements.get("secureBoot")).to.deep.equal(Uint8Array.of(state));
@@ -241,13 +241,13 @@ describe("TPM quotes", () => {
     }
   });
 
-  it("do not show Secure Boot with the log of another boot", () => {
+  it("reports no Secure Boot state from the event log of another boot", () => {
     const { registers } = bootedMachine(0);
     const { measurements } = claimsOf(tpmMachine({ registers, eventLog: bootedMachine(1).eventLog }));
     expect(measurements.has("secureBoot")).to.equal(false);
   });
 
-  it("do not show Secure Boot if the system measured it later, or if PCR 7 is not quoted", () => {
+  it("reports no Secure Boot state if it was measured late or PCR 7 is not quoted", () => {
     const late = eventLog([
       { register: 7, data: Buffer.from("something else") },
       { register: 7, data: secureBootVariable(1) },
@@ -261,7 +261,7 @@ describe("TPM quotes", () => {
 });
 
 describe("software statements", () => {
-  it("are refused with a changed digest", async () => {
+  it("refuses software evidence with a changed digest", async () => {
     const { kind, evidence } = await softwareMachine();
     const changed = Uint8Array.from(evidence);
     changed[changed.length - 80] = (changed[changed.length - 80] as number) ^ 1;

@@ -57,7 +57,7 @@ const problemOf = (text: string): string => {
 };
 
 describe("an appraisal policy", () => {
-  it("made from a machine is satisfied by it, and is the same after it was written and read", async () => {
+  it("generates a policy from each kind of evidence that accepts it and survives saving", async () => {
     for (const made of await oneOfEachKind()) {
       const policy = ownPolicy(made);
       expect(judged(made, policy), made.kind.name).to.deep.equal([ATTESTATION_REASON.accepted, ""]);
@@ -65,7 +65,7 @@ describe("an appraisal policy", () => {
     }
   });
 
-  it("has the same digest in each form in which people save it", () => {
+  it("computes the same policy digest regardless of the file's formatting", () => {
     const text = formatPolicyFile(ownPolicy(snpMachine()));
     const json = text.slice(text.indexOf("{"));
     const wanted = digestOf(parse(text));
@@ -84,7 +84,7 @@ describe("an appraisal policy", () => {
     }
   });
 
-  it("is refused with the place and the correct form", () => {
+  it("explains where a policy file is invalid and what is expected there", () => {
     const snp = (fields: string): string => `{"evidence": {"sev-snp": {${fields}}}}`;
     expect(problemOf("{")).to.match(/^policy\.json: line 1, column 1: the \{ here has no closing \}/);
     expect(problemOf("{}")).to.match(/evidence must be an object/);
@@ -123,7 +123,7 @@ describe("an appraisal policy", () => {
     expect(problemOf(snp(launch))).to.equal("accepted");
   });
 
-  it("has one encoding: no part may be repeated or in another order", () => {
+  it("refuses an encoded policy with repeated or unsorted entries", () => {
     const [low, high] = [1, 2].map((byte) => new Uint8Array(32).fill(byte)) as [Uint8Array, Uint8Array];
     const parts = {
       measurements: [
@@ -151,7 +151,7 @@ describe("an appraisal policy", () => {
     expect(decoded(rowOf(1, { measurements: [["a", [high, low]]] }))).to.equal("malformed");
   });
 
-  it("refuses another image, an older firmware, a debug build and another kind", () => {
+  it("fails a machine with another image, older firmware, debugging or another kind of evidence", () => {
     const policy = ownPolicy(snpMachine({ snp: 9 }));
     const other = new Uint8Array(48).fill(2);
     expect(judged(snpMachine({ launch: other }), policy)).to.deep.equal([ATTESTATION_REASON.measurement, "launch"]);
@@ -161,7 +161,7 @@ describe("an appraisal policy", () => {
     expect(judged(nitroEnclave(), policy)).to.deep.equal([ATTESTATION_REASON.kind, "nitro"]);
   });
 
-  it("accepts a platform that needs an update only if it names the status", () => {
+  it("accepts an outdated platform only if the policy lists its status", () => {
     const outdated = intelMachine("tdx", { status: "OutOfDate" });
     const strict = ownPolicy(intelMachine("tdx"));
     expect(judged(outdated, strict)).to.deep.equal([ATTESTATION_REASON.status, "OutOfDate"]);
@@ -170,7 +170,7 @@ describe("an appraisal policy", () => {
     expect(judged(outdated, tolerant)).to.deep.equal([ATTESTATION_REASON.accepted, ""]);
   });
 
-  it("takes one more line for a new version of firmware", () => {
+  it("accepts new firmware once its measurement is added to the policy file", () => {
     const machine = tpmMachine(bootedMachine());
     const policy = ownPolicy(machine);
     const updated = new Map([...bootedMachine().registers, [0, new Uint8Array(32).fill(0xab)]]);
@@ -189,7 +189,7 @@ describe("an appraisal policy", () => {
     expect(judged(evidence, withKey(added))).to.deep.equal([ATTESTATION_REASON.accepted, ""]);
   });
 
-  it("does not judge evidence that is bound to something else", () => {
+  it("refuses to appraise evidence with another request's nonce", () => {
     const made = snpMachine();
     expect(() => judged(made, ownPolicy(made), new Uint8Array(32))).to.throw(/belongs to another request/);
   });

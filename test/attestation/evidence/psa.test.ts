@@ -14,11 +14,11 @@ import { component, psaToken } from "./psa-device.js";
 const verify = (changes: Parameters<typeof psaToken>[1]) => PSA.verify(encodePsa(psaToken(NONCE, changes)), 0);
 
 describe("a token of PSA", () => {
-  it("is refused with a key on P-521, as by members of revision 1", () => {
+  it("refuses a PSA token with a P-521 key, as older members do", () => {
     expect(codeOfCall(() => PSA.verify(encodePsa(psaToken(NONCE, {}, "P-521")), 0))).to.equal("evidence-unsupported");
   });
 
-  it("satisfies the policy that is made from its files, which another device does not", () => {
+  it("generates a policy from a PSA token that accepts only that device", () => {
     const { token, key } = psaToken(NONCE);
     const { kind, evidence } = evidenceFromFiles([token, Buffer.from(pem("PUBLIC KEY", key))]);
     expect(kind).to.equal(PSA.number);
@@ -33,14 +33,14 @@ describe("a token of PSA", () => {
     expect(appraise(PSA, encodePsa(psaToken(NONCE)), options).detail).to.equal("attestationKey");
   });
 
-  it("shows each component, their number, and debugging in every lifecycle but the secured one", () => {
+  it("reads the software components and the debug state of a PSA token", () => {
     const { measurements } = verify({ 2399: [component(3), component(4), component(5)] });
     expect([measurements.get("components")?.[0], measurements.get("component2")?.[0]]).to.deep.equal([3, 5]);
     const lifecycles = [0x2000, 0x3000, 0x30ff, 0x4000, 0x5000, 0x6000];
     expect(lifecycles.filter((lifecycle) => !verify({ 2395: lifecycle }).isDebug)).to.deep.equal([0x3000, 0x30ff]);
   });
 
-  it("is read in the two earlier profiles of Trusted Firmware-M", () => {
+  it("reads PSA tokens in the two earlier profiles of Trusted Firmware-M", () => {
     const { measurements } = verify({});
     const removed = Object.fromEntries([10, 256, 265, 2394, 2395, 2396, 2399].map((key) => [key, undefined]));
     const unmeasured = { ...removed, [-75_008]: NONCE, [-75_002]: 0x3000, [-75_003]: new Uint8Array(32).fill(2) };
@@ -57,7 +57,7 @@ describe("a token of PSA", () => {
     }
   });
 
-  it("is refused with another key or profile, or without measurements", () => {
+  it("refuses a PSA token with the wrong key, an unknown profile or malformed claims", () => {
     const mixed = encodePsa({ ...psaToken(NONCE), key: psaToken(NONCE).key });
     expect(codeOfCall(() => PSA.verify(mixed, 0))).to.equal("evidence-forged");
     for (const changes of [

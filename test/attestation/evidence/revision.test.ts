@@ -5,7 +5,7 @@ import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
 import { revisionOfPolicy } from "../../../src/attestation/evidence/compat/revision.js";
 
 describe("the revision of a policy", () => {
-  it("is later than the first with a new name, for every kind but software", () => {
+  it("raises a policy's revision if it names a new measurement of any hardware", () => {
     const unlisted = EVIDENCE_KINDS.filter(
       ({ number }) =>
         revisionOfPolicy({ kinds: [{ kind: number, measurements: [{ name: "new" }], versions: [] }] }) === 1,

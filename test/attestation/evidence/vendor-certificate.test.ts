@@ -36,13 +36,13 @@ const chainOf = (...certificates: readonly Issued[]): VendorChain =>
 const chainCode = (...certificates: readonly Issued[]): string => codeOfCall(() => chainOf(...certificates));
 
 describe("a vendor's chain of certificates", () => {
-  it("is accepted up to a pinned root", () => {
+  it("accepts a vendor's certificate chain only if it leads to a pinned root", () => {
     expect(chainOf(machine, authority, root)).to.include({ root: "test" });
     expect(chainCode(machine, authority)).to.equal("evidence-untrusted");
     expect(chainCode(root)).to.equal("evidence-untrusted");
   });
 
-  it("is found in any order, among expired, damaged and foreign certificates of the same names", () => {
+  it("builds a vendor's chain from unordered certificates, skipping unusable ones", () => {
     const wanted = [machine, authority, root].map(({ certificate }) => certificate);
     const expired = issue("authority", "P-256", root, { isAuthority: true, notAfter: FROM + 1, keyOf: authority });
     const namesakes = ["authority", "root"].map((name) => issue(name, "P-256", undefined, { isAuthority: true }));
@@ -54,19 +54,19 @@ describe("a vendor's chain of certificates", () => {
     expect(endorsementChain(machine.certificate, [authority.certificate])).to.deep.equal(wanted.slice(0, 2));
   });
 
-  it("is split where a TPM stores it in one piece with padding", () => {
+  it("splits the concatenated and padded certificates that a TPM stores", () => {
     const stored = concatBytes(authority.certificate, root.certificate, new Uint8Array(9).fill(0xff));
     expect(certificatesIn(stored)).to.deep.equal([authority.certificate, root.certificate]);
   });
 
-  it("is refused with a forged certificate that contains a genuine one as text", () => {
+  it("refuses a forged vendor certificate that embeds a genuine one as PEM", () => {
     const text = Buffer.from(`\n${pem("CERTIFICATE", machine.certificate)}`);
     const forger = issue("authority", "P-256");
     const forged = issue("machine", "P-256", forger, { extensions: [extension(derOid("1.2.3"), false, text)] });
     expect(chainCode(forged, authority, root)).to.equal("evidence-forged");
   });
 
-  it("is refused below a root of the same name, also after its authority was verified below the true one", () => {
+  it("refuses a false root of the same name, even if the intermediate CA is cached", () => {
     const namesake = issue("root", "P-256", undefined, { isAuthority: true });
     const chain = [machine, authority, namesake].map(({ certificate }) => certificate);
     for (let round = 0; round < 2; round++) {
@@ -75,7 +75,7 @@ describe("a vendor's chain of certificates", () => {
     }
   });
 
-  it("does not keep its issuers in memory once they have left the cache of 64 authorities", async () => {
+  it("frees a vendor's CA certificate once it is evicted from the cache", async () => {
     let issuer = issue("link 0", "P-256", undefined, { isAuthority: true });
     const first = new WeakRef(readVendorCertificate(issuer.certificate, field).x509);
     for (let i = 1; i <= 70; i++) {
@@ -92,17 +92,17 @@ describe("a vendor's chain of certificates", () => {
     expect(first.deref() === undefined, "the first issuer is collected").to.equal(true);
   });
 
-  it("is refused below a certificate that may not issue others", () => {
+  it("refuses a vendor's chain with an issuer that is not a CA", () => {
     const leafOfRoot = issue("leaf", "P-256", root);
     expect(chainCode(issue("child", "P-256", leafOfRoot), leafOfRoot, root)).to.equal("evidence-untrusted");
   });
 
-  it("is refused if it is longer than an authority allows", () => {
+  it("refuses a vendor's chain that exceeds a path length constraint", () => {
     const below = issue("below", "P-256", authority, { isAuthority: true });
     expect(chainCode(issue("machine", "P-256", below), below, authority, root)).to.equal("evidence-untrusted");
   });
 
-  it("is refused if a certificate names another issuer, or was signed by another key of that name", () => {
+  it("refuses a vendor's certificate whose issuer name or signature does not match the chain", () => {
     const renamed = issue("machine", "P-256", { ...authority, name: "another" });
     expect(chainCode(renamed, authority, root)).to.equal("evidence-untrusted");
     const sameName = issue("authority", "P-256", root, { isAuthority: true });
@@ -117,7 +117,7 @@ describe("the certificate of an endorsement key", () => {
     return codeOfCall(() => verifyEndorsementChain([tpm.certificate, authority.certificate], NOW));
   };
 
-  it("is not one that its authority has issued for another purpose, such as TLS", () => {
+  it("refuses an endorsement key certificate that was issued only for another purpose", () => {
     const [server, endorsement] = ["1.3.6.1.5.5.7.3.1", "2.23.133.8.1"];
     expect(codeFor(endorsement)).to.equal("done");
     expect(codeFor(server, endorsement)).to.equal("done");
@@ -131,18 +131,18 @@ describe("a vendor's revocation list", () => {
   const listCode = (list: Uint8Array, time = NOW): string =>
     codeOfCall(() => checkNotRevoked(leaf, authorities[0]!, list, { time, field }));
 
-  it("refuses the certificates that it lists", () => {
+  it("refuses a certificate that its vendor's CRL lists", () => {
     expect(listCode(revocationList(authority, [4, 6]))).to.equal("done");
     expect(listCode(revocationList(authority, [4, 5, 6]))).to.equal("evidence-revoked");
   });
 
-  it("is the newest of its issuer among several files", () => {
+  it("picks an issuer's newest CRL among several", () => {
     const [old, newer] = [revocationList(authority, []), revocationList(authority, [5], undefined, FROM + 1)];
     const lists = [old, revocationList(root, [], undefined, FROM + 2), newer, old];
     expect(newestList(lists, listIssuer(old, field))).to.equal(newer);
   });
 
-  it("is refused if it is old, or from another authority or key", () => {
+  it("refuses a vendor's CRL outside its validity, or from another issuer or key", () => {
     expect(listCode(revocationList(authority, [], NOW - 1))).to.equal("evidence-expired");
     expect(listCode(revocationList(authority, []), FROM - 7_200)).to.equal("evidence-expired");
     expect(listCode(revocationList(root, []))).to.equal("evidence-untrusted");

@@ -54,7 +54,7 @@ describe("the log of attestation records", () => {
     },
   });
 
-  it("returns the batches after a trusted head", async () => {
+  it("reads the attestation log's batches after a trusted head", async () => {
     const { mesh, log } = made;
     const nothing = await source.finalised();
     expect(await readLogHead(place, nothing)).to.deep.equal({ number: 0, blockNumber: 0, digest: heads[0] });
@@ -82,7 +82,7 @@ describe("the log of attestation records", () => {
     }
   });
 
-  it("detects forks, and batches that an endpoint withholds, changes or invents", async () => {
+  it("detects a forked attestation log, and batches that an endpoint withholds or changes", async () => {
     const final = await source.finalised();
     const [first, second] = await readBatches(place, 0, final);
     const other = { number: 2, blockNumber: second!.blockNumber, digest: new Uint8Array(32).fill(1) };
@@ -105,7 +105,7 @@ describe("the log of attestation records", () => {
     expect(await codeOf(readBatches(changed, first!, final))).to.equal("log-forked");
   });
 
-  it("has the current policy of a fleet", async () => {
+  it("reads a fleet's current appraisal policy, verified against the ledger's state", async () => {
     const { mesh, log } = made;
     const read = async (from = place) => readFleetAppraisalPolicy(from, 1n, await source.finalised());
     expect(await read()).to.equal(undefined);

@@ -38,7 +38,7 @@ describe("validators that have to be attested", () => {
     }
   });
 
-  it("are the gateways of the chosen fleet before their deadline, as long as the swarm requires it", () => {
+  it("counts only attested gateways of the chosen fleet as eligible while attestation is required", () => {
     expect(attested()).not.to.include(false);
     apply("attestations", "ValidatorFleetChanged", { fleetId: 1n });
     expect(attested()).to.deep.equal([true, false, false, false, false]);
@@ -46,14 +46,14 @@ describe("validators that have to be attested", () => {
     expect(attested()).not.to.include(false);
   });
 
-  it("are admitted from that fleet only", async () => {
+  it("admits gateways as validators only from the fleet that the committee chose", async () => {
     expectValidatorFleet(projection, 256);
     apply("attestations", "ValidatorFleetChanged", { fleetId: 1n });
     expectValidatorFleet(projection, 1);
     expect(await codeOf((async () => expectValidatorFleet(projection, 256))())).to.equal("other-fleet");
   });
 
-  it("decline a seat without a record, and neither deal to nor activate a committee with more than f others", () => {
+  it("refuses ceremony steps that would seat itself, or over f others, without attestation", () => {
     const isAttested = (account: string): boolean => account === "good";
     const may = (step: string, own: string, ...seated: string[]): boolean =>
       mayTakeStep(step, own, { n: 4, seated }, isAttested);

@@ -20,7 +20,7 @@ const [MEMBER, CANDIDATE] = ["0xaa", "0xbb"];
 describe("routes of the attestation log", () => {
   afterEach(closeAll);
 
-  it("sign batches for members in office only, since each one is stored", async () => {
+  it("signs attestation batches only for members in office", async () => {
     let signed = 0;
     const keeper = { sign: async () => Uint8Array.of((signed += 1)) } as unknown as LogKeeper;
     const committee = { accounts: new Map([[3, MEMBER]]) };
@@ -36,7 +36,7 @@ describe("routes of the attestation log", () => {
     expect(signed).to.equal(1);
   });
 
-  it("refuse a stranger's batch before its body is read", async () => {
+  it("refuses an anonymous client's attestation batch before reading its body", async () => {
     const routes = attestationLogRoutes(
       { keeper: undefined as never, deadlines: undefined as never },
       undefined as never,

@@ -7,7 +7,7 @@ import { leafOf, rootOf } from "../../../src/attestation/node/record-summary.js"
 import { payloadsAt } from "./payloads.js";
 
 describe("a member's hashes of attestation records", () => {
-  it("equal the leaves and roots that clients compute", () => {
+  it("computes the same Merkle leaves and roots of attestation records as clients", () => {
     for (const count of [1, 2, 3, 8, 13]) {
       const payloads = payloadsAt(1_700_000_000, 0, count);
       const leaves = payloads.map(attestationLeaf);

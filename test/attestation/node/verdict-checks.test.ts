@@ -49,7 +49,7 @@ function honestMember(): (body: Uint8Array, caller?: object) => Promise<Uint8Arr
 }
 
 describe("checks of other members' verdicts", () => {
-  it("count for a member that judges, and against one that accepts, refuses or answers nothing", async () => {
+  it("lowers the rating of a member that fails a spot check of its attestation verdicts", async () => {
     const judged = await appraisal();
     const answers: Record<number, (body: Uint8Array) => Promise<Uint8Array>> = {
       2: honestMember(),
@@ -85,7 +85,7 @@ describe("checks of other members' verdicts", () => {
     expect(classes()).to.deep.equal([15, 8, 8, 11]);
   });
 
-  it("are answered for members in office only, and within a limit", async () => {
+  it("answers spot checks of verdicts only for members in office, within a rate limit", async () => {
     const [ask, body] = [honestMember(), encodeVerdictCheck(await appraisal())];
     expect(await codeOf(ask(body, { kind: "anyone" }))).to.equal("not-a-validator");
     expect(await codeOf(ask(body, { kind: "validator", account: "0xbb" }))).to.equal("not-a-member");

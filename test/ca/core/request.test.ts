@@ -85,7 +85,7 @@ async function expectRefused(
 
 describe("issuance request", () => {
   for (const request of [enrol, renew]) {
-    it(`derives the certificate from ${request.kind === REQUEST_KIND.enrol ? "an enrolment" : "a renewal"}`, async () => {
+    it(`derives the certificate for ${request.kind === REQUEST_KIND.enrol ? "enrolment" : "renewal"}`, async () => {
       const { certificate, renewed, signer } = await check(request);
       const { index, period, k, notBefore, expires, scope, key } = fields;
       const serial = certificateSerial({ meshId, index, period, k });

@@ -15,13 +15,13 @@ const plan = (own: OwnState, ...heights: number[]) =>
   );
 
 describe("the start of a ledger node", () => {
-  it("votes from the genesis only if all others are new too", () => {
+  it("starts a ledger node from the genesis only if all other nodes are new too", () => {
     expect(plan(LOST, 0, 0, 0)).to.include({ start: "genesis", firstVote: 0 });
     expect(plan(LOST, 0, 0).start).to.equal("wait");
     expect(plan(LOST, 900, 0, 0).start).to.equal("wait");
   });
 
-  it("skips every height at which a lost disk may have voted, if one node lies or lags", () => {
+  it("skips every height at which it may have voted before a disk loss, even if one node lies", () => {
     expect(plan(LOST, 900, 900).start).to.equal("wait");
     for (const heights of [
       [900, 900, 900],
@@ -40,7 +40,7 @@ describe("the start of a ledger node", () => {
     expect(plan({ ...KEPT, voteFrom: 901 }, 900)).to.include({ start: "resume", firstVote: undefined });
   });
 
-  it("discards its blocks only if it cannot go on, and two nodes have passed its last vote", () => {
+  it("discards its blocks only if it cannot catch up and two nodes have passed its last vote", () => {
     expect(plan(KEPT).start).to.equal("resume");
     expect(plan(KEPT, 950, 950).start).to.equal("resume");
     expect(plan({ ...KEPT, failures: 9 }, 1e9, 900, 900).start).to.equal("resume");

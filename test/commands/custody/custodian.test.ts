@@ -11,7 +11,7 @@ import { swarmkeepInProcess } from "../../cli/in-process.js";
 describe("swarmkeep custodian", () => {
   after(removeScratchFolders);
 
-  it("needs a customer, and continues the folder of `holder init`", async () => {
+  it("turns a shard holder's folder into a custodian's, provided that a customer is named", async () => {
     const [folder, pin] = [join(await scratchFolder(), "custodian"), "ab".repeat(32)];
     const words = ["init", "--listen", "127.0.0.1:7450", "--fast-keystore", "--data", folder];
     expectSentence(await swarmkeepInProcess(["custodian", ...words]), "usage", "no-customer");

@@ -9,7 +9,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 describe("the generation seen by a verifier", () => {
   after(removeScratchFolders);
 
-  it("only increases, also after restarts", async () => {
+  it("refuses an older key generation than the verifier has stored", async () => {
     const path = join(await scratchFolder(), "generation.json");
     const codeOf = (generation: number): Promise<unknown> =>
       keepGeneration(path, generation).then(

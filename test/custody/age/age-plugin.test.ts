@@ -112,7 +112,7 @@ const FILE_KEY = Buffer.from(fileKey).toString("latin1");
 describe("age-plugin-swarmkeep", () => {
   after(removeScratchFolders);
 
-  it("encodes recipients like age, and decodes its own identities", () => {
+  it("encodes recipients and plugin identities in age's formats", () => {
     // The example of the format's specification, whose identity is 32 bytes of 0x42.
     const example = edwardsPoint(x25519.getPublicKey(new Uint8Array(32).fill(0x42)));
     expect(ageRecipient({ ...record, keys: { ...record.keys, ed25519: example } })).to.equal(
@@ -141,7 +141,7 @@ describe("age-plugin-swarmkeep", () => {
     expect(passphrase).to.equal("words");
   });
 
-  it("spends an operation on a stanza of others once, and is not misled by a changed copy", async () => {
+  it("remembers which age stanzas are for other keys, without being misled by an altered copy", async () => {
     const path = await scratchFolder();
     const [own, other] = [wrapped("0"), wrapped("0", x25519.getPublicKey(random(32)))];
     const decrypt = (...stanzas: Stanza[]) =>
@@ -153,7 +153,7 @@ describe("age-plugin-swarmkeep", () => {
     }
   });
 
-  it("encrypts to its recipients with hints, and then spends nothing on the stanzas of others", async () => {
+  it("adds recipient hints, so that decryption asks custodians only about its own stanzas", async () => {
     const stranger = { ...record, keys: { ...record.keys, ed25519: edwardsPoint(x25519.getPublicKey(random(32))) } };
     const encrypt = async (...to: KeyRecord[]): Promise<Stanza[]> => {
       const recipients = to.map((one) => command("add-recipient", agePluginRecipient(one)));
@@ -168,7 +168,7 @@ describe("age-plugin-swarmkeep", () => {
     expect((await converse([command("add-identity", identity), ...(await encrypt(stranger))])).operations).to.equal(0);
   });
 
-  it("encrypts nothing if one recipient is invalid, or if it has to guess the key", async () => {
+  it("encrypts nothing if an age recipient is invalid or the key is ambiguous", async () => {
     const rest = [{ words: ["wrap-file-key"], body: fileKey }, command("done")];
     const good = command("add-recipient", agePluginRecipient(record));
     const wrong = await converse([good, command("add-recipient", ageRecipient(record)), ...rest], {
@@ -180,7 +180,7 @@ describe("age-plugin-swarmkeep", () => {
     expect(guessed.sent.slice(1).join()).to.match(/^-> error internal [^>]*\(age-which-key\)[^>]*> done$/);
   });
 
-  it("reports malformed stanzas, and decrypts only other files", async () => {
+  it("skips only the file with a malformed age stanza, and reports it", async () => {
     const good = wrapped("0");
     const [, , , share = ""] = good.words;
     const bad: readonly Stanza[] = [
@@ -200,7 +200,7 @@ describe("age-plugin-swarmkeep", () => {
     }
   });
 
-  it("reports identities of other plugins, and keys that do not exist", async () => {
+  it("reports an age identity that is invalid or has no decryption key", async () => {
     const stranger = identity.replace(/.$/, (last) => (last === "Q" ? "P" : "Q"));
     const { sent } = await converse([
       command("add-identity", identity),
@@ -218,7 +218,7 @@ describe("age-plugin-swarmkeep", () => {
     expect(missing.sent[1]).to.match(/^-> msg \/keys does not have .*\(age-key\)/);
   });
 
-  it("fails if the other side is not age", async () => {
+  it("refuses input that violates the age plugin protocol", async () => {
     for (const text of [
       "hello\n",
       "->  two spaces\n\n",

@@ -58,7 +58,7 @@ describe("a key whose operations take approvals", () => {
     );
   };
 
-  it("signs once what enough others have approved, for the user that asked, and nothing else", async () => {
+  it("signs a message once for its requester after enough other users have approved it", async () => {
     expect(await sign(client, RELEASE)).to.equal("custody-unapproved");
     expect(await approve(client, RELEASE), "by itself").to.equal("approval-own");
     expect(await approve(other, text("release 2")), "other content").to.equal("approval-unknown");
@@ -87,7 +87,7 @@ describe("a key whose operations take approvals", () => {
     expect(await requestedOperations(other as Client, record)).to.deep.equal([]);
   });
 
-  it("takes approvals from its users alone, and only for its users", async () => {
+  it("keeps clients that are not users of a key out of its approvals", async () => {
     const stranger = await keysClient(await scratchFolder());
     expect(await sign(client, RELEASE)).to.equal("custody-unapproved");
     expect(await codeOf(requestedOperations(stranger, record))).to.equal("custody-version");
@@ -102,7 +102,7 @@ describe("a key whose operations take approvals", () => {
     stranger.close();
   });
 
-  it("is deleted only once another user has approved that", async () => {
+  it("schedules a key's deletion only after another user has approved it", async () => {
     expect(await codeOf(deleteKey(client as Client, record, false))).to.equal("custody-unapproved");
     expect(await sign(client, RELEASE), "still in use").to.equal("custody-unapproved");
     const asked = (await requestedOperations(other as Client, record)).filter(({ action }) => action === "delete");

@@ -40,7 +40,7 @@ describe("custodians of a BLS key", () => {
     await removeScratchFolders();
   });
 
-  it("make the one signature of the key, whichever of them take part, also after their shares were replaced", async () => {
+  it("produces the same BLS signature with other custodians and after a refresh of the shares", async () => {
     const signature = await client.custodians.signBls(record, MESSAGE);
     expect(nobleBls.verify(record.keys.bls, MESSAGE, signature)).to.equal(true);
     record = await rotateKey(client, "owner", { without: [] });
@@ -50,7 +50,7 @@ describe("custodians of a BLS key", () => {
     await first.start();
   });
 
-  it("are left out if they send a wrong part", async () => {
+  it("excludes a custodian that sends an invalid partial BLS signature", async () => {
     const signBy = async (liars: readonly number[]): Promise<readonly number[]> => {
       const left: number[] = [];
       const signature = await signBlsWithShares(record, MESSAGE, {
@@ -69,7 +69,7 @@ describe("custodians of a BLS key", () => {
     expect(await codeOf(signBy([1, 3]))).to.equal("custody-too-few");
   });
 
-  it("refuse other clients, other operations and repeated requests", async () => {
+  it("refuses an unknown client, another algorithm or a replay for a BLS key", async () => {
     expect(await codeOf(begin(1, new Uint8Array(32)))).to.equal("custody-user");
     expect(await codeOf(client.custodians.sign(record, MESSAGE))).to.equal("custody-kind");
     const session = encodeSession(await begin(1));

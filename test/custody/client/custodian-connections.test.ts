@@ -11,7 +11,7 @@ const REQUEST = { body: new Uint8Array() };
 const at = (port: number) => ({ pin: new Uint8Array(32), endpoint: `127.0.0.1:${port}` });
 
 describe("connections to custodians", () => {
-  it("are limited: the one that was not used for the longest time is closed", async () => {
+  it("closes the least recently used custodian connection at the limit", async () => {
     const [opened, closed]: [number[], number[]] = [[], []];
     const connections = new CustodianConnections(USER, ({ endpoint: { port } }): Client => {
       opened.push(port);
@@ -24,7 +24,7 @@ describe("connections to custodians", () => {
     expect(closed).to.have.members(opened);
   });
 
-  it("give up on a custodian that always asks to wait", async () => {
+  it("gives up on a custodian that always asks it to wait", async () => {
     let requests = 0;
     const busy = new RemoteError("busy", { status: 429, kind: "network", code: "busy", advice: "", retryAfter: 0 });
     const request = (): Promise<never> => (requests++, Promise.reject(busy));
@@ -33,7 +33,7 @@ describe("connections to custodians", () => {
     expect(requests).to.equal(600);
   });
 
-  it("wait for an overloaded custodian, but not for long", async () => {
+  it("gives up on an overloaded custodian after 15 attempts", async () => {
     const busy = new RemoteError("", { status: 503, kind: "network", code: "overloaded", advice: "", retryAfter: 0 });
     const refusing = (times: number): Promise<Uint8Array> => {
       let requests = 0;
@@ -45,7 +45,7 @@ describe("connections to custodians", () => {
     expect(await errorOf(refusing(15))).to.equal(busy);
   });
 
-  it("stop waiting for a custodian when they are aborted", async () => {
+  it("stops waiting for a custodian when aborted", async () => {
     const busy = new RemoteError("", { status: 503, kind: "network", code: "overloaded", advice: "", retryAfter: 0 });
     let requests = 0;
     const request = (): Promise<never> => (requests++, connections.abort(), Promise.reject(busy));

@@ -13,7 +13,7 @@ import { codeOf, keysClient } from "./custodian-servers.js";
 describe("the record of another client's key", () => {
   after(removeScratchFolders);
 
-  it("is refused unless both public keys are valid", () => {
+  it("refuses an exported key record unless both public keys are valid", () => {
     const { plan, keys: invented } = inventedRecord([1, 1, 1], 2);
     const keys = { ...invented, ed25519: ed.encode(ed.base), bls: g1.encode(g1.base) };
     const infinity = Uint8Array.of(0xc0, ...new Uint8Array(47));
@@ -27,7 +27,7 @@ describe("the record of another client's key", () => {
     expect(exportedRecord(encodeRecord({ plan, keys })).plan).to.deep.equal(plan);
   });
 
-  it("is replaced only by a later version of the same key", async () => {
+  it("replaces an imported key record only with a later version of the same key", async () => {
     const client = await keysClient(join(await scratchFolder(), "client"));
     const first = inventedRecord([1, 1, 1], 2);
     const { plan, keys } = first;

@@ -18,12 +18,18 @@ describe("requests of custody during a handover", () => {
     return { result, attempts };
   };
 
-  it("are repeated until the next committee answers, but neither other refusals nor for ever", async () => {
+  it("retries a request during a handover until the next committee answers", async () => {
     expect(await failing(["not-in-office", "too-few-parts", "overloaded", ""])).to.deep.equal({
       result: "signed",
       attempts: 4,
     });
+  });
+
+  it("does not retry a refusal that is unrelated to a handover", async () => {
     expect(await failing(["directory-record"])).to.deep.equal({ result: "directory-record", attempts: 1 });
+  });
+
+  it("stops waiting for a handover after 16 attempts", async () => {
     expect(await failing(["not-in-office"])).to.deep.equal({ result: "not-in-office", attempts: 16 });
   });
 });

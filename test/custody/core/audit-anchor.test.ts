@@ -45,7 +45,7 @@ const check = (update: AnchorUpdate): unknown => {
 };
 
 describe("an anchor of custodians' logs", () => {
-  it("has the positions that custodians have signed, beside the records of keys", () => {
+  it("records the signed positions of custodians' audit logs in the key directory", () => {
     const update = updateOf({});
     expect(check(update)).to.equal(32);
     const { records, previousRoot, root } = changeOfAnchors(customer.pin, update);
@@ -62,7 +62,7 @@ describe("an anchor of custodians' logs", () => {
     expect(decodeAnchors(ofKey.records)).to.deep.equal([]);
   });
 
-  it("fits a key with the most custodians", () => {
+  it("anchors the audit logs of a key with 32 custodians", () => {
     const shares = Array.from({ length: 32 }, () => 1);
     const many = custodians(shares, "many");
     const plan = customer.owns(planOf(many, shares, 16));
@@ -72,7 +72,7 @@ describe("an anchor of custodians' logs", () => {
     expect(decodeAnchors(changeOfAnchors(customer.pin, update).records)[0]?.positions).to.have.length(32);
   });
 
-  it("is refused without the signatures of the customer and of each custodian", () => {
+  it("refuses to anchor audit logs without valid signatures of the customer and the custodians", () => {
     const [first, second] = heads as [(typeof heads)[0], (typeof heads)[0]];
     const [stranger] = custodians([1], "stranger") as [(typeof all)[0]];
     expect(check({ ...updateOf({}), signature: new Uint8Array(64) })).to.equal("directory-signature");

@@ -49,7 +49,7 @@ const problemsOf = (log: ShownLog): string[] =>
 describe("the log of a custodian", () => {
   const log = logOf([10, 20, 30].map((time) => entryOf(time, [1, 2])));
 
-  it("is signed and complete", () => {
+  it("detects gaps, reordering and invalid signatures in a custodian's audit log", () => {
     expect(problemsOf(log)).to.deep.equal([]);
     expect(problemsOf(logOf([]))).to.deep.equal([]);
     const { entries } = log;
@@ -69,7 +69,7 @@ describe("the log of a custodian", () => {
     expect(problemsOf(logOf([entryOf(500, [1]), entryOf(100, [1])]))).to.deep.equal(["order"]);
   });
 
-  it("may lack its oldest entries only if it has as many as a log keeps", () => {
+  it("accepts an audit log without its oldest entries only at the retention limit", () => {
     const long = logOf(Array.from({ length: KEPT_ENTRIES + 1 }, (_, i) => entryOf(i, [1])));
     expect(problemsOf({ ...long, first: 2, entries: long.entries.slice(1) })).to.deep.equal([]);
     expect(problemsOf({ ...long, first: 3, entries: long.entries.slice(2) })).to.deep.equal(["gap"]);
@@ -77,7 +77,7 @@ describe("the log of a custodian", () => {
 });
 
 describe("merged logs of custodians", () => {
-  it("count each operation once, also when the same one is repeated at once", () => {
+  it("counts each operation once in merged audit logs, even if it was repeated immediately", () => {
     const logs = [
       [entryOf(100, [1, 2]), entryOf(101, [1, 2], { digest: new Uint8Array(32).fill(100) })],
       [
@@ -94,7 +94,7 @@ describe("merged logs of custodians", () => {
     ]);
   });
 
-  it("keep the order of each log within a second, and every event if the orders contradict", () => {
+  it("merges audit entries of one second in their logs' order, losing none if orders conflict", () => {
     const [signed, deleted] = [entryOf(100, [2, 3]), entryOf(100, [], { action: "request-deletion" })];
     const actions = (...logs: AuditEntry[][]) => mergeLogs(plan, logs).events.map(({ action }) => action);
     const byThird = { ...signed, seats: [3, 2] };
@@ -102,7 +102,7 @@ describe("merged logs of custodians", () => {
     expect(actions([deleted], [signed, deleted], [deleted, byThird])).to.have.members(["sign", "request-deletion"]);
   });
 
-  it("name a custodian that omits a signature, and operations that too few have recorded", () => {
+  it("reports operations that are missing from some custodians' audit logs", () => {
     const stored = entryOf(1, [], { action: "store-shares" });
     const signed = [entryOf(100, [1, 2]), entryOf(200, [2, 1])];
     const [first, second] = signed as [AuditEntry, AuditEntry];

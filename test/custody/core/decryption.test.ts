@@ -54,7 +54,7 @@ async function decrypt({ key = record, publicKey = sent, expected = secret, chan
 }
 
 describe("decryption with a key in shares", () => {
-  it("identifies a custodian that sends an invalid part, and succeeds without it", async () => {
+  it("identifies a custodian with an invalid partial decryption, and decrypts without it", async () => {
     const other = x25519.getPublicKey(random(32));
     for (const [what, wrong] of Object.entries({
       "another point": { ...partOf(2), point: edwardsPoint(other) },
@@ -79,12 +79,12 @@ describe("decryption with a key in shares", () => {
       .that.deep.includes({ missing: ["127.0.0.1:4002", "127.0.0.1:4000"] });
   });
 
-  it("distinguishes a file for another key from an invalid part, and excludes no custodian for it", async () => {
+  it("blames no custodian if a file is encrypted to another key", async () => {
     const { outcome, left } = await decrypt({ expected: new Uint8Array(32) });
     expect([outcome, left]).to.deep.equal([undefined, []]);
   });
 
-  it("sends no request for a point outside the subgroup, or for a signing key", async () => {
+  it("sends no decryption request for a point outside the subgroup, or for a signing key", async () => {
     const signing = { ...record, plan: { ...record.plan, kind: "ed25519" as const } };
     for (const [code, behaviour] of Object.entries({
       "custody-point": { publicKey: new Uint8Array(32) },

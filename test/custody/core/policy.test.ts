@@ -52,7 +52,7 @@ describe("the policy of a custody key", () => {
     }
   });
 
-  it("permits its operations to its users until it expires", () => {
+  it("enforces a key policy's users, operations, expiry and daily limit", () => {
     const user = new Uint8Array(32).fill(1);
     const policy: KeyPolicy = {
       users: [user],
@@ -99,7 +99,7 @@ describe("the permitted hours of a custody key", () => {
     }
   };
 
-  it("are days and times in UTC, also over midnight", () => {
+  it("permits a key's use only on its days and hours in UTC, also across midnight", () => {
     // 1 June 2026 was a Monday.
     const times = ["2026-06-01T07:59:59Z", "2026-06-01T08:00:00Z", "2026-06-05T17:59:59Z", "2026-06-05T18:00:00Z"];
     expect(times.map((time) => isPermitted(["mon-fri 08:00-18:00"], time))).to.deep.equal([false, true, true, false]);
@@ -111,7 +111,7 @@ describe("the permitted hours of a custody key", () => {
     expect(isPermitted([], "2026-06-07T05:00:00Z")).to.equal(true);
   });
 
-  it("are read as they are written, and nothing else is", () => {
+  it("parses only well-formed ranges of days and hours", () => {
     const written = [
       "mon,tue,wed,thu,fri 08:00-18:00",
       "sat,sun 00:00-24:00",
@@ -174,7 +174,7 @@ describe("the plan of a custody key", () => {
     expect(seatsOf(plan([2, 1, 2], 3))).to.deep.equal([[1, 2], [3], [4, 5]]);
   });
 
-  it("is decoded as encoded, and refused if it is contradictory", () => {
+  it("decodes a key's plan only if it is consistent", () => {
     const good = plan([1, 1, 1], 2);
     expect(decodePlan(encodePlan(good))).to.deep.equal(good);
     const [first] = good.custodians;
@@ -202,7 +202,7 @@ describe("the plan of a custody key", () => {
     ]);
   });
 
-  it("has no kind for Ed25519, as in the records of earlier versions", () => {
+  it("omits the key type from the plan of an Ed25519 key, as older versions do", () => {
     const good = plan([1, 1, 1], 2);
     expect(decodeCbor(encodePlan(good), "plan")).to.have.length(8);
     const other = { ...good, kind: "x25519" as const };
@@ -210,7 +210,7 @@ describe("the plan of a custody key", () => {
     expect(Buffer.from(planId(other)).equals(planId(good))).to.equal(false);
   });
 
-  it("has hours and approvals only if its policy needs them, so that earlier records keep their digest", () => {
+  it("encodes hours and approvals only if a policy has them, so that older digests stay valid", () => {
     const good = plan([1, 1, 1], 2);
     const without = { ...good, policy: { ...good.policy, hours: [], approvals: 0, deletionApprovals: 0 } };
     expect(encodePlan(without)).to.deep.equal(encodePlan(good));
@@ -236,7 +236,7 @@ describe("the plan of a custody key", () => {
     }
   });
 
-  it("permits new shares only of the same key, and requires an approval for all but a refresh", () => {
+  it("allows resharing only of the same key, with approval for anything but a refresh", () => {
     const before = plan([2, 1, 1, 1, 1], 3);
     const digest = new Uint8Array(32).fill(3);
     const next = { ...before, version: 2, previous: digest };

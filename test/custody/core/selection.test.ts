@@ -33,7 +33,7 @@ function subsets(count: number): number[][] {
 }
 
 describe("the selection of custodians for an operation", () => {
-  it("is the fastest set above the floor, and the smallest one of these", () => {
+  it("selects the smallest of the fastest sets of sufficiently trusted custodians", () => {
     const property = fc.property(
       fc.array(custodian, { minLength: 1, maxLength: 7 }),
       fc.integer({ min: 1, max: 8 }),
@@ -61,7 +61,7 @@ describe("the selection of custodians for an operation", () => {
     fc.assert(property, { numRuns: 300 });
   });
 
-  it("asks custodians below the floor last, and not never", () => {
+  it("asks custodians with too little trust or bandwidth only as a last resort", () => {
     const standings = [
       { trust: 0.1, latency: 1, deviation: 0 },
       { trust: 0.9, latency: 90, deviation: 0 },
@@ -78,7 +78,7 @@ describe("the selection of custodians for an operation", () => {
     expect(order.slice(0, chosen)).to.deep.equal([2, 0]);
   });
 
-  it("asks another one early only after an unusual time, or if nothing is known of the set", () => {
+  it("asks a spare custodian only after an unusual delay, or if latencies are unknown", () => {
     const standings = [{ trust: 0.9, latency: 100, deviation: 10 }, { trust: 0.9 }, { trust: 0.9 }];
     const { order, patienceWith, spare } = selectCustodians(plan([1, 1, 1], 2), standings, 32);
     expect(patienceWith(0)).to.equal(440);

@@ -47,7 +47,7 @@ describe("the pseudo-random function in shares", () => {
   const output = (blinded: ReturnType<typeof blindInput>, seats: readonly number[]): string =>
     hex(combineEvaluations(blinded, new Map(seats.map((seat) => [seat, part(seat, blinded.element)]))));
 
-  it("has the outputs of RFC 9497 with any t shares, and others with fewer", () => {
+  it("reproduces the OPRF test vectors of RFC 9497 with t shares, but not with fewer", () => {
     expect(hex(ristrettoKey(commit(ed, polynomial[0] as bigint).toBytes()))).to.equal(PUBLIC);
     // The library draws a blind as 1 more than 48 bytes modulo the order less 1.
     const drawn = toBytes(bytesToNumberLE(fromHex(BLIND)) - 1n, 48).reverse();
@@ -64,7 +64,7 @@ describe("the pseudo-random function in shares", () => {
     }
   });
 
-  it("has one output for an input, however it is blinded: that of an ordinary key", () => {
+  it("computes the same OPRF output as an unshared key, however the input is blinded", () => {
     const input = random(100);
     const [one, other] = [blindInput(input, random), blindInput(input, random)];
     const { voprf } = ristretto255_oprf;
@@ -75,7 +75,7 @@ describe("the pseudo-random function in shares", () => {
     expect([output(one, [1, 2, 3]), output(other, [3, 4, 5])]).to.deep.equal([expected, expected]);
   });
 
-  it("proves each part only for its share and input", () => {
+  it("verifies a partial OPRF evaluation only for its own share and input", () => {
     const blinded = blindInput(random(10), random);
     const other = blindInput(random(10), random);
     const good = part(2, blinded.element);
@@ -93,7 +93,7 @@ describe("the pseudo-random function in shares", () => {
     }
   });
 
-  it("draws another nonce for each share and input, even if the random source repeats itself", () => {
+  it("uses a distinct proof nonce for each share and input, even if the random source repeats", () => {
     const broken = (length: number): Uint8Array => new Uint8Array(length).fill(7);
     const nonceOf = (seat: number, element: Uint8Array): bigint => {
       const { proof } = evaluateByShare(encodeScalar(share(seat)), key(seat), element, broken);
@@ -107,7 +107,7 @@ describe("the pseudo-random function in shares", () => {
     expect(new Set([nonceOf(1, one), nonceOf(1, other), nonceOf(2, one)])).to.have.property("size", 3);
   });
 
-  it("refuses the identity, points of small order and other encodings before it uses a share", () => {
+  it("refuses an invalid OPRF input point before it uses a share", () => {
     const { element } = blindInput(random(10), random);
     const torsion = Array.from({ length: 8 }, (_, i) => EIGHT_TORSION.multiplyUnsafe(BigInt(i)).toBytes());
     const order = 2n ** 255n - 19n;

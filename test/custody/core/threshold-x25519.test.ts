@@ -37,7 +37,7 @@ for (const [name, implementation] of Object.entries(IMPLEMENTATIONS)) {
     before(() => useEdwards(implementation));
     after(() => useEdwards(sodiumEdwards ?? nobleEdwards));
 
-    it("results in the sender's secret with any t shares, and in another one with fewer", () => {
+    it("computes the X25519 shared secret with t shares, but not with fewer", () => {
       const expected = x25519.getSharedSecret(ephemeral, recipient);
       for (const seats of [
         [1, 2, 3, 4],
@@ -49,7 +49,7 @@ for (const [name, implementation] of Object.entries(IMPLEMENTATIONS)) {
       expect(combined([1, 2, 3])).not.to.deep.equal(expected);
     });
 
-    it("proves each part only for its share, point and key", () => {
+    it("verifies a partial X25519 result only for its own share and point", () => {
       const good = partial(2);
       const own = key.verificationKeys.get(2) as Uint8Array;
       expect(verifyPartialSecret(own, peer, good)).to.equal(true);

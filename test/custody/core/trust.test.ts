@@ -47,39 +47,39 @@ const observationBy = (by: fc.Arbitrary<string>): fc.Arbitrary<Observation> =>
 const anything = fc.array(observationBy(fc.constantFrom("me", "a", "b", "c", "d", "e", "f")), { maxLength: 40 });
 
 describe("trust in custodians", () => {
-  it("begins in the middle, higher with a stake or an attestation, and grows with experience", () => {
+  it("starts a custodian at medium trust, which grows with stake and correct answers", () => {
     expect(score("a", [])).to.equal(NEWCOMER.plain);
     expect(score("a", [], { a: 1 })).to.equal(NEWCOMER.seeded);
     expect(score("a", [after("me", "a", times(24, answered))])).to.be.within(0.55, 0.58);
     expect(score("a", [after("me", "a", times(24 * 30, answered))])).to.be.above(0.8);
   });
 
-  it("counts an hour once, however many requests it had", () => {
+  it("credits a custodian once per hour, however many requests it answered", () => {
     let seen = observe({ by: "me", of: "a" }, undefined, answered, NOW - 60);
     for (let i = 0; i < 10_000; i++) seen = observe(seen, seen, answered, NOW - 60 + Math.floor(i / 200));
     expect(seen.correct).to.be.within(1, 1.02);
   });
 
-  it("falls below the floor after one wrong part, whatever the custodian did before", () => {
+  it("distrusts a custodian after one invalid result, whatever its history", () => {
     const seen = after("me", "a", [...times(2_000, answered), { kind: "wrong" }]);
     expect(score("a", [seen])).to.be.below(TRUST_FLOOR);
     expect(score("a", [observe(seen, seen, answered, NOW + 7 * 24 * HOUR)])).to.be.below(TRUST_FLOOR);
   });
 
-  it("falls below the floor after a week without answers, and not after a night", () => {
+  it("distrusts a custodian after a week without answers, but not after a night", () => {
     const failed: Outcome = { kind: "failed" };
     const before = times(500, answered);
     expect(score("a", [after("me", "a", [...before, ...times(10, failed)])])).to.be.above(0.65);
     expect(score("a", [after("me", "a", [...before, ...times(24 * 7, failed)])])).to.be.below(TRUST_FLOOR);
   });
 
-  it("forgets: an old experience counts less than a new one", () => {
+  it("lets old observations of a custodian fade", () => {
     const seen = after("me", "a", times(100, answered));
     const old = { ...seen, time: NOW - 120 * 24 * HOUR };
     expect(score("a", [old])).to.be.within(NEWCOMER.plain - 0.01, NEWCOMER.plain + 0.01);
   });
 
-  it("is a number from 0 to 1 for any observations and seeds, in any order", () => {
+  it("computes a trust score from 0 to 1 that is independent of the observations' order", () => {
     fc.assert(
       fc.property(anything, fc.dictionary(party, fc.double({ min: 0, max: 1e12, noNaN: true })), (all, seeds) => {
         const unique = [...new Map(all.map((one) => [`${one.by}/${one.of}`, one])).values()];
@@ -90,12 +90,12 @@ describe("trust in custodians", () => {
     );
   });
 
-  it("ignores seeds whose parts were all wrong", () => {
+  it("ignores the opinion of a staked party whose own results were all invalid", () => {
     const seen = after("me", "b", times(2_000, { kind: "wrong" }));
     expect(score("a", [seen, after("b", "a", times(9, answered))], { b: 1 })).to.equal(NEWCOMER.plain);
   });
 
-  it("does not depend on what parties without a stake or an attestation say", () => {
+  it("ignores the opinions of parties without a stake or an attestation", () => {
     const cluster = fc.array(observationBy(fc.constantFrom("d", "e", "f")), { maxLength: 40 });
     fc.assert(
       fc.property(anything, cluster, party, (all, lies, of) => {
@@ -106,7 +106,7 @@ describe("trust in custodians", () => {
     );
   });
 
-  it("limits a cluster that has seeds to its share of them, if others praise none of its members", () => {
+  it("limits the influence of an isolated colluding group to its share of the stake", () => {
     const lies = fc.array(observationBy(fc.constantFrom("e", "f")), { maxLength: 20 });
     const honest = ["a", "b", "c"].flatMap((by) =>
       ["a", "b", "c"].filter((of) => of !== by).map((of) => after(by, of, times(50, answered))),
@@ -122,7 +122,7 @@ describe("trust in custodians", () => {
     );
   });
 
-  it("is not changed by a minority of the seeds beyond what the others have seen", () => {
+  it("keeps a trust score within the honest opinions if a minority of staked parties lies", () => {
     const seeds = { b: 1, c: 1, d: 1, e: 1, f: 1 };
     const honest = ["b", "c", "d"].map((by, i) => after(by, "a", times(40 + 20 * i, answered)));
     const values = honest.map((one) => score("a", [one], { [one.by]: 1 }));
@@ -135,7 +135,7 @@ describe("trust in custodians", () => {
     );
   });
 
-  it("leaves a client with its own experience, when all seeds lie", () => {
+  it("lets a client's own experience prevail when all staked parties lie", () => {
     const liars = ["b", "c"].map((by) => after(by, "a", times(200, { kind: "wrong" })));
     const own = after("me", "a", times(24 * 14, answered));
     expect(score("a", liars, { b: 1, c: 1 })).to.be.below(TRUST_FLOOR);

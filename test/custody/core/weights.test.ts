@@ -26,27 +26,27 @@ const sharesOf = (given: WeightInputs): number[] => weighCustodians(given).map((
 describe("numbers of shares by trust", () => {
   const served = [seen("client", 3, { correct: 400 }), seen("client", 4, { correct: 200 })];
 
-  it("are higher for custodians that have served longer, and fall after a wrong part", () => {
+  it("gives extra shares to the custodians with the longest faultless service", () => {
     expect(sharesOf(inputs(5, 7, 4, served))).to.deep.equal([1, 1, 1, 2, 2]);
     const lied = [...served, seen("client", 3, { correct: 400, wrong: 1 })];
     expect(sharesOf(inputs(5, 7, 4, lied))).to.deep.equal([1, 1, 1, 1, 3]);
     expect(sharesOf(inputs(5, 5, 3, served))).to.deep.equal([1, 1, 1, 1, 1]);
   });
 
-  it("do not rise for custodians without a stake that praise one another and slander the others", () => {
+  it("gives no extra shares to unstaked custodians that praise each other and slander the rest", () => {
     const lies = [0, 1].flatMap((by) =>
       [0, 1, 2, 3, 4].map((of) => seen(`c${by}`, of, of < 2 ? { correct: 9_000 } : { wrong: 9 })),
     );
     expect(sharesOf(inputs(5, 7, 4, [...served, ...lies]))).to.deep.equal([1, 1, 1, 2, 2]);
   });
 
-  it("count the custodians of one operator together", () => {
+  it("counts the custodians of one operator together when it divides shares", () => {
     const given = inputs(5, 7, 4, served);
     const custodians = given.custodians.map((one, i) => ({ ...one, operator: i < 3 ? `own ${i}` : "large" }));
     expect(sharesOf({ ...given, custodians })).to.deep.equal([2, 1, 1, 2, 1]);
   });
 
-  it("never let fewer custodians use or block a key than an even division does, whatever the scores are", () => {
+  it("never lets fewer custodians use or block a key than an even division of shares would", () => {
     const below = numbers(21);
     let [divided, uneven] = [0, 0];
     for (let round = 0; round < 400; round++) {
@@ -75,7 +75,7 @@ describe("numbers of shares by trust", () => {
     expect(Math.min(divided, uneven)).to.be.above(20);
   });
 
-  it("are refused if there are fewer shares than custodians, or nobody is trusted with more", () => {
+  it("refuses to divide shares if there are too few, or no custodian is trusted with extra ones", () => {
     const liars = [0, 1, 2, 3, 4].map((of) => seen("client", of, { wrong: 1 }));
     for (const given of [inputs(5, 4, 3), inputs(5, 7, 4, liars)]) {
       expect(() => sharesOf(given))

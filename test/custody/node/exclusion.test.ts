@@ -14,7 +14,7 @@ describe("a custodian that the ledger excludes", () => {
     return isExcluded({ members: () => [one], bitmap }, pin, gateway);
   };
 
-  it("is a validator in jail or on a device that is revoked or has lost its attestation", () => {
+  it("excludes a validator from custody if it is jailed, or its device revoked or unattested", () => {
     expect(member()).to.equal(false);
     expect(member({ jailedUntil: 5n })).to.equal(true);
     expect(member({ operator: deviceOperator(7) })).to.equal(true);
@@ -23,7 +23,7 @@ describe("a custodian that the ledger excludes", () => {
     expect(member({ contact: undefined, jailedUntil: 5n })).to.equal(false);
   });
 
-  it("is a gateway whose device the plan names, once that is revoked or has lost its attestation", () => {
+  it("excludes a gateway from custody once it is revoked or has lost its attestation", () => {
     expect([7, 8, 9].map((gateway) => member({ contact: undefined }, gateway))).to.deep.equal([true, false, true]);
   });
 });

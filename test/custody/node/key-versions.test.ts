@@ -20,7 +20,7 @@ describe("versions of a listed key that custodians deal by themselves", () => {
     custodians: plan.custodians.with(0, { pin: zeros(32), endpoint: "127.0.0.1:9", shares: 1 }),
   });
 
-  it("do not overtake a version of the customer, which the ledger may list", () => {
+  it("does not let a custodians' repair overtake a pending key version of the customer", () => {
     const [listed, second] = [complete(1), complete(2)];
     const record = { keys, plan: { ...plan, version: 2, nonce: customerNonce(1, zeros) } };
     const versions = [listed, second];
@@ -29,7 +29,7 @@ describe("versions of a listed key that custodians deal by themselves", () => {
     expect(canFollowListed(repair(3), second.record, { versions: beside, deletion: 0 })).to.equal(false);
   });
 
-  it("are at most six, and leave a place for the customer", () => {
+  it("limits custodians to six key versions of their own, leaving room for the customer's", () => {
     const held = [1, 2, 3, 4, 5, 6, 7].map(complete);
     expectRoom(held.slice(0, 6), repair(7), false);
     expect(() => expectRoom(held, repair(8), false)).to.throw("7 versions");

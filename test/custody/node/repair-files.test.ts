@@ -34,7 +34,7 @@ describe("a custodian's files that are not secret", () => {
     }
   }
 
-  it("are removed at once, so that a killed process leaves none that cannot be read", async () => {
+  it("removes non-secret files without overwriting them, so that a crash leaves none damaged", async () => {
     const files = await RepairFiles.open(folder);
     const digest = new Uint8Array(32).fill(4);
     const signed = { part: digest, key: new Uint8Array(33).fill(2), signature: new Uint8Array(64).fill(5) };

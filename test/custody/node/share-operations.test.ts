@@ -108,7 +108,7 @@ const ROUNDS: Record<
 
 describe("shares in a custodian's memory", () => {
   for (const [kind, { begin, perform }] of Object.entries(ROUNDS)) {
-    it(`are erased after an operation of a key of the kind ${kind}, also if it is refused or abandoned`, async () => {
+    it(`erases ${kind} shares from memory after an operation, even a refused or abandoned one`, async () => {
       const setting = new Setting(kind as KeyKind);
       const body = await begin(setting);
       expect(setting.isErased()).to.equal(false);
@@ -126,7 +126,7 @@ describe("shares in a custodian's memory", () => {
     });
   }
 
-  it("are those of 256 operations at most, whichever of its customer's clients have begun them", async () => {
+  it("keeps shares in memory for at most 256 open operations of a customer", async () => {
     const users = Array.from({ length: 32 }, (_, i) => new Uint8Array(32).fill(i));
     const setting = new Setting("bls", users);
     const { operations, request } = setting;

@@ -27,7 +27,7 @@ describe("the simulation of trust in custodians", () => {
   const courses = simulateBetrayal(betrayal);
   const of = (behaviour: Behaviour): BetrayalRow => courses.find((row) => row.behaviour === behaviour) as BetrayalRow;
 
-  it("gives liars no shares of new keys while they have less than half of the stake, however many they are", () => {
+  it("gives lying custodians no shares while they hold less than half of the stake", () => {
     for (const { attackers, stake, share, silent } of rows) {
       const name = `${attackers} attackers with ${stake}`;
       expect(share, name).to.equal(stake < 0.5 ? 0 : Math.min(1, attackers / collusion.count));
@@ -38,7 +38,7 @@ describe("the simulation of trust in custodians", () => {
     expect(rows.find(({ attackers }) => attackers === 24)?.unweighted).to.equal(1);
   });
 
-  it("excludes a custodian for four weeks after one wrong part", () => {
+  it("excludes a custodian for four weeks after one invalid result", () => {
     const { scores, wrongParts, hoursBelow } = of("betrayal");
     expect(wrongParts).to.equal(1);
     expect(scores[betrayal.betrayal - 1]).to.be.above(0.75);
@@ -56,7 +56,7 @@ describe("the simulation of trust in custodians", () => {
     expect(of("honest")).to.include({ wrongParts: 0, hoursBelow: 0 });
   });
 
-  it("makes the same text and charts for the same seed, and refuses invalid numbers", () => {
+  it("simulates trust reproducibly from a seed, for valid parameters only", () => {
     const repeated = simulateCollusion(collusion);
     expect(describeTrust(repeated, courses)).to.equal(describeTrust(rows, courses));
     for (const { svg } of trustCharts(repeated, courses)) {

@@ -16,7 +16,7 @@ describe("members contacted first by a device", () => {
     return times;
   };
 
-  it("are those that responded quickly; those that were skipped or failed are last", () => {
+  it("asks the fastest members first, and slow or failed ones last", () => {
     const times = timesWith(() => 0.5);
     times.abandoned(first, 900);
     times.failed(second);
@@ -26,14 +26,14 @@ describe("members contacted first by a device", () => {
     expect(seats(times.order(members))).to.deep.equal([2, 3, 4, 5, 6, 7, 1]);
   });
 
-  it("sometimes include others instead of the spare one, since they may have recovered", () => {
+  it("sometimes tries a lower-ranked member as the spare, since it may have recovered", () => {
     const order = timesWith(() => 0.5).order(members);
     expect(seats(timesWith(() => 0.5).withSecondChance(order, 4))).to.deep.equal([1, 2, 3, 4, 5, 6, 7]);
     expect(seats(timesWith(() => 0.2).withSecondChance(order, 4))).to.deep.equal([1, 2, 3, 4, 6, 5, 7]);
     expect(seats(timesWith(() => 0).withSecondChance(order, 6)), "all are asked").to.deep.equal([1, 2, 3, 4, 5, 6, 7]);
   });
 
-  it("exclude those with a Retry-After, for at most a minute", () => {
+  it("honours a member's Retry-After for at most a minute", () => {
     const times = timesWith(() => 0.5);
     times.rest(first, 999_999, 0);
     times.rest(second, 7, 0);

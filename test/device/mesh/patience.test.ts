@@ -18,7 +18,7 @@ function failed(...codes: readonly string[]): GatherError<number> {
 describe("retries of a device", () => {
   const half = (): number => 0.5;
 
-  it("double their waits, and end after the given number of attempts", () => {
+  it("doubles the delay between retries, up to the given number of attempts", () => {
     const patience = new Patience(4, half);
     const waits = [1, 2, 3].map(() => patience.after(failed("overloaded", "overloaded")));
     expect(waits).to.deep.equal([750, 1_500, 3_000]);
@@ -27,7 +27,7 @@ describe("retries of a device", () => {
       .with.property("code", "too-few-validators");
   });
 
-  it("follow after about a second during a handover, without counting as attempts", () => {
+  it("retries every second during a handover without using up attempts", () => {
     const patience = new Patience(2, half);
     const waits = Array.from({ length: 20 }, (_, i) =>
       patience.after(failed(i % 2 === 0 ? "counters-pending" : "not-in-office", "overloaded")),
@@ -36,7 +36,7 @@ describe("retries of a device", () => {
     expect(patience.after(failed("overloaded"))).to.equal(750);
   });
 
-  it("follow after about a second while enough members only lack their certificates", () => {
+  it("retries every second while a quorum of members is only waiting for its certificates", () => {
     const judged = (count: number): GatherError<number> => {
       const refusal = new SwarmkeepError("m", { kind: "refused", code: NOT_CERTIFIED, advice: "a" });
       const failures = Array.from({ length: count }, (_, member) => ({ member, error: refusal }));
@@ -48,7 +48,7 @@ describe("retries of a device", () => {
     expect(patience.after(judged(2))).to.equal(750);
   });
 
-  it("assume a handover for at most sixty rounds", () => {
+  it("waits for a handover for at most sixty retries", () => {
     const patience = new Patience(1, half);
     for (let round = 0; round < 60; round++) patience.after(failed("counters-pending"));
     expect(() => patience.after(failed("counters-pending")))

@@ -8,7 +8,7 @@ const holder = (name: string): Holder => ({ tlsPin: new Uint8Array(32), endpoint
 const id = (value: number): Uint8Array => new Uint8Array(32).fill(value);
 
 describe("requests to holders", () => {
-  it("contain all ids of one turn, and each answer returns to its id", async () => {
+  it("batches concurrent shard requests into one for each holder", async () => {
     const requests: [string, number][] = [];
     const fetch = combinedFetch(async ({ endpoint }, ids) => {
       requests.push([endpoint, ids.length]);
@@ -30,7 +30,7 @@ describe("requests to holders", () => {
     ]);
   });
 
-  it("stay within the limit of ids, and fail together", async () => {
+  it("splits shard requests at the size limit into batches that fail independently", async () => {
     const sizes: number[] = [];
     const fetch = combinedFetch(async (_, ids) => {
       sizes.push(ids.length);

@@ -121,7 +121,7 @@ describe("a repeated request of an EST client", () => {
   const signedPart = (certificate: Uint8Array): Uint8Array => decodeX509Certificate(certificate, "certificate").tbs;
 
   for (const by of ["manifest", "code"] as const) {
-    it(`costs nothing if too few members took it up, however often and wherever it is sent: ${by}`, async () => {
+    it(`uses up no quota when an EST enrolment by ${by} repeatedly misses the quorum`, async () => {
       const device = await newDevice(by);
       for (let round = 0; round < 12; round++) {
         const seat = 1 + (round % 4);
@@ -139,7 +139,7 @@ describe("a repeated request of an EST client", () => {
     });
   }
 
-  it("is not taken for a renewal in the same second, at a member that did not sign", async () => {
+  it("does not mistake an EST renewal in the same second for a retry", async () => {
     const device = await newDevice();
     member(4).isAway = true;
     const certificate = await device.ask(1);
@@ -150,7 +150,7 @@ describe("a repeated request of an EST client", () => {
   });
 
   for (const later of [1, 45, 600]) {
-    it(`gets the same certificate from each validator after ${later} s, also while a signer is away`, async () => {
+    it(`returns the same certificate from every validator for a retry after ${later} s`, async () => {
       const device = await newDevice();
       member(4).isAway = true;
       const first = await device.ask(1);
@@ -160,7 +160,7 @@ describe("a repeated request of an EST client", () => {
     });
 
     for (const shares of [1, 2]) {
-      it(`keeps its code and number if ${shares} of 3 shares were made, at each validator after ${later} s`, async () => {
+      it(`completes an enrolment that stopped at ${shares} of 3 shares on a retry after ${later} s`, async () => {
         for (const seat of SEATS) {
           setTime(START);
           const device = await newDevice("code");
@@ -183,7 +183,7 @@ describe("a repeated request of an EST client", () => {
     }
   }
 
-  it("gets the last serial of its quota from a member that has only taken over the claim in a handover", async () => {
+  it("completes a retry for the quota's last serial at a member that only inherited the claim", async () => {
     const device = await newDevice();
     const serial = { index: device.index, period: START / PERIOD_SECONDS, k: 7 };
     const request = encodeEstRequest({ ...serial, notBefore: START, csr: device.csr });
@@ -211,7 +211,7 @@ describe("a repeated request of an EST client", () => {
     expect(await codeOf(renewal)).to.equal("quota-exceeded");
   });
 
-  it("gets the same certificate after a restart of all members, in the next period", async () => {
+  it("returns the same certificate for a retry in the next period, after all members restarted", async () => {
     const device = await newDevice();
     setTime(START + PERIOD_SECONDS - 5);
     member(4).isAway = true;
@@ -223,7 +223,7 @@ describe("a repeated request of an EST client", () => {
     expect(device.signers(), "no new signer in a period that is over").to.deep.equal([1, 2, 3]);
   });
 
-  it("gets no second certificate from a validator that would choose a free serial, until half of the lifetime is over", async () => {
+  it("issues no new certificate for a repeated request until half of the lifetime is over", async () => {
     const device = await newDevice();
     setTime(START + PERIOD_SECONDS - 5);
     member(4).isAway = true;
@@ -235,7 +235,7 @@ describe("a repeated request of an EST client", () => {
     expect(decodeDeviceCertificate(await device.ask(4)).notBefore).to.equal(world.now);
   });
 
-  it("keeps its code if the client has left, and loses it with the response; no other request has it", async () => {
+  it("accepts a used enrolment code only for a retry whose response was never delivered", async () => {
     const device = await newDevice("code");
     const client = new AbortController();
     member(2).onCall = member(3).onCall = () => client.abort();
@@ -249,7 +249,7 @@ describe("a repeated request of an EST client", () => {
     for (const seat of SEATS) expect(await codeOf(device.ask(seat)), "when it is due").to.equal("code-used");
   });
 
-  it("does not get the certificate of another device with the same key", async () => {
+  it("does not mistake another device's request with the same key for a retry", async () => {
     const [first, { index }] = [await newDevice("code"), await newDevice()];
     await first.ask(1);
     const codes = codesMessage([[index, "again", first.holder.key]], { expiry: START + 86_400 });
@@ -259,7 +259,7 @@ describe("a repeated request of an EST client", () => {
     expect(decodeDeviceCertificate(certificate).index).to.equal(index);
   });
 
-  it("is put off, not refused, if members refuse the times that the server has chosen", async () => {
+  it("reports a temporary failure if members refuse the times that the EST server chose", async () => {
     const own = { period: 1, k: 0, notBefore: START };
     const topics = { [FROST_KIND.est]: () => Promise.reject(refused("clock-skew", "too late", "Set the clock.")) };
     const before = members.map((one) => one.topics);
@@ -272,7 +272,7 @@ describe("a repeated request of an EST client", () => {
     expect(code).to.equal("too-few-validators");
   });
 
-  it("is not signed with a past start on the word of one member", async () => {
+  it("refuses to sign a backdated retry that only one member vouches for", async () => {
     const device = await newDevice();
     const request = encodeEstRequest({ period: START / PERIOD_SECONDS, k: 0, notBefore: START, csr: device.csr });
     const judge = async (seat: number) =>
@@ -288,7 +288,7 @@ describe("a repeated request of an EST client", () => {
     expect(await codeOf(judge(1)), "nor after half of the lifetime").to.equal("clock-skew");
   });
 
-  it("that finds the queue full is put off and uses nothing; an unproven one gets no place", async () => {
+  it("defers an authenticated request at a full queue without using up its code or quota", async () => {
     const [device, forged] = [await newDevice("code"), await newDevice()];
     let release = (): void => undefined;
     const held = new Promise<void>((resolve) => (release = resolve));
@@ -305,7 +305,7 @@ describe("a repeated request of an EST client", () => {
     expect(device.numberOf(await device.ask(2))).to.equal(0);
   });
 
-  it("is signed by the others if a member fails between the rounds", async () => {
+  it("issues the certificate through other members if one fails between the FROST rounds", async () => {
     const device = await newDevice("code");
     lose(PATH.frostSign, 2);
     expect(device.numberOf(await device.ask(1))).to.equal(0);
@@ -325,7 +325,7 @@ describe("a repeated request of an EST client", () => {
     });
     afterEach(() => void Object.assign(member(1), { scheduler: undefined, oneRound: undefined }));
 
-    it("gets the same certificate from the member that did not sign", async () => {
+    it("returns a certificate signed in one round for a retry at a member that did not sign it", async () => {
       const device = await newDevice("code");
       const first = await device.ask(1);
       expect(paths).to.deep.equal([PATH.frostBatch, PATH.frostBatch]);
@@ -337,7 +337,7 @@ describe("a repeated request of an EST client", () => {
     });
 
     for (const stays of [2, 3, 4]) {
-      it(`keeps its code and number if all but member ${stays} fail, and only one of them returns`, async () => {
+      it(`keeps an enrolment's code and serial for a retry if all peers but member ${stays} fail`, async () => {
         const device = await newDevice("code");
         const [returns, gone] = SEATS.filter((seat) => seat !== 1 && seat !== stays) as [number, number];
         member(returns).isAway = member(gone).isAway = true;
@@ -359,7 +359,7 @@ describe("a repeated request of an EST client", () => {
       expect([device.numberOf(renewed), paths]).to.deep.equal([1, [PATH.frostBatch, PATH.frostBatch]]);
     });
 
-    it("gets no second certificate if one member sends a share and then calls the serial taken", async () => {
+    it("issues no second certificate if a member sends a share and then reports the serial as taken", async () => {
       const device = await newDevice();
       member(1).isAway = true;
       const first = await device.ask(3);
@@ -380,7 +380,7 @@ describe("a repeated request of an EST client", () => {
       expect(signedPart(again)).to.deep.equal(signedPart(first));
     });
 
-    it("frees a member that has signed a serial which the others had given away", async () => {
+    it("lets a member sign the next serial if the one that it signed was taken at the others", async () => {
       const device = await newDevice("code");
       const taken = { index: device.index, period: START / PERIOD_SECONDS, k: 0 };
       // Member 3 signs the first serial, and is needed for the second.

@@ -18,7 +18,7 @@ describe("sealed data", () => {
     textOf(world.shards.open([data], { offline }));
   const byMaster = (data: Uint8Array): Promise<string> => world.withMaster((master) => textOf(master.open([data])));
 
-  it("opens on a device that slept through versions, for 90 days, and for longer once it is resealed", async () => {
+  it("keeps sealed data readable across key versions for 90 days, or longer once resealed", async () => {
     await world.generate();
     const text = "x".repeat(CHUNK_LENGTH + 1);
     const first = await world.seal(text);

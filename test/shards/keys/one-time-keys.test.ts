@@ -21,7 +21,7 @@ for (const [name, type] of Object.entries(KEY_TYPE)) {
   describe(`one-time keys on ${name}`, () => {
     const root = oneTimeRoot(seed, COUNT, type);
 
-    it("sign under one root, and verify with signature, key and path only", async () => {
+    it("verifies the signatures of all one-time keys under one Merkle root", async () => {
       const digest = await messageDigest([Buffer.from("firm"), Buffer.from("ware")]);
       expect(digest).to.deep.equal(await messageDigest([Buffer.from("firmware")]));
       for (let index = 0; index < COUNT; index++) {
@@ -30,7 +30,7 @@ for (const [name, type] of Object.entries(KEY_TYPE)) {
       }
     });
 
-    it("refuse another message, index, key, root, path and count", async () => {
+    it("refuses a one-time signature with another message, index, key, root, path or count", async () => {
       const digest = await messageDigest([Buffer.from("firmware")]);
       const signature = signOnce(seed, 5, COUNT, type, digest);
       const changed: OneTimeSignature[] = [
@@ -48,7 +48,7 @@ for (const [name, type] of Object.entries(KEY_TYPE)) {
       expect(verifyOnce(signature, oneTimeRoot(seed, COUNT + 1, type), digest)).to.equal(false);
     });
 
-    it("are detected on a second use by a verifier that stores the indexes", async () => {
+    it("detects the reuse of a one-time key if the verifier records used indexes", async () => {
       const used = new Set<number>();
       const [first, second] = [await messageDigest([Buffer.from("1")]), await messageDigest([Buffer.from("2")])];
       expect(verifyOnce(signOnce(seed, 5, COUNT, type, first), root, first, used)).to.equal(true);
@@ -56,7 +56,7 @@ for (const [name, type] of Object.entries(KEY_TYPE)) {
       expect(verifyOnce(signOnce(seed, 6, COUNT, type, second), root, second, used)).to.equal(true);
     });
 
-    it("are limited in number", async () => {
+    it("refuses to sign with a one-time key index that is out of range", async () => {
       const digest = await messageDigest([]);
       for (const index of [-1, COUNT, 1.5]) {
         expect(() => signOnce(seed, index, COUNT, type, digest)).to.throw("there are only 13 one-time keys");

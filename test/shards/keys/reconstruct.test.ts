@@ -100,7 +100,7 @@ for (const [name, sharing] of Object.entries({ "Shamir 3 of 5": SHAMIR, "4 segme
       seed = await seedOf(good);
     });
 
-    it("returns the seed of the one-time keys in the map, and erases it", async () => {
+    it("erases the reconstructed seed after use, also after an error", async () => {
       const root = await deviceRoot(source, meshId, 1);
       const fetched = await fetchShards(root, good.context, good.terms, good.fetch);
       let kept: Uint8Array | undefined;
@@ -116,7 +116,7 @@ for (const [name, sharing] of Object.entries({ "Shamir 3 of 5": SHAMIR, "4 segme
       expect(kept).to.deep.equal(new Uint8Array(32));
     });
 
-    it("succeeds with only one holder of each shard available", async () => {
+    it("reconstructs the key with only one holder of each shard available", async () => {
       for (let alive = 0; alive < 3; alive++) {
         const fetch: FetchShard = async (holder, id) => {
           const keepers = holdersOf(id, holders, 3);
@@ -127,7 +127,7 @@ for (const [name, sharing] of Object.entries({ "Shamir 3 of 5": SHAMIR, "4 segme
       }
     });
 
-    it("asks few holders, at once for all ids, and others if these do not answer", async () => {
+    it("fetches shards from few holders in parallel, and from others if one is silent", async () => {
       const asked = new Map<string, number>();
       let turns = 0;
       const counted: FetchShard = async (holder, id) => {
@@ -172,7 +172,7 @@ for (const [name, sharing] of Object.entries({ "Shamir 3 of 5": SHAMIR, "4 segme
       }
     });
 
-    it("requires the threshold", async () => {
+    it("reconstructs the key only from at least the threshold of shards", async () => {
       const own = good.devices[1] as GeneratedDevice;
       const without =
         (count: number): FetchShard =>
@@ -185,7 +185,7 @@ for (const [name, sharing] of Object.entries({ "Shamir 3 of 5": SHAMIR, "4 segme
       expect(await refusal(seedOf({ ...good, fetch: without(spare + 1) }))).to.equal("too-few-shards");
     });
 
-    it("refuses a holder with a wrong map: another device's, an older version's, an invented entry", async () => {
+    it("refuses a shard map entry of another device or another map", async () => {
       const older = await world(sharing, { version: 1, count: 4 });
       for (const lie of [good.placed[2], older.placed[1]] as Uint8Array[]) {
         const { naming } = deviceShardKeys(await deviceRoot(source, meshId, 1));
@@ -202,7 +202,7 @@ for (const [name, sharing] of Object.entries({ "Shamir 3 of 5": SHAMIR, "4 segme
       expect(await refusal(withSeed(root, good.context, { ...fetched, sealed }, hex))).to.equal("shard-damaged");
     });
 
-    it("returns another seed for each device and version, and none with a wrong master", async () => {
+    it("reconstructs a distinct seed for each device and version, and none from a wrong root", async () => {
       const next = await world(sharing, { version: 2 });
       const seeds = await Promise.all([
         seed,
@@ -217,7 +217,7 @@ for (const [name, sharing] of Object.entries({ "Shamir 3 of 5": SHAMIR, "4 segme
 }
 
 describe("the validity of a shard map", () => {
-  it("is from its beginning to the end of its grace period", async () => {
+  it("accepts a shard map from its start to the end of its grace period", async () => {
     const { terms } = await world(SEGMENTS, { count: 1 });
     checkMapTime(terms, 1_000);
     checkMapTime(terms, 2_099);

@@ -47,7 +47,7 @@ const VECTORS = {
 
 describe("a root sealed to an identity key", () => {
   for (const [name, { privateKey, enc, ct }] of Object.entries(VECTORS)) {
-    it(`opens the vector of RFC 9180, ${name}`, async () => {
+    it(`decrypts the HPKE test vector of RFC 9180, ${name}`, async () => {
       const about = {
         info: bytes("4f6465206f6e2061204772656369616e2055726e"),
         associatedData: bytes("436f756e742d30"),
@@ -64,7 +64,7 @@ describe("a root sealed to an identity key", () => {
       const privateKey: KeyObject = generateDeviceKey(type);
       const key = deviceKeyOf(createPublicKey(privateKey));
 
-      it("can be opened with the private key, for its device and version", async () => {
+      it("decrypts a device's root secret with its identity key", async () => {
         const sealed = await sealRoot(source, key, context);
         expect(await openRoot(privateKey, context, sealed)).to.deep.equal(
           new Uint8Array(await deviceRoot(source, meshId, 300)),
@@ -72,7 +72,7 @@ describe("a root sealed to an identity key", () => {
         expect(await sealRoot(source, key, context)).to.not.deep.equal(sealed);
       });
 
-      it("cannot be opened for any other input, or after any change", async () => {
+      it("refuses an encrypted root secret that is altered or for another key, device, version or mesh", async () => {
         const sealed = await sealRoot(source, key, context);
         expect(await openRoot(generateDeviceKey(type), context, sealed)).to.equal(undefined);
         expect(await openRoot(privateKey, { ...context, device: 301 }, sealed)).to.equal(undefined);
@@ -93,13 +93,13 @@ describe("a root sealed to an identity key", () => {
     });
   }
 
-  it("refuses a point of small order, whose secret is known", async () => {
+  it("refuses an HPKE ciphertext whose ephemeral key has small order", async () => {
     const zero = new Uint8Array(32 + 48);
     const about = { info: new Uint8Array(), associatedData: new Uint8Array() };
     expect(await hpkeOpen(generateDeviceKey(KEY_TYPE.ed25519), zero, about)).to.equal(undefined);
   });
 
-  it("has a separate id for each device, version and mesh", () => {
+  it("gives an encrypted root secret a separate id for each device, version and mesh", () => {
     const others = [{ device: 301 }, { version: 3 }, { meshId: new Uint8Array(32) }];
     const names = [{}, ...others].map((other) => Buffer.from(sealedRootId({ ...context, ...other })).toString("hex"));
     expect(new Set(names).size).to.equal(4);

@@ -38,7 +38,7 @@ async function rejects(work: Promise<unknown>, code: string): Promise<void> {
 describe("derivation from the master", () => {
   const source = keySource();
 
-  it("uses HKDF-SHA-256 as Node implements it", () => {
+  it("computes the same HKDF-SHA-256 as Node", () => {
     for (const length of [16, 32, 48, 96]) {
       for (const salt of [undefined, new Uint8Array(), randomBytes(32), randomBytes(100)]) {
         const [key, info] = [randomBytes(32), randomBytes(50)];
@@ -48,7 +48,7 @@ describe("derivation from the master", () => {
     }
   });
 
-  it("is different for each device, mesh, version, salt and chain", async () => {
+  it("derives distinct keys for each device, mesh, version, salt and ratchet state", async () => {
     const chain = await nextChain(source, meshId, 1);
     const salt = new Uint8Array(32);
     const seen = new Set<string>();
@@ -92,7 +92,7 @@ describe("derivation from the master", () => {
     expect(seen.size).to.equal(23);
   });
 
-  it("gives each device a root that opens only its own shards", async () => {
+  it("gives each device a root secret that decrypts only its own shards", async () => {
     const [mine, theirs] = await Promise.all(
       [3, 4].map(async (i) => deviceShardKeys(await deviceRoot(source, meshId, i))),
     );
@@ -109,7 +109,7 @@ describe("a sealed shard", () => {
   const piece = randomBytes(33);
   const sealed = sealShard(sealing, context, salt, 2, piece);
 
-  it("can only be opened with its own context", () => {
+  it("decrypts a shard only with its own key, salt, index, device, version and mesh", () => {
     expect(openShard(sealing, context, salt, 2, sealed)).to.deep.equal(new Uint8Array(piece));
     for (const open of [
       () => openShard(sealing, context, salt, 1, sealed),
@@ -123,7 +123,7 @@ describe("a sealed shard", () => {
     }
   });
 
-  it("cannot be opened if changed, truncated or longer", () => {
+  it("refuses an encrypted shard that was altered, truncated or extended", () => {
     for (let bit = 0; bit < 8 * sealed.length; bit++) {
       const bad = Uint8Array.from(sealed);
       bad[bit >> 3] = (sealed[bit >> 3] as number) ^ (1 << (bit & 7));
@@ -144,7 +144,7 @@ describe("splitting and joining", () => {
       .map(([t, more]): Sharing => ({ scheme: SCHEME.shamir, threshold: t, shards: t + more })),
   );
 
-  it("any threshold of pieces gives the same seed, for both schemes", async () => {
+  it("reconstructs the same seed from any threshold of shards, in both sharing schemes", async () => {
     await fc.assert(
       fc.asyncProperty(sharings, fc.infiniteStream(fc.nat()), async (sharing, numbers) => {
         const pieces = await splitStream(randomBytes(streamLength(sharing)), sharing);
@@ -161,7 +161,7 @@ describe("splitting and joining", () => {
     );
   });
 
-  it("hides a secret from fewer holders than the threshold, whatever its size", async () => {
+  it("hides a secret from fewer holders than the threshold, for thresholds of 2 to 9", async () => {
     for (let threshold = 2; threshold <= 9; threshold++) {
       const sharing = { scheme: SCHEME.shamir, threshold, shards: threshold + 1 } as const;
       const secret = new Uint8Array(32).fill(threshold);
@@ -174,7 +174,7 @@ describe("splitting and joining", () => {
     }
   });
 
-  it("depends on every segment, and on mesh, device and version", async () => {
+  it("derives the seed from every segment, and from mesh, device and version", async () => {
     const sharing = { scheme: SCHEME.segments, threshold: 3, shards: 3 } as const;
     const pieces = await splitStream(randomBytes(96), sharing);
     const seeds = new Set<string>();
@@ -194,7 +194,7 @@ describe("splitting and joining", () => {
     expect(seeds.size).to.equal(8);
   });
 
-  it("refuses invalid numbers", async () => {
+  it("refuses an invalid sharing scheme, threshold or number of shards", async () => {
     for (const [scheme, threshold, shards] of [
       [SCHEME.segments, 2, 3],
       [SCHEME.segments, 0, 0],
@@ -210,7 +210,7 @@ describe("splitting and joining", () => {
 });
 
 describe("content identifiers", () => {
-  it("are those of IPFS: CIDv1, raw, SHA-256, base32", () => {
+  it("computes the same content identifiers as IPFS (CIDv1, raw, SHA-256, base32)", () => {
     // `ipfs add --cid-version 1 --raw-leaves` of "hello world", from the documentation of CIDs.
     const hash = Buffer.from("b94d27b9934d3e08a52e52d7da7dabfac484efe37a5380ee9088f7ace2efcde9", "hex");
     expect(cidOf(hash)).to.equal("bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e");
@@ -219,7 +219,7 @@ describe("content identifiers", () => {
     expect(hashOfCid(cidOf(hash))).to.deep.equal(new Uint8Array(hash));
   });
 
-  it("have one text each", () => {
+  it("accepts only the canonical text of a content identifier", () => {
     const cid = cidOf(randomBytes(32));
     for (const bad of [
       "",

@@ -27,13 +27,13 @@ async function fixture(): Promise<{ mesh: Mesh; now: bigint; addresses: MeshAddr
 }
 
 describe("shard maps on the ledger", () => {
-  it("are at the address that follows from that of the fleets", async () => {
+  it("derives the shard map contract's address from the fleet registry's", async () => {
     const { mesh, addresses } = await loadFixture(fixture);
     expect(addresses.shards).to.equal(await mesh.fleets.shards());
     expect(addresses).to.deep.equal(allAddresses(addresses));
   });
 
-  it("are found by number if the first version after a move skips numbers", () => {
+  it("finds a shard map version even if a move to new contracts skipped numbers", () => {
     const state = new ShardMapState();
     for (const version of [1n, 5n, 6n]) {
       const args = { fleetId: 1n, subject: 0n, terms: mapOf({ version }), holders: HOLDERS };
@@ -42,7 +42,7 @@ describe("shard maps on the ledger", () => {
     expect([2, 5, 6].map((number) => state.version(1n, 0n, number)?.map.version)).to.deep.equal([undefined, 5n, 6n]);
   });
 
-  it("have the same status as in the contract, at every time, and are signed for devices with it", async () => {
+  it("rebuilds from events the same shard map terms and status as the contract has", async () => {
     const { mesh, now, addresses } = await loadFixture(fixture);
     const shards = mesh.shards.connect(mesh.registrar);
     const current = (version: bigint, rest: Partial<MapStruct> = {}): MapStruct =>

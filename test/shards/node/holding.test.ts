@@ -76,7 +76,7 @@ describe("shards accepted by a holder", () => {
     book.apply({ contract: "shards", name: "MapRotated", args } as unknown as ShardEvent);
   }
 
-  it("are those of the next versions, of the fleet or of one device", async () => {
+  it("accepts shards only for the next four versions, and only of the devices that they name", async () => {
     expect(await take({ fleetId: 1, subject: 0, version: 4, shards: [row(3)] })).to.equal("taken");
     expect(await take({ fleetId: 1, subject: 0, version: 5, shards: [row(3)] })).to.equal("version-ahead");
     rotate(1, 1);
@@ -86,7 +86,7 @@ describe("shards accepted by a holder", () => {
     expect(await take({ fleetId: 1, subject: 4, version: 2, shards: [row(3), row(4)] })).to.equal("wrong-subject");
   });
 
-  it("are limited for a fleet while they are not on the ledger, dropping the oldest", async () => {
+  it("keeps only a fleet's 64 newest shard versions that are not on the ledger", async () => {
     rotate(1, 1);
     await take({ fleetId: 1, subject: 0, version: 1, shards: [row(0)] });
     for (let device = 0; device < 70; device++) {
@@ -96,7 +96,7 @@ describe("shards accepted by a holder", () => {
     expect(kept).to.have.lengthOf(65).and.to.include("1-0-1").and.to.include("1-70-1").and.to.not.include("1-6-1");
   });
 
-  it("are deleted and refused if their version ended so long ago that the ledger's state has dropped it", async () => {
+  it("keeps no shards of a version that was pruned from the ledger's state", async () => {
     await take({ fleetId: 1, subject: 0, version: 1, shards: [row(3)] });
     for (const version of [1, 2, 3]) rotate(1, version);
     book.prune({ time: NOW + 31 * 86_400, block: 0, officesFrom: 0 });
@@ -106,7 +106,7 @@ describe("shards accepted by a holder", () => {
     expect(await take({ fleetId: 1, subject: 0, version: 7, shards: [row(3)] })).to.equal("taken");
   });
 
-  it("outlast a clock that is a year ahead, until that time is witnessed or two versions follow", async () => {
+  it("keeps the two newest shard versions when the clock jumps a year ahead", async () => {
     let seen = NOW;
     const ledger = { projection: { stateOf: () => book } as unknown as Projection };
     const ahead = new Holding({ context, ledger, store, nowSeconds: () => NOW + 365 * 86_400, witnessed: () => seen });
@@ -119,14 +119,14 @@ describe("shards accepted by a holder", () => {
     expect(await ahead.deleteExpired()).to.deep.equal(["1-0-2", "1-0-3"]);
   });
 
-  it("are limited to the registrar's share", async () => {
+  it("refuses shards beyond the registrar's share of the storage", async () => {
     const large = Array.from({ length: 4 }, (_, i) => row(300, new Uint8Array(32).fill(i), 8_000));
     expect(await take({ fleetId: 2, subject: 0, version: 1, shards: large })).to.equal("taken");
     expect(await take({ fleetId: 2, subject: 0, version: 2, shards: large })).to.equal("share-full");
     expect(await take({ fleetId: 1, subject: 0, version: 1, shards: [row(3)] })).to.equal("taken");
   });
 
-  it("do not hide those of another fleet, whatever their ids", async () => {
+  it("keeps the shards of two fleets apart even if their ids collide", async () => {
     rotate(1, 1);
     rotate(2, 1);
     await take({ fleetId: 1, subject: 0, version: 1, shards: [row(3)] });

@@ -13,7 +13,7 @@ const version = (subject = 0n): MapVersion =>
 const at = (number: number): VerifiedHeader => ({ number }) as VerifiedHeader;
 
 describe("proofs of shard maps", () => {
-  it("are reused for some blocks, and created again for another or changed map, or later", async () => {
+  it("reuses the storage proof of an unchanged shard map for a few blocks", async () => {
     let proofs = 0;
     const prover = new MapProver(async () => void proofs++);
     const versions = [version()];
@@ -28,7 +28,7 @@ describe("proofs of shard maps", () => {
     expect(proofs).to.equal(4);
   });
 
-  it("are not stored if they failed", async () => {
+  it("does not cache a failed proof of a shard map", async () => {
     let isLying = true;
     const prover = new MapProver(() => (isLying ? Promise.reject(new Error("lie")) : Promise.resolve()));
     const versions = [version()];

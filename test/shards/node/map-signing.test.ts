@@ -45,7 +45,7 @@ describe("a member's part of a shard map's signature", () => {
     return { options, rotate, proofs, during, versions: () => book.versions(1n, 0n) };
   }
 
-  it("is returned once all versions were proven, including one that arrives during a proof", async () => {
+  it("proves a shard map again before signing if a version arrives during the proof", async () => {
     const { options, rotate, proofs, during, versions } = world();
     rotate(1);
     rotate(2);
@@ -57,7 +57,7 @@ describe("a member's part of a shard map's signature", () => {
     expect(await signMap(options, currentMap(options, 1, 0))).to.equal("part");
   });
 
-  it("is not returned if the proof fails", async () => {
+  it("does not sign a shard map whose storage proof fails", async () => {
     const { options, rotate } = world();
     rotate(1);
     const failing = { ...options, maps: { prove: () => Promise.reject(new Error("bad proof")) } };

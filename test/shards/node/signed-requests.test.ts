@@ -54,13 +54,13 @@ async function askAs(
 }
 
 describe("a signed request for shards", () => {
-  it("gets those of the device in its certificate, on this connection", async () => {
+  it("serves shards only for a request that the certified key signed for this connection", async () => {
     expect(await askAs(device)).to.equal(INDEX);
     expect(await askAs(device, { signed: seed("another connection") })).to.equal("bad-signature");
     expect(await askAs(p256Holder("other"))).to.equal("bad-signature");
   });
 
-  it("gets nothing after the certificate has expired", async () => {
+  it("refuses a shard request with an expired certificate", async () => {
     expect(await askAs(device, { expires: NOW })).to.equal("expired");
   });
 });

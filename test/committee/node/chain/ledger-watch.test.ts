@@ -35,7 +35,7 @@ function world(skew = 0): {
 }
 
 describe("a validator's check of the ledger", () => {
-  it("is successful while blocks arrive, and tolerates a clock that is off by a minute", async () => {
+  it("allows signing while blocks arrive, with up to a minute of clock skew", async () => {
     for (const skew of [0, 60, -60]) {
       const { clock, look } = world(skew);
       for (let number = 1; number < 200; number++) {
@@ -45,7 +45,7 @@ describe("a validator's check of the ledger", () => {
     }
   });
 
-  it("reports a fast clock or a node behind, with the difference", () => {
+  it("reports by how much the clock and the ledger's time differ beyond the tolerance", () => {
     expect(world(LIFETIME + 60).look(1)).to.equal(undefined);
     expect(world(LIFETIME + 61).look(1)).to.equal(
       "the newest final block is 101 s old according to this machine's clock: the clock is fast, or the ledger's node is behind",
@@ -54,7 +54,7 @@ describe("a validator's check of the ledger", () => {
     expect(world(-61).look(1)).to.equal("this machine's clock is 61 s behind the time of the newest block: correct it");
   });
 
-  it("compares the clock with the newest block if finality takes long: a slow clock stops signing, a fast one is a warning", () => {
+  it("warns if the clock differs from the newest block's time by over a minute", () => {
     // Final a quarter of an hour later.
     const { watch, look } = world();
     for (const [skew, warning, silence] of [
@@ -79,7 +79,7 @@ describe("a validator's check of the ledger", () => {
     expect(watch.clockAhead, "a node that does not answer changes nothing").to.equal(-90);
   });
 
-  it("asks for the newest block's time every 10 s, after the clock was set, and while it seems wrong", async () => {
+  it("compares the clock with the ledger every 10 s, and at once if it jumps or seems wrong", async () => {
     const { watch, clock } = world();
     watch.compare(undefined);
     expect(watch.isComparisonDue, "before the first answer").to.equal(true);
@@ -114,7 +114,7 @@ describe("a validator's check of the ledger", () => {
     }
   });
 
-  it("does not take a halt for slow finality, also while the blocks from before it become final", async () => {
+  it("does not mistake a halt of the chain for slow finality", async () => {
     const { watch, clock, look } = world();
     look(1, START);
     await clock.advance(600_000);
@@ -130,7 +130,7 @@ describe("a validator's check of the ledger", () => {
     }
   });
 
-  it("reports the second failure in a row, long before it forbids signatures", () => {
+  it("reports the second failed ledger request in a row without suspending signing", () => {
     const { watch, look, fail } = world();
     look(1);
     expect([fail("behind"), watch.failure]).to.deep.equal([undefined, undefined]);
@@ -138,7 +138,7 @@ describe("a validator's check of the ledger", () => {
     expect([look(2), watch.failure]).to.deep.equal([undefined, undefined]);
   });
 
-  it("fails after the lifetime of a head without a new block, even if the node responds", async () => {
+  it("suspends signing if no block arrives for a revocation head's lifetime", async () => {
     const { clock, look } = world();
     look(1, START);
     await clock.advance(1000 * LIFETIME);
@@ -148,7 +148,7 @@ describe("a validator's check of the ledger", () => {
     expect(look(2)).to.equal(undefined);
   });
 
-  it("fails after the same time without a response, and immediately if endpoints contradict each other", async () => {
+  it("suspends signing after a long ledger outage, and at once if the ledger's data is unreliable", async () => {
     const { clock, look, fail } = world();
     look(1);
     await clock.advance(1000 * LIFETIME);

@@ -33,18 +33,18 @@ describe("calls that are repeated until the finalised ledger shows them", () => 
     return { sent, said };
   }
 
-  it("are sent once if a block includes them, and again if that block did not become final", async () => {
+  it("resends an included transaction only if its block did not become final", async () => {
     const taken = async () => ({ transactionHash: "0x", gasUsed: 1n, blockNumber: LAG * BLOCKS_A_SECOND });
     expect(await run(LAG, taken)).to.deep.equal({ sent: 1, said: ["info: sent"] });
     expect((await run(LAG + 2, taken)).sent).to.equal(2);
   });
 
-  it("are repeated soon if they were refused", async () => {
+  it("resends a transaction soon if the node was unreachable", async () => {
     const refused = () => Promise.reject(new LedgerError("refused", "nobody answers"));
     expect((await run(20, refused)).sent).to.equal(5);
   });
 
-  it("are reported once if the newest block already has them", async () => {
+  it("warns once instead of resending a call that the ledger reports as already done", async () => {
     const done = () => Promise.reject(new LedgerError("reverted", "already done", { error: "AlreadyDone" }));
     const { sent, said } = await run(LAG, done);
     expect(sent).to.equal(1);

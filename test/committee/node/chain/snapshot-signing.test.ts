@@ -77,7 +77,7 @@ describe("the signing of snapshots", () => {
     return bls.verify(office.committee.blsKey.groupKey, snapshotDigest(separator, header), header.signature);
   };
 
-  it("serves a snapshot once the swarm has signed it, and asks nothing more until the next one", async () => {
+  it("serves only the newest snapshot that the committee has signed", async () => {
     expect(codeOfCall(() => member(1).header())).to.equal("no-snapshot");
     await sign(256);
     expect(isValid()).to.equal(true);
@@ -90,7 +90,7 @@ describe("the signing of snapshots", () => {
     expect(codeOfCall(() => member(1).vote(768))).to.equal("no-snapshot");
   });
 
-  it("signs without a member that has another state or sends an invalid part", async () => {
+  it("signs a snapshot despite one member with another state or an invalid partial signature", async () => {
     await sign(256, [1, 2, 1, 1]);
     expect(isValid()).to.equal(true);
     instead.set(2, () => encodeSnapshotHeader({ ...member(2).vote(512), signature: member(3).vote(512).signature }));
@@ -106,14 +106,14 @@ describe("the signing of snapshots", () => {
     expect(isValid()).to.equal(true);
   });
 
-  it("warns a member whose own state differs, which keeps serving the last signed one", async () => {
+  it("keeps the last signed snapshot, with a warning, if its own state differs from the others'", async () => {
     await sign(256);
     await sign(512, [2, 1, 1, 1]);
     expect(warnings.join()).to.include("more than f members have a different ledger state");
     expect(member(1).header().block).to.equal(256);
   });
 
-  it("gives up after nine attempts among members of a release, warns once, and tells clients why", async () => {
+  it("gives up on a snapshot after nine attempts if too many members run an older version", async () => {
     const older = (): never => {
       throw new SwarmkeepError("no such path", { kind: "usage", code: "not-found", advice: "" });
     };
@@ -126,7 +126,7 @@ describe("the signing of snapshots", () => {
     expect(() => member(1).header()).to.throw("only 2 of the 3 required members sign it");
   });
 
-  it("gives votes only to validators, and limits the downloads of an address", async () => {
+  it("guards the snapshot routes against anonymous vote requests and excessive downloads", async () => {
     await sign(256);
     const [, content, vote] = snapshotRoutes(member(1));
     const exchange = { parameters: { block: "256" }, peer: { address: "127.0.0.1" } } as never;

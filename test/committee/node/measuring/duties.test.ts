@@ -7,7 +7,7 @@ import { countedPeers } from "../../../../src/committee/node/measuring/duties.js
 import type { Peers } from "../../../../src/committee/node/network/peers.js";
 
 describe("the duty to sign", () => {
-  it("is not missed by a refusal that a client or its registrar can cause", async () => {
+  it("does not count a refusal that a client can cause as a member's missed duty", async () => {
     const missed: string[] = [];
     const repeats = ["serial-taken", "request-used", "code-used", "clock-skew", "wrong-period", "too-many-requests"];
     const settings = ["renew-directly", "common-name-differs", "name-not-allowed", "grace-over"];

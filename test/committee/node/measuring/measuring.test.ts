@@ -156,7 +156,7 @@ describe("a member's part in a round of measurements", () => {
     for (const running of runners.splice(0)) running.close();
   });
 
-  it("gives no class to a member that has to be attested and is not", async () => {
+  it("rates a member's participation as 0 if it lacks a required attestation", async () => {
     unattested = MEMBERS[2];
     for (const seat of [2, 3]) participation.count("verdict", seat, true);
     await (await measured()).advance(at(HALF + 4));
@@ -165,7 +165,7 @@ describe("a member's part in a round of measurements", () => {
     expect(report.participation).to.deep.equal([0, 8, 0, 0]);
   });
 
-  it("stores its report before it commits to it, and reveals the same one after a restart", async () => {
+  it("reveals the measurement report that it committed to, also after a restart", async () => {
     const first = await measured();
     expect(sent).to.deep.equal([]);
     await first.advance(at(HALF + 4));
@@ -188,7 +188,7 @@ describe("a member's part in a round of measurements", () => {
     expect(sent[2]?.values.at(-1)).to.equal(hexlify(report.salt));
   });
 
-  it("probes once if a report is due without any: after a restart, or in a round that began early", async () => {
+  it("probes the candidates at once if a report is due and it has no measurements", async () => {
     for (const isEarly of [false, true]) {
       const running = runner();
       const done = new Promise<void>((resolve) => (probed = resolve));
@@ -204,13 +204,13 @@ describe("a member's part in a round of measurements", () => {
     }
   });
 
-  it("sends nothing if it is not in office", async () => {
+  it("sends no measurement report while it is not in office", async () => {
     Object.assign(signingStatus, { signer: undefined });
     await runner().advance(at(HALF + 4));
     expect(sent).to.deep.equal([]);
   });
 
-  it("commits as soon as it sees that the round has begun, and does not reveal a report on another sample", async () => {
+  it("does not reveal its report if the round turns out to have another sample of candidates", async () => {
     const running = await measured();
     open();
     await running.advance(at(HALF));
@@ -227,7 +227,7 @@ describe("a member's part in a round of measurements", () => {
     expect(sent).to.have.length(1);
   });
 
-  it("continues without a damaged report, and replaces it with the next one", async () => {
+  it("replaces a damaged stored measurement report with a new one", async () => {
     await writeFile(path, "{}");
     const running = await measured();
     await running.advance(at(HALF + 4));
@@ -235,7 +235,7 @@ describe("a member's part in a round of measurements", () => {
     expect(decodeReport(await sealer.read(path, "measurement report")).epoch).to.equal(1);
   });
 
-  it("settles, credits and pays in its turn, also for the previous epoch, and then stops", async () => {
+  it("settles, credits and pays a measurement round in its turn, also after the epoch has ended", async () => {
     const running = runner();
     open();
     for (const seat of [1, 2, 3]) commit(seat);
@@ -262,7 +262,7 @@ describe("a member's part in a round of measurements", () => {
     expect(sent).to.have.length(before);
   });
 
-  it("ignores rounds without a result, and those that were not settled before the next one began", async () => {
+  it("ignores measurement rounds that have no result or were superseded", async () => {
     const running = runner();
     open();
     settle(false);
@@ -277,7 +277,7 @@ describe("a member's part in a round of measurements", () => {
     expect(sent.map(({ name, values }) => [name, values[0]])).to.deep.equal([["settle", 3n]]);
   });
 
-  it("counts the dealings of a handover, and the acknowledgements that arrived", () => {
+  it("counts a handover's dealings and acknowledgements towards participation", () => {
     const ceremony = (name: string, args: object): void =>
       apply("ceremony", name, { ceremony: 2n, attempt: 1n, ...args });
     ceremony("CeremonyStarted", { kind: 1n });

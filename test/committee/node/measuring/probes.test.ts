@@ -142,7 +142,7 @@ describe("probes", () => {
     await Promise.all(servers.map((server) => server.close(0)));
   });
 
-  it("measure candidates that respond, and count those without a response or with invalid work as unavailable", async () => {
+  it("counts a candidate as available only if it answers a probe with valid work", async () => {
     const told = new Map<string, boolean>();
     const probing = prober({ onProbed: (account, isAnswered) => told.set(account, isAnswered) });
     await probing.probe();
@@ -164,7 +164,7 @@ describe("probes", () => {
     expect(honest?.works[0]).to.be.greaterThan(0);
   });
 
-  it("are sent immediately for a sample without any, and are complete for one without candidates", async () => {
+  it("probes a new sample of candidates once on demand, even if it is empty", async () => {
     const [first, next] = [
       { first: 0, sampled: projection.members().length },
       { first: 64, sampled: 1 },
@@ -194,7 +194,7 @@ describe("probes", () => {
     expect(new Set(probing.measures.keys())).to.deep.equal(measured);
   });
 
-  it("are sent at random times drawn when the epoch begins, in the mesh's number, and stop with it", async () => {
+  it("sends the configured number of probes before the deadline, and none once it is stopped", async () => {
     const clock = new FakeClock();
     let probes = 0;
     const options = {
@@ -235,7 +235,7 @@ describe("probes", () => {
     }
   }
 
-  it("get responses only from members in office, in their epoch, and at most as often as two starts need", async () => {
+  it("answers only well-formed probes of current members, up to a limit per epoch", async () => {
     const body = encodeProbe({ epoch: EPOCH, challenge: CHALLENGE });
     const bad: readonly [string, string, Uint8Array, string][] = [
       [STRANGER, PATH.probeWork, body, "not-a-member"],
@@ -261,7 +261,7 @@ describe("probes", () => {
     expect(echoes.filter((answer) => answer === "too-many-probes")).to.have.length(1);
   });
 
-  it("are computed one at a time for each member", async () => {
+  it("computes one probe at a time for each member", async () => {
     const identity = identityOf(HONEST);
     const probed = new Probed({ context, signingStatus, identity, account: HONEST });
     const caller: Caller = { kind: "validator", account: PROBER, tlsKey: identity.spki, by: "identity-key" };
@@ -273,7 +273,7 @@ describe("probes", () => {
     await probed.work(body, caller, CHALLENGE);
   });
 
-  it("are bound to the candidate, the challenge and the connection", async () => {
+  it("binds a probe's answer to the candidate, the challenge and the connection", async () => {
     const identity = identityOf(HONEST);
     const probed = new Probed({ context, signingStatus, identity, account: HONEST });
     const caller: Caller = { kind: "validator", account: PROBER, tlsKey: identity.spki, by: "identity-key" };

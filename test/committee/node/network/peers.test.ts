@@ -26,7 +26,7 @@ const ACCOUNT = hexlify(seed("account").slice(12));
 describe("connections to other members", () => {
   afterEach(closeAll);
 
-  it("require the registered key and the swarm's certificate for the account, or a self-issued one until then", async () => {
+  it("authenticates a member by its registered key and, once it has one, its issued certificate", async () => {
     const { server, identity } = await serve({
       routes: [{ method: "GET", path: "/v1/asked", handle: () => ({ body: encodeCbor("answered") }) }],
     });
@@ -68,7 +68,7 @@ describe("connections to other members", () => {
     expect((await errorOf(ask())).code).to.equal("wrong-key");
   });
 
-  describe("that parts share", () => {
+  describe("connections shared within a daemon", () => {
     afterEach(() => mock.restoreAll());
 
     async function sharing() {
@@ -100,7 +100,7 @@ describe("connections to other members", () => {
       return { state, ask, replaceKey, apply };
     }
 
-    it("outlast a part, but not the credentials or five minutes", async () => {
+    it("reuses a connection to a member until its own credentials change or five minutes pass", async () => {
       const { state, ask } = await sharing();
       const first = await ask();
       expect(await ask()).to.equal(first);
@@ -112,7 +112,7 @@ describe("connections to other members", () => {
       expect(await ask()).not.to.equal(second);
     });
 
-    it("reach a removed member for its handover, until it withdraws its stake", async () => {
+    it("connects to a removed member until it withdraws its stake, so that it can hand over", async () => {
       const { ask, apply } = await sharing();
       for (const name of ["ExitStarted", "ValidatorRemoved"]) apply(name, { account: ACCOUNT });
       await ask();
@@ -120,7 +120,7 @@ describe("connections to other members", () => {
       expect((await errorOf(ask())).code).to.equal("peer-unknown");
     });
 
-    it("are checked again by each part, for the certificate and for the registered key", async () => {
+    it("checks a member's certificate and registered key again when it reuses a connection", async () => {
       const { state, ask, replaceKey } = await sharing();
       await ask();
       state.isAccepted = false;

@@ -37,7 +37,7 @@ function world(committee: readonly string[]) {
 }
 
 describe("a validator's registered address", () => {
-  it("is reported as unreachable if no other member in office calls for two minutes; other clients do not count", async () => {
+  it("reports its own address as unreachable if no other member calls for two minutes", async () => {
     const { watch, pass, errors } = world([OWN, address(2)]);
     await pass(120);
     expect(watch.isReached).to.equal(null);
@@ -54,7 +54,7 @@ describe("a validator's registered address", () => {
     expect(errors).to.have.length(2);
   });
 
-  it("has a new waiting time after a change, and none while this validator cannot respond", async () => {
+  it("does not report its address as unreachable just after a change or while it cannot respond", async () => {
     const { watch, pass, errors, member } = world([OWN, address(2)]);
     await pass(600, false);
     await pass(100);
@@ -64,7 +64,7 @@ describe("a validator's registered address", () => {
     expect(watch.isReached).to.equal(null);
   });
 
-  it("is expected to be probed in each epoch if it is not in office", async () => {
+  it("waits two epochs before it reports its address as unreachable while out of office", async () => {
     const { watch, pass } = world([address(2)]);
     await pass(2 * EPOCH_SECONDS);
     expect(watch.isReached).to.equal(null);

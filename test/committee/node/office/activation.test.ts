@@ -43,7 +43,7 @@ async function secondsUntilSent(receiver: number, attempt: number): Promise<numb
 }
 
 describe("the activation of a committee with empty seats", () => {
-  it("is sent by one member after another, without a turn for those seats", async () => {
+  it("skips empty seats when members take turns to send the activation", async () => {
     for (const attempt of [1, 2, 7]) {
       const seconds = await Promise.all([1, 2, 3, 4, 5].map((receiver) => secondsUntilSent(receiver, attempt)));
       expect(seconds, `attempt ${attempt}`).to.have.members([0, 1, 2, 3, 4].map((turn) => turn * TURN_SECONDS));

@@ -28,17 +28,17 @@ describe("a validator that is unknown to the finalised ledger", () => {
     return ensureRegistered(options as unknown as MembershipOptions).catch((error: unknown) => error);
   };
 
-  it("gets the error that it is not admitted", async () => {
+  it("refuses to register a validator that is not admitted", async () => {
     expect(await start(0n)).to.have.property("code", "not-admitted");
   });
 
-  it("registers nevertheless if the block with its admission is not final yet", async () => {
+  it("starts to register a validator whose admission is not final yet", async () => {
     expect(await start(1n)).to.be.instanceOf(RangeError);
   });
 });
 
 describe("a validator's entry in the registry", () => {
-  it("is reported, with its content, if another process has changed it", () => {
+  it("reports what another process has changed in the validator's registry entry", () => {
     const projection = new Projection();
     const apply = (name: string, args: object): void => projection.apply(ledgerEvent("registry", name, args));
     const settings = { endpoint: "127.0.0.1:7000", scope: "geo:u33" };

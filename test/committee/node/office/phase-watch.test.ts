@@ -5,7 +5,7 @@ import type { Logger } from "../../../../src/base/runtime/log.js";
 import { PhaseWatch } from "../../../../src/committee/node/office/phase-watch.js";
 
 describe("a member in a key ceremony", () => {
-  it("logs once how much of a phase is left, and warns before it is slashed", () => {
+  it("logs the time left in a ceremony phase once, more urgently as slashing gets closer", () => {
     const clock = new FakeClock();
     const lines: (readonly [level: string, left: unknown, message: string])[] = [];
     const at =

@@ -43,24 +43,24 @@ function at(facts: {
 describe("the state of a rotation", () => {
   const drawn = { epoch: 5n, beacon: {} };
 
-  it("is serving until a rotation to the next epoch is frozen, and ignores earlier ones", () => {
+  it("reports the phase 'serving' until the weights for the next epoch are frozen", () => {
     expect(rotationPhase(at({}))).to.equal("serving");
     expect(rotationPhase(at({ turn: { epoch: 4n, beacon: {} } }))).to.equal("serving");
     expect(rotationPhase(at({ turn: { epoch: 5n } }))).to.equal("frozen");
   });
 
-  it("changes with the beacon to a handover that is due, and then running", () => {
+  it("reports the phase 'drawn' after the beacon, and 'resharing' once the ceremony starts", () => {
     expect(rotationPhase(at({ turn: drawn }))).to.equal("drawn");
     const underWay = [[4n, ["Activated"]] as const, [5n, ["CeremonyStarted"]] as const];
     expect(rotationPhase(at({ turn: drawn, ceremonies: underWay }))).to.equal("resharing");
   });
 
-  it("ignores the completed ceremony of a committee that failed its probation: the next handover is due", () => {
+  it("expects a new handover after a committee has failed its probation", () => {
     const failed = [[4n, ["Activated"]] as const, [5n, ["CeremonyStarted", "Activated"]] as const];
     expect(rotationPhase(at({ turn: drawn, ceremonies: failed }))).to.equal("drawn");
   });
 
-  it("is probation for a new committee until its head is posted", () => {
+  it("reports the phase 'probation' until the new committee has posted the required head", () => {
     expect(rotationPhase(at({ head: 11n, probationHead: 12n }))).to.equal("probation");
     expect(rotationPhase(at({ head: 12n, probationHead: 12n }))).to.equal("serving");
   });
@@ -81,14 +81,14 @@ describe("a probation", () => {
   const began = ["groupKeys", "ProbationBegan", { epoch: 2n, head: 12n, until: 9n }] as const;
   const head = (number: bigint) => ["revocations", "HeadPosted", { number }] as const;
 
-  it("begins with the ledger's event, keeps the previous committee, and ends with the required head", () => {
+  it("follows a probation from start to end through the ledger's events", () => {
     expect(after(taken(1n))).to.deep.equal({ phase: "serving", before: undefined });
     expect(after(taken(1n), head(10n), taken(2n), began)).to.deep.equal({ phase: "probation", before: 1n });
     expect(after(taken(1n), head(10n), taken(2n), began, head(11n)).phase).to.equal("probation");
     expect(after(taken(1n), head(10n), taken(2n), began, head(11n), head(12n)).phase).to.equal("serving");
   });
 
-  it("does not follow a reversion", () => {
+  it("starts no probation for a reinstated committee", () => {
     const reverted = ["groupKeys", "OfficeReverted", { failed: 2n }] as const;
     expect(after(taken(1n), taken(2n), began, reverted, taken(3n)).phase).to.equal("serving");
   });
@@ -118,7 +118,7 @@ describe("outdated weights", () => {
     return projection;
   }
 
-  it("are those of candidates with another stake, and of those that exited, are jailed, or have too little left", () => {
+  it("marks a candidate's weight as outdated after a change of stake, an exit or a jail term", () => {
     for (const [name, args] of [
       ["StakeAdded", { stake: 3n * ETHER }],
       ["ExitStarted", { withdrawable: 9n }],
@@ -129,7 +129,7 @@ describe("outdated weights", () => {
     }
   });
 
-  it("are those of gateways that were revoked or held, until they are released", () => {
+  it("marks a gateway's weight as outdated while it is revoked or held", () => {
     const operator = deviceOperator(258);
     const admitted = event("registry", "ValidatorAdmitted", { account, operator });
     const entries = `0x${"00000001"}${"4".padStart(64, "0")}`;
@@ -169,19 +169,19 @@ describe("outdated weights", () => {
     return sent;
   }
 
-  it("are updated before the epoch ends; a candidate with constant changes does not delay the end", async () => {
+  it("ends the epoch at most one phase late if a candidate's weight stays outdated", async () => {
     expect(await callsWith(1n)).to.deep.equal(["refresh", "refresh", "freeze"]);
   });
 
-  it("are still updated while the owner of the process holds the epoch, which this member does not end", async () => {
+  it("keeps updating weights instead of ending an epoch that its operator holds open", async () => {
     expect(await callsWith(1n, true)).to.deep.equal(["refresh", "refresh", "refresh"]);
   });
 
-  it("are still updated later while too few candidates have a weight for a draw", async () => {
+  it("keeps updating weights instead of ending the epoch while there are too few candidates", async () => {
     expect(await callsWith(4n)).to.deep.equal(["refresh", "refresh", "refresh"]);
   });
 
-  it("are those of candidates with a new quality or reputation", () => {
+  it("marks a candidate's weight as outdated after a change of quality or reputation", () => {
     const opening = { epoch: 1n, commitDeadline: 1n, revealDeadline: 2n, first: 0n, sampled: 2n };
     const opened = event("measurement", "RoundOpened", opening);
     const result = { epoch: 1n, reports: 14n, isMeasured: true, qualities: packClasses([0, 9]), participation: 0n };
@@ -192,7 +192,7 @@ describe("outdated weights", () => {
     expect(staleRanks(weighed(event("reputation", "Credited", credit)))).to.deep.equal([0]);
   });
 
-  it("wait for the credits of a running round of measurements, and for no other event", () => {
+  it("treats this epoch's measurement round as running until it has failed or been credited", () => {
     const taken = { epoch: 1n, generation: 1n, ceremony: 1n, committee: [account], verificationRoot: "0x" };
     const opening = { commitDeadline: 1n, revealDeadline: 2n, first: 0n, sampled: 2n };
     const result = { epoch: 1n, reports: 14n, isMeasured: true, qualities: 0n, participation: 0n };

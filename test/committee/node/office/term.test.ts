@@ -26,7 +26,7 @@ function committeeOf(epoch: number): Committee {
   } as unknown as Committee;
 }
 
-describe("other parts in a term of office", () => {
+describe("modules' hooks for a term of office", () => {
   let signingStatus: SigningStatus;
   let term: CommitteeTerm;
   let parts: TermHooks[];
@@ -59,7 +59,7 @@ describe("other parts in a term of office", () => {
     } as unknown as CommitteeTermOptions);
   });
 
-  it("prepare under the previous committee, leave its term, and then serve or follow the new one", async () => {
+  it("calls the hooks prepare, leave, and serve or follow in order when the committee changes", async () => {
     await term.change(committeeOf(1), SIGNER, OFFICE);
     expect(steps.splice(0)).to.deep.equal(["prepare true under undefined", "leave", "serve 1"]);
     await term.change(committeeOf(2), undefined, OFFICE);
@@ -67,13 +67,13 @@ describe("other parts in a term of office", () => {
     expect(term.office).to.equal(undefined);
   });
 
-  it("each add their messages to those that the member signs", async () => {
+  it("collects the kinds of message that a member signs from all modules", async () => {
     parts.push({}, part(FROST_KIND.est));
     await term.change(committeeOf(1), SIGNER, OFFICE);
     expect(Object.keys(term.office?.signing.topics ?? {}).map(Number)).to.deep.equal([FROST_KIND.head, FROST_KIND.est]);
   });
 
-  it("keep the member from signing if one of them cannot prepare", async () => {
+  it("does not start signing if a module fails to prepare for the term", async () => {
     const failure = new Error("the disk is full");
     parts.push({ prepare: () => Promise.reject(failure) });
     expect(await term.change(committeeOf(1), SIGNER, OFFICE).catch((error: unknown) => error)).to.equal(failure);

@@ -13,7 +13,7 @@ import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
 import { context } from "../../../est/node/est-world.js";
 
 describe("collecting Ed25519 signatures", () => {
-  it("signs more messages at the same time than one client may have sessions", async () => {
+  it("signs more messages concurrently than the session limit of one client", async () => {
     const keys = sharedKeys(4, "signers");
     const identity = await tlsIdentity(await generateTlsKey());
     const signers = new Map(

@@ -4,8 +4,8 @@ import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import type { Logger } from "../../../../src/base/runtime/log.js";
 import { HaltWatch } from "../../../../src/committee/node/signing/halt-watch.js";
 
-describe("a swarm that cannot sign", () => {
-  it("is reported once, with the missing members, until enough of them respond again", async () => {
+describe("a committee that cannot sign", () => {
+  it("reports a lost quorum once, naming the missing members, until it is back", async () => {
     const clock = new FakeClock();
     const lines: { readonly level: string; readonly fields: unknown }[] = [];
     const log = {

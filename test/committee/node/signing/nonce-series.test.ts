@@ -8,7 +8,7 @@ describe("nonces of commitments in advance", () => {
   const series = (): NonceSeries => new NonceSeries({ capacity: 16, lifetimeSeconds: 100, nowMilliseconds: () => now });
   beforeEach(() => void (now = 0));
 
-  it("are the same in both rounds, and differ between calls, sessions and processes", () => {
+  it("derives unique nonces for each session, and the same ones in both FROST rounds", () => {
     const drawn = [series(), series()].flatMap((own) =>
       [own.open(), own.open()].flatMap(({ session, random }) => {
         const [first, again] = [[random(32), random(32)], own.take(session)];
@@ -19,7 +19,7 @@ describe("nonces of commitments in advance", () => {
     expect(new Set(drawn).size).to.equal(8);
   });
 
-  it("are given out once, also when a newer session has the same bit", () => {
+  it("returns a session's nonces only once, even after its slot was reused", () => {
     const own = series();
     const [used, unused] = [own.open().session, own.open().session];
     expect([own.take(used) !== undefined, own.take(used)]).to.deep.equal([true, undefined]);
@@ -28,7 +28,7 @@ describe("nonces of commitments in advance", () => {
     expect(newer.filter((session) => own.take(session) !== undefined)).to.have.length(16);
   });
 
-  it("are not given out for a changed id, which closes no session", () => {
+  it("refuses an altered session id without closing the real session", () => {
     const own = series();
     const [{ session }] = [own.open(), own.open()];
     for (const [i, byte] of session.entries()) expect(own.take(session.with(i, byte ^ 1)), `${i}`).to.equal(undefined);
@@ -36,7 +36,7 @@ describe("nonces of commitments in advance", () => {
     expect(own.take(session)).not.to.equal(undefined);
   });
 
-  it("end with their lifetime, and with the secret", () => {
+  it("invalidates nonces when they expire or their secret is renewed", () => {
     const own = series();
     const [early, late] = [own.open().session, own.open().session];
     now = 99_999;

@@ -13,7 +13,7 @@ describe("records of a validator's signatures", () => {
     const one = new Uint8Array(32).fill(1);
     const other = new Uint8Array(32).fill(2);
 
-    it("allow one for each kind and number, the same again, and no other after a restart", async () => {
+    it("refuses a conflicting vote for the same kind and number, also after a restart", async () => {
       const folder = join(await scratchFolder(), "votes");
       const journal = await scratchJournal(folder);
       const record = await VoteRecord.open(journal);
@@ -27,7 +27,7 @@ describe("records of a validator's signatures", () => {
       expect(await codeOf(again.claim(1, 10, one))).to.equal("done");
     });
 
-    it("contain no vote that could not be stored, also when it is repeated", async () => {
+    it("refuses a vote that it could not store, also when it is repeated", async () => {
       const journal = await scratchJournal(join(await scratchFolder(), "votes"));
       const record = await VoteRecord.open(journal);
       await journal.close();

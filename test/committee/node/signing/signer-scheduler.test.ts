@@ -18,7 +18,7 @@ describe("the scheduler of signers", () => {
   afterEach(() => mock.timers.reset());
   after(removeScratchFolders);
 
-  it("asks exactly t members, each as often, and one that failed not until its rest is over", async () => {
+  it("spreads signing evenly over the members, skipping a failed one during its backoff", async () => {
     const world = await estWorld([ed25519Holder()]);
     const members = fourMembers(world);
     await world.close();
@@ -45,7 +45,7 @@ describe("the scheduler of signers", () => {
     expect(await load()).to.deep.equal([4, 4, 4]);
   });
 
-  it("asks a slow member last, and doubles the rest of one that fails again", async () => {
+  it("backs off from a slow signer, and for twice as long if it then fails", async () => {
     const scheduler = new SignerScheduler([2, 3, 4], 1, () => now);
     const respond = (seat: number, milliseconds: number) =>
       scheduler.timed(

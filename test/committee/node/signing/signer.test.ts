@@ -41,7 +41,7 @@ describe("a member's commitments in advance", () => {
   const commitmentsOf = (given: readonly CommitmentAnswer[]) =>
     given.map(({ seat, hiding, binding }) => ({ seat, hiding, binding }));
 
-  it("sign immediately when the message arrives, once each", () => {
+  it("signs in one round with an advance commitment, and only once", () => {
     const given = signers.map((signer, i) => signer.commitAhead(i === 0 ? "stranger" : "device"));
     const commitments = commitmentsOf(given);
     const ask = (i: number): ShareAnswer | null => {
@@ -53,7 +53,7 @@ describe("a member's commitments in advance", () => {
     expect([0, 1, 2].map(ask)).to.deep.equal([null, null, null]);
   });
 
-  it("are used up even if the others do not fit, and sign no other kind of bytes", () => {
+  it("uses up an advance commitment on a bad commitment list, but not on a bad message type", () => {
     const [signer] = signers as [Signer];
     const given = signer.commitAhead("device");
     const session = { session: given.session, commitments: commitmentsOf([{ ...given, hiding: given.binding }]) };
@@ -62,7 +62,7 @@ describe("a member's commitments in advance", () => {
     expect(signer.shareAhead(MESSAGE, session)).to.equal(null);
   });
 
-  it("are dropped when the member leaves office, and both of its shares are overwritten", () => {
+  it("erases its shares and refuses all signing when it leaves office", () => {
     const [signer] = signers as [Signer];
     const given = signer.commitAhead("device");
     signer.wipe();
@@ -78,7 +78,7 @@ describe("a member's commitments in advance", () => {
     }
   });
 
-  it("are dropped when the clock has jumped, as after a machine resumes from a snapshot of its memory", () => {
+  it("drops advance commitments after a clock jump, as when a virtual machine is restored", () => {
     const [signer] = signers as [Signer];
     const given = signer.commitAhead("device");
     const { now: realNow } = Date;
@@ -92,7 +92,7 @@ describe("a member's commitments in advance", () => {
     }
   });
 
-  it("are dropped early for anonymous clients, and kept for a device until its certificate expires; neither signs in the usual second round", async () => {
+  it("expires advance commitments sooner for anonymous clients than for devices", async () => {
     const [signer] = signers as [Signer];
     const [stranger, device] = [signer.commitAhead("stranger"), signer.commitAhead("device")];
     expect(await codeOf(signer.share(device.session, commitmentsOf([device])))).to.equal("session-unknown");

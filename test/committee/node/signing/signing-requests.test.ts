@@ -69,7 +69,7 @@ function world(): { signingStatus: SigningStatus; signed: Uint8Array[] } {
 const sign = (by: { signingKey: Wallet["signingKey"] }, digest: Uint8Array): Uint8Array =>
   getBytes(by.signingKey.sign(digest).serialized);
 
-describe("a validator signs or accepts", () => {
+describe("requests to a validator", () => {
   after(removeScratchFolders);
 
   const revocation = (by: typeof registrar, indexes: number[], expiry = NOW + 60, mesh = context): Uint8Array => {
@@ -82,7 +82,7 @@ describe("a validator signs or accepts", () => {
     return encodeRevokeRequest({ by: "registrar", indexes, reason: 1, expiry, signature: sign(by, digest) });
   };
 
-  it("a revocation by the registrar of every device in it, for this mesh, with a short expiry", async () => {
+  it("signs a registrar's revocation only for its own devices, in this mesh, with a short expiry", async () => {
     const { signingStatus, signed } = world();
     const options = { context, signingStatus, nowSeconds: () => NOW } as RevokingOptions;
     const ask = (body: Uint8Array) => codeOf(() => coSignRevocation(options, body, new Uint8Array(32)));
@@ -99,7 +99,7 @@ describe("a validator signs or accepts", () => {
     expect(signed).to.have.length(1);
   });
 
-  it("a revocation of as many words of the list as a transaction can change, and no more", async () => {
+  it("signs a revocation only if it fits into one transaction", async () => {
     const { signingStatus, signed } = world();
     const many = { fleetId: 1n, batch: 7n, manifestRoot: toBeHex(1, 32), base: 1_024n, count: 1n << 20n };
     signingStatus.projection.apply(ledgerEvent("fleets", "BatchAppended", many));
@@ -113,7 +113,7 @@ describe("a validator signs or accepts", () => {
     expect(signed).to.have.length(2);
   });
 
-  it("a revocation for the ledger, unless it is already there or pending", async () => {
+  it("submits a signed revocation unless it is already on the ledger or pending", async () => {
     const { signingStatus } = world();
     const sent: string[] = [];
     let refusal: Error | undefined;
@@ -168,7 +168,7 @@ describe("a validator signs or accepts", () => {
     expect(sent).to.have.length(4);
   });
 
-  it("a grant exactly as its operator approved it, and for this mesh", async () => {
+  it("signs a grant only exactly as its operator approved it, and for this mesh", async () => {
     const { signingStatus, signed } = world();
     const folder = await scratchFolder();
     const values = {
@@ -192,7 +192,7 @@ describe("a validator signs or accepts", () => {
     expect(signed).to.deep.equal([governedDigest(context, statement)]);
   });
 
-  it("a transfer that was approved for an account only to a final grant of that account", async () => {
+  it("signs a fleet transfer only to a finalised grant of the approved account", async () => {
     const { signingStatus } = world();
     const folder = await scratchFolder();
     const transfer = (grantId: bigint, fleetId = 1n) =>
@@ -207,7 +207,7 @@ describe("a validator signs or accepts", () => {
     expect(await ask(transfer(9n))).to.equal("done");
   });
 
-  it("channel keys from the registrar, for its own devices, and stores them only encrypted", async () => {
+  it("stores channel keys encrypted, and only from the registrar of their devices", async () => {
     const { signingStatus } = world();
     const scratch = await scratchFolder();
     const sealer = await openSealer(join(scratch, "kdf.json"), "a passphrase of a test", LIGHT_KDF);
@@ -228,7 +228,7 @@ describe("a validator signs or accepts", () => {
     expectNoSecret(stored, [Buffer.alloc(32, 5)]);
   });
 
-  it("newer channel keys of a device in place of older ones, also after a restart, and deletes unused files", async () => {
+  it("keeps only a device's newest channel key, in any order of arrival", async () => {
     const { signingStatus } = world();
     const scratch = await scratchFolder();
     const sealer = await openSealer(join(scratch, "kdf.json"), "a passphrase of a test", LIGHT_KDF);

@@ -56,7 +56,7 @@ function member(paths: readonly string[] = [PATH.vote, PATH.votes]) {
 }
 
 describe("votes between members", () => {
-  it("share one request for each member, and each gets its own receipt", async () => {
+  it("batches the votes for each member into one request, with a receipt for each", async () => {
     const { send, requests } = member();
     for (const receipts of await Promise.all([send(OF_A_TICK, 2), send(OF_A_TICK, 3)])) {
       expect(receipts).to.deep.equal([SIGNATURE, false, true]);
@@ -64,13 +64,13 @@ describe("votes between members", () => {
     expect(requests).to.deep.equal(["2 /v1/votes", "3 /v1/votes"]);
   });
 
-  it("go singly to a member with an older program, which is asked once", async () => {
+  it("falls back to single votes for a member of an older version after one attempt", async () => {
     const { send, requests } = member([PATH.vote]);
     for (let i = 0; i < 2; i++) expect(await send(OF_A_TICK)).to.deep.equal([SIGNATURE, false, true]);
     expect(requests).to.deep.equal(["2 /v1/votes", ...Array<string>(6).fill("2 /v1/vote")]);
   });
 
-  it("are split above the limit of a request, and where they end at different times", async () => {
+  it("splits a batch of votes that is too large or has different abort signals", async () => {
     const { outbox, send, requests } = member();
     const seven = Array.from({ length: 7 }, (_, i) => vote(VOTE_KIND.beacon, i));
     const apart = outbox.send(2, vote(VOTE_KIND.activation), new AbortController().signal);
@@ -79,7 +79,7 @@ describe("votes between members", () => {
     expect(requests).to.deep.equal(["2 /v1/vote", "2 /v1/votes", "2 /v1/vote"]);
   });
 
-  it("are not counted if the member fails, or returns too few receipts", async () => {
+  it("treats votes as undelivered if the member fails or returns too few receipts", async () => {
     for (const post of [() => Promise.reject(refusal("timeout")), async () => encodeVoteReceipts([true, true])]) {
       const outbox = new VoteOutbox({ post });
       expect(await Promise.all(OF_A_TICK.map((one) => outbox.send(2, one, signal)))).to.deep.equal([
@@ -90,7 +90,7 @@ describe("votes between members", () => {
     }
   });
 
-  it("are refused from other clients, and if there are none or too many", async () => {
+  it("refuses a batch of votes that is empty, too large or not from a validator", async () => {
     const { handle } = member();
     expect(await codeOf(handle(PATH.votes, encodeVotes(OF_A_TICK), { kind: "anyone" }))).to.equal("not-a-validator");
     for (const count of [0, 7]) {

@@ -55,7 +55,7 @@ describe("the folder of the shard generator", () => {
   });
   after(removeScratchFolders);
 
-  it("advances the ratchet, keeps the newest chain sealed, and never returns to an earlier one", async () => {
+  it("moves the shard generator's key ratchet only forwards, leaving no readable earlier state", async () => {
     const sealer = await openSealer(join(folder, "seal.json"), "passphrase", LIGHT_KDF);
     const first = await chainFor(sealer, folder, source, meshId, name(1));
     expect(first, "the master alone does not give it").to.not.deep.equal(await nextChain(source, meshId, 1));
@@ -70,7 +70,7 @@ describe("the folder of the shard generator", () => {
     sealer.wipe();
   });
 
-  it("restores a run with the entries that were delivered", async () => {
+  it("resumes an interrupted shard generation with the entries that were delivered", async () => {
     const path = runFolder(folder, RUN);
     const entries = await openEntryFile(path, { ...RUN, generated: 0 });
     await entries.append([Uint8Array.of(1), Uint8Array.of(2, 2), Uint8Array.of(3)]);
@@ -83,7 +83,7 @@ describe("the folder of the shard generator", () => {
     await again.close();
   });
 
-  it("names a damaged file", async () => {
+  it("reports a damaged state file of the shard generator", async () => {
     const path = runFolder(folder, RUN);
     await mkdir(path);
     for (const text of [
@@ -114,7 +114,7 @@ describe("the next version of shards", () => {
       },
     }) as unknown as Parameters<typeof isDue>[0];
 
-  it("is due if there is none, before the last one ends, and immediately if that was shortened or invalidated", async () => {
+  it("schedules new shards before the current version ends, or at once if none is valid", async () => {
     expect(await isDue(ledgerOf(0n), 1, 0)).to.equal(true);
     expect(await isDue(ledgerOf(1n), 1, 1_799)).to.equal(false);
     expect(await isDue(ledgerOf(1n), 1, 1_800)).to.equal(true);

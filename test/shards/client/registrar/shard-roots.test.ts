@@ -61,7 +61,7 @@ describe("devices with sealed roots", () => {
   });
   after(removeScratchFolders);
 
-  it("are those without one from the factory, in all batches of the fleet", async () => {
+  it("sends an encrypted root secret only to devices that got none in the factory", async () => {
     await batch("without", 256);
     await batch("with", 512, { shardRoot });
     await batch("in-part", 768, { shardRoot, deliveries: 1 });
@@ -76,13 +76,13 @@ describe("devices with sealed roots", () => {
     expect((await rootRecipients(join(folder, "none"), appended, FLEET))(256)).to.equal(undefined);
   });
 
-  it("include a batch that is on the ledger before its folder records that", async () => {
+  it("finds the devices of a registered batch whose folder does not yet record the registration", async () => {
     const made = await batch("new", 256);
     await made.save({ ...made.facts, registered: undefined });
     expect((await rootRecipients(folder, appended, FLEET))(256)).to.deep.equal(keys[0]?.key);
   });
 
-  it("are refused if a key in the folder was replaced", async () => {
+  it("refuses a batch folder in which a device's key was replaced", async () => {
     await batch("without", 256);
     const path = join(folder, "without", "devices.bin");
     const records = await readFile(path);
