@@ -15,7 +15,7 @@ export const MISSES: readonly (readonly [operations: RegExp, reason: string])[] 
   ],
   [
     /^renewOverVault$/,
-    "the first goal of 0.3 is missed too: a renewal takes the work of an EST request, and also the check of a client certificate and t BLS signatures, so it stays below `estOverVault`",
+    "a renewal takes the work of an EST request, and also the check of a client certificate and t BLS signatures, so it stays below `estOverVault`",
   ],
   [
     /^p256TwinOverPlain$/,
