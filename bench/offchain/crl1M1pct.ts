@@ -30,7 +30,7 @@ const common = { goal: undefined, best: undefined, source: undefined };
 export const crlBytes1M1pct: OffchainFigure = {
   ...common,
   operation: "crlBytes1M1pct",
-  unit: "bytes, 10,000 devices revoked within a day",
+  unit: "bytes, 10,000 devices revoked within a day, with certificates of a day and a quota of 2, which is half the default",
   measure: async () => makeList().length,
 };
 

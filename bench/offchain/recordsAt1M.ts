@@ -261,7 +261,7 @@ const measure = (devices = DEVICES): Promise<Record<string, number>> =>
 const ROWS: readonly (readonly [operation: string, unit: string, goal?: number])[] = [
   [
     "validatorMegabytesAt1M",
-    "MB, the highest peak of four validators with a day's records of a million devices (4.5 million claims and 3 million certificates, written into their databases), during the revocation of 1 %, a rotation, a health statement, a snapshot and at least 2 minutes of the handover; from the rotation on, 10 devices a second ask by EST for 150 s and up to 2 by the agent, which is less than such a fleet's 35 a second",
+    "MB, the highest peak of four validators with a day's records of a million devices (4.5 million claims and 3 million certificates of 12 hours, written into their databases), during the revocation of 1 %, a rotation, a health statement, a snapshot and at least 2 minutes of the handover; from the rotation on, 10 devices a second ask by EST for 150 s and up to 2 by the agent, which is less than such a fleet needs",
     300,
   ],
   [
