@@ -39,6 +39,8 @@ export interface GasRow {
   readonly atLeast: boolean;
   readonly best: number | null;
   readonly source: string | null;
+  /** The first version of Swarmkeep that includes the measured code. */
+  readonly version: string;
   /** The commit that was checked out during the measurement. */
   readonly commit: string;
 }

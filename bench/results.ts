@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 
+import { packageVersion } from "../src/base/runtime/version.js";
 import type { Figure, GasRow, OffchainFigure, OffchainRow } from "./figure.js";
 import { GAS } from "./gas.js";
 import { OFFCHAIN } from "./offchain.js";
@@ -19,6 +20,7 @@ const common = ({ goal, atLeast = false, best, source }: Figure) => ({
   atLeast,
   best: best ?? null,
   source: source ?? null,
+  version: packageVersion(),
   commit: execFileSync("git", ["rev-parse", "--short=8", "HEAD"], { encoding: "utf8" }).trim(),
 });
 

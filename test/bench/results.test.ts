@@ -15,7 +15,7 @@ const offchain = readRows<OffchainRow>(OFFCHAIN_FILE);
 const missed = offchain.filter((row) => !meetsGoal(row, row.value)).map(({ operation }) => operation);
 
 describe("committed results", () => {
-  it("cover every figure, with its goal, the goal's direction, and the commit of the measurement", () => {
+  it("cover every figure, with its goal, the goal's direction, and the version and commit of the measurement", () => {
     for (const [figures, rows] of [
       [GAS, gas],
       [OFFCHAIN, offchain],
@@ -23,7 +23,10 @@ describe("committed results", () => {
       expect(rows.map(({ operation, goal, atLeast }) => ({ operation, goal, atLeast }))).to.deep.equal(
         figures.map(({ operation, goal, atLeast = false }) => ({ operation, goal: goal ?? null, atLeast })),
       );
-      for (const { operation, commit } of rows) expect(commit, operation).to.match(/^[0-9a-f]{8,}$/);
+      for (const { operation, version, commit } of rows) {
+        expect(version, operation).to.match(/^\d+\.\d+\.\d+$/);
+        expect(commit, operation).to.match(/^[0-9a-f]{8,}$/);
+      }
     }
   });
 
