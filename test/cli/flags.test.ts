@@ -1,4 +1,4 @@
-/** The rules for names on the command line, and the spellings of the releases. */
+/** The rules for names on the command line, and the spellings of older versions. */
 import type { Command } from "commander";
 import { expect } from "chai";
 

@@ -181,7 +181,7 @@ describe("mutual TLS with a lookup in the revocation list", () => {
       expect(await outcome(client.connect(blind, "geo:u9"))).to.equal("out-of-scope");
       await revoke(SERVER, client);
       expect(await outcome(client.connect(blind))).to.equal("CERT_REVOKED");
-      // A program of a release, whose own check replaces the library's.
+      // A program of an older version, whose own check replaces the library's.
       const own = { ...client.clientOptions(), ...blind, rejectUnauthorized: true };
       expect(await outcome(connect(own))).to.equal("CERT_REVOKED");
       await Promise.all(closed);

@@ -306,14 +306,14 @@ describe("ACME accounts", function () {
     expect((await computed(given.credential).order(NAMES)).status).to.be.oneOf([401, 403]);
   });
 
-  it("of a release work by their URL, and are found after their first order", async () => {
+  it("accepts an older version's account by its URL, and finds it by key after its first order", async () => {
     const [old, reader] = [computed(given.credential), computed(given.credential)];
     expect([(await reader.update()).outcome, (await reader.find()).outcome]).to.deep.equal(["200", "200"]);
     expect((await old.order(NAMES)).outcome).to.equal("201");
     expect((await old.at(mesh.at(3)).find()).location).to.equal(old.at(mesh.at(3)).url);
   });
 
-  it("are created and used beside members of a release, but not changed", async () => {
+  it("creates and uses accounts, but refuses changes, while members run an older version", async () => {
     const missing = new HttpError("no such route", {
       status: 404,
       kind: "usage",

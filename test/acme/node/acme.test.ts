@@ -303,7 +303,7 @@ describe("ACME", () => {
       }
     });
 
-    it("a new account needs a threshold of members that can open it, and one of the release's form none", async () => {
+    it("needs a quorum to create an account, except with a credential of an older version", async () => {
       const { keyId, secret } = boundCredential();
       members.away.push(2, 3);
       expect((await account(keyId, client, secret)).title).to.equal("too-few-validators");

@@ -251,7 +251,7 @@ describe("challenges", () => {
     expect(await verify("http-01").catch(String)).to.include("status 404");
   });
 
-  it("obeys CAA records only with a name for them", async () => {
+  it("checks CAA records only if the CA's own domain is configured", async () => {
     const [domain, us] = ["example.test", "ca.example.test"];
     const name = `www.${domain}`;
     names.texts.set(`_acme-challenge.${name}`, DIGEST.toString("base64url"));

@@ -35,7 +35,7 @@ export interface TestMember extends FrostSigning {
   isAway: boolean;
   /** A path for which it gets no requests. */
   loses?: string | undefined;
-  /** A path that it does not know, as a member of a release. */
+  /** A path that it does not know, as a member of an older version. */
   lacks?: string | undefined;
   onCall?: (path: string) => void;
 }

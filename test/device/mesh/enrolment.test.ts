@@ -311,7 +311,7 @@ describe("enrolment of a device", () => {
     expect(mesh.validators.flatMap(({ calls }) => calls).filter((path) => path.endsWith("bundle"))).to.not.be.empty;
   });
 
-  it("takes new times and the next serial if validators of a release refuse its late repeat", async () => {
+  it("uses the next serial if validators of an older version refuse a late retry", async () => {
     const { agent } = await makeDevice(mesh);
     await agent.adoptBundle(mesh.bundle);
     for (const validator of mesh.validators) validator.isOfFirstRelease = true;

@@ -26,7 +26,7 @@ describe("members contacted first by a device", () => {
     expect(seats(times.order(members))).to.deep.equal([2, 3, 4, 5, 6, 7, 1]);
   });
 
-  it("sometimes tries a lower-ranked member as the spare, since it may have recovered", () => {
+  it("tries a lower-ranked member as the spare now and then, since it may have recovered", () => {
     const order = timesWith(() => 0.5).order(members);
     expect(seats(timesWith(() => 0.5).withSecondChance(order, 4))).to.deep.equal([1, 2, 3, 4, 5, 6, 7]);
     expect(seats(timesWith(() => 0.2).withSecondChance(order, 4))).to.deep.equal([1, 2, 3, 4, 6, 5, 7]);

@@ -568,7 +568,7 @@ describe("one-time codes at a validator", () => {
     expect(await readdir(folder)).to.have.length(1);
   });
 
-  it("are refused beyond the room of their fleet", async () => {
+  it("refuses enrolment codes once the fleet's storage limit is reached", async () => {
     const book = await CodeStore.open(bookOptions(world, await scratchFolder()));
     const send = (i: number) =>
       book.take(
@@ -690,7 +690,7 @@ describe("codes and requests of single use", () => {
     expect(await readdir(join(folder, ".."))).to.deep.equal(["uses.sqlite"]);
   });
 
-  it("are taken over from the journal of a release, and deleted when they have expired", async () => {
+  it("keeps the used codes and requests from an older version's journal until they expire", async () => {
     const folder = join(await scratchFolder(), "uses");
     const [journal, times] = [await openJournal(folder), Buffer.alloc(12)];
     times.writeUIntBE(NOW, 0, 6);

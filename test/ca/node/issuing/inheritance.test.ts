@@ -1,4 +1,4 @@
-/** Claims that a committee takes over from earlier ones, of this version and of the releases. */
+/** Claims that a committee takes over from earlier ones, of this version and of older versions. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -40,7 +40,7 @@ const record = (index: number, period = PERIOD): IssuedRecord => ({
 const devicesAt = ({ issued }: Member): number[] => issued.after("", 100_000, 0).map((entry) => claimOf(entry).index);
 const many = (count: number): IssuedRecord[] => Array.from({ length: count }, (_, index) => record(index));
 
-/** Answers like a member of a release: only the whole report, in order of arrival. */
+/** Answers like a member of an older version: only the whole report, in order of arrival. */
 function released(records: readonly IssuedRecord[], known: string | null = "1/1/1"): Member["answer"] {
   return async (path, body) => {
     if (path !== CA_PATH.counters) throw notFound();
@@ -232,7 +232,7 @@ describe("counters taken over by a committee", () => {
     expect(added).to.equal(MAXIMUM_RELAYED);
   });
 
-  it("are read from members of a release, whose serials enter the record without details", async () => {
+  it("inherits serials without their details from members of an older version", async () => {
     const mesh = await RecordMesh.found(8);
     const records = many(MAXIMUM_SERIALS + 10).toReversed();
     const short = records.filter(({ index }) => index % 1_000 === 0);
@@ -265,7 +265,7 @@ describe("counters taken over by a committee", () => {
     expect([devicesAt(mesh.at(5)), [...offsets]]).to.deep.equal([[7], [0]]);
   });
 
-  it("are sent to a release in its pages, separately to each reader, and only for periods that it can sign", async () => {
+  it("sends current claims to each member of an older version in that version's pages", async () => {
     const mesh = await RecordMesh.found();
     const { issued, inheritance } = mesh.at(4);
     const records = many(MAXIMUM_SERIALS + 100);

@@ -132,7 +132,7 @@ describe("records of a validator's certificates", () => {
       const lengths: number[] = [];
       const journal = await scratchJournal(folder);
       for await (const { payload } of journal.replay()) lengths.push(payload.length);
-      expect(lengths, "one record, on which a release stops").to.deep.equal([21]);
+      expect(lengths, "one record, on which an older version stops").to.deep.equal([21]);
     }
 
     it("migrates an older version's journal of serials once", async () => {

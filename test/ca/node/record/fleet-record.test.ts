@@ -204,7 +204,7 @@ describe("a registrar's record of certificates", () => {
     expect(await all(mesh.record().certificates({ since: NOW + 6 }))).to.have.length(1);
   });
 
-  it("says which members run a release, and lists serials that some signers know without details", async () => {
+  it("lists a device's certificates as far as it can while members run an older version", async () => {
     const mesh = await RecordMesh.found();
     await mesh.sign([1], 7);
     const claim = claimEntry({ index: 7, period: PERIOD, k: 0, digest: new Uint8Array(32) });

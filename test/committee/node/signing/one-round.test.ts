@@ -103,7 +103,7 @@ describe("a busy member's signatures", () => {
     expect(claims).to.deep.equal([]);
   });
 
-  it("do not ask a member of a release again for a minute, and go on with the others", async () => {
+  it("leaves a member of an older version out of one-round signing for a minute", async () => {
     member(2).lacks = PATH.frostBatch;
     await becomeBusy();
     for (let i = 0; i < 14; i++, now += 4_000) await sign();
