@@ -123,12 +123,22 @@ export interface RequestForm {
   readonly name: string;
   /** Returns the code with which an enrolment is refused, or `done`. */
   enrol(changes?: Changes, ledger?: IssuanceLedger): Promise<string>;
-  /** The same for a renewal. @param current differences of the certificate to renew, which by default is valid for 3,600 s, 600 of them over */
-  renew(current?: Partial<CertificateFields>, ledger?: IssuanceLedger): Promise<string>;
+  /**
+   * The same for a renewal.
+   * @param current differences of the certificate to renew, which by default is valid for 3,600 s, 600 of them over
+   * @param lateUntil the time until which the registrar permits the device a renewal after the grace
+   */
+  renew(current?: Partial<CertificateFields>, ledger?: IssuanceLedger, lateUntil?: number): Promise<string>;
 }
 
 const currentFields = (changes: Partial<CertificateFields>): CertificateFields =>
   certificateFields({ index: INDEX, scope: SCOPE, key: own.key, ...changes });
+
+const permitting = (until: number) => ({
+  ...trust,
+  meshId,
+  lateRenewalUntil: (index: number) => (index === INDEX ? until : 0),
+});
 
 const compact: RequestForm = {
   name: "in the compact form",
@@ -138,34 +148,34 @@ const compact: RequestForm = {
     const encoded = await signRequest({ ...request, enrolment: { ...enrolment, ...listed } }, own, externalAad);
     return codeOf(() => judgeIssuance(encoded, { ...trust, meshId }, ledger, channel, NOW, checks));
   },
-  async renew(current = {}, ledger = ledgerWith()) {
+  async renew(current = {}, ledger = ledgerWith(), lateUntil = 0) {
     const { enrolment: _, joinMethod: __, ...common } = enrolRequest;
     const certificate = issue(currentFields(current));
     const encoded = await signRequest({ ...common, kind: REQUEST_KIND.renew, certificate }, own, externalAad);
-    return codeOf(() => judgeIssuance(encoded, { ...trust, meshId }, ledger, channel, NOW, checks));
+    return codeOf(() => judgeIssuance(encoded, permitting(lateUntil), ledger, channel, NOW, checks));
   },
 };
 
 async function judgeByEst(
-  ledger: IssuanceLedger,
+  rules: Partial<typeof estRules>,
   attributes: readonly Uint8Array[],
   proof: EstProof,
   { period = PERIOD, k = 0, notBefore = NOW }: Changes = {},
 ): Promise<string> {
   const fields = { commonName: "device", key: own.key, attributes };
   const csr = await makeCertificateRequest(fields, async (message) => own.sign(message));
-  return codeOf(() => judgeEst({ period, k, notBefore, csr, ...proof }, { ...estRules, ledger }));
+  return codeOf(() => judgeEst({ period, k, notBefore, csr, ...proof }, { ...estRules, ...rules }));
 }
 
 const est: RequestForm = {
   name: "of an EST client",
   enrol({ enrolment: listed, index = INDEX, scope = SCOPE, ...changes } = {}, ledger = ledgerWith()) {
     const attribute = enrolmentAttribute({ index, scope, enrolment: { ...enrolment, ...listed } });
-    return judgeByEst(ledger, [attribute], {}, changes);
+    return judgeByEst({ ledger }, [attribute], {}, changes);
   },
-  renew(current = {}, ledger = ledgerWith()) {
+  renew(current = {}, ledger = ledgerWith(), lateUntil = 0) {
     const certificate = signX509(deviceCertificateToSign(currentFields(current), [], authority));
-    return judgeByEst(ledger, [], { certificate });
+    return judgeByEst({ ledger, trust: permitting(lateUntil) }, [], { certificate });
   },
 };
 

@@ -69,6 +69,17 @@ for (const form of FORMS) {
       expect(await form.renew({ notBefore: NOW - 4_000, expires: NOW - 599 })).to.equal("done");
       expect(await form.renew({ notBefore: NOW - 4_000, expires: NOW - 600 })).to.equal("grace-over");
     });
+
+    const lapsed = { notBefore: NOW - 90_000, expires: NOW - 86_400 };
+
+    it("renews after the grace period until the registrar's permission ends", async () => {
+      expect(await form.renew(lapsed, ledgerWith(), NOW + 1)).to.equal("done");
+      expect(await form.renew(lapsed, ledgerWith(), NOW)).to.equal("grace-over");
+    });
+
+    it("refuses a revoked device despite a permission to renew late", async () => {
+      expect(await form.renew(lapsed, { ...ledgerWith(), isRevoked: () => true }, NOW + 1)).to.equal("revoked");
+    });
   });
 }
 

@@ -8,6 +8,7 @@ import { provenLogs } from "../../../src/ledger/receipts/proven-logs.js";
 import { type LedgerLog, LedgerSource } from "../../../src/ledger/source.js";
 import { type Recorder, deployRecorder, endpointOf } from "../support/chain.js";
 import { failure } from "../support/failure.js";
+import { emptied } from "../support/made-up-blocks.js";
 import { type Lie, Proxy } from "../support/proxy.js";
 
 /** The hashes of these slots share eight digits, so their leaves have fewer than 32 bytes. */
@@ -48,6 +49,8 @@ describe("logs that are proven by receipts", () => {
     expected = await source.logs([recorder.address], 1, last);
   });
 
+  afterEach(() => (proxy.lie = (_call, result) => result));
+
   after(async () => {
     for (const source of opened) source.close();
     await proxy.stop();
@@ -74,9 +77,15 @@ describe("logs that are proven by receipts", () => {
     "changes a log": receipts((all) => all.with(0, { ...all[0], logs: [{ ...all[0]?.logs[0], data: "0x01" }] })),
     "clears a bloom": ({ method }, result) =>
       method === "eth_getBlockByNumber" ? { ...(result as object), logsBloom: toBeHex(0, 256) } : result,
+    // Only the parent hash in the next header contradicts this block.
+    "replaces a block by an empty one with a matching hash": ({ method }, result) => {
+      const block = result as Record<string, unknown> | null;
+      if (method !== "eth_getBlockByNumber" || block?.["hash"] !== expected[0]?.blockHash) return result;
+      return emptied({ ...block });
+    },
   };
   for (const [name, lie] of Object.entries(lies)) {
-    it(`are refused from a node that ${name}, and read from another one`, async () => {
+    it(`refuses a node that ${name}, and reads from another one`, async () => {
       proxy.lie = lie;
       expect((await failure(read(proxy.url))).code).to.equal("logs-incomplete");
       expect(await read(proxy.url, node.url, node.url)).to.deep.equal(expected);

@@ -1,4 +1,4 @@
-/** The registrar's statements about one device: its common name, and a renewal after the grace. */
+/** The common name that a registrar chooses for one device. */
 import { expect } from "chai";
 
 import { isScope } from "../../../../src/base/statements/scope.js";
@@ -45,8 +45,8 @@ const namingBy = (registrar: string) => () => ({
   rights: () => rightsOf(registrar),
 });
 
-async function renewByEst(rules: Partial<typeof estRules>, expires = NOW + 60) {
-  const fields = certificateFields({ index: INDEX, scope: SCOPE, key: own.key, notBefore: expires - 600, expires });
+async function renewByEst(rules: Partial<typeof estRules>) {
+  const fields = certificateFields({ index: INDEX, scope: SCOPE, key: own.key });
   const certificate = signX509(deviceCertificateToSign({ ...fields, commonName: "former" }, [], authority));
   const csr = await makeCertificateRequest({ commonName: "wished", key: own.key }, async (message) =>
     own.sign(message),
@@ -100,15 +100,5 @@ describe("a common name", () => {
       ask("lamp-7", { by: "second" }),
     ];
     for (const code of await Promise.all(others)) expect(code).to.equal("common-name-differs");
-  });
-});
-
-describe("a renewal after the grace", () => {
-  it("is granted until the registrar's permission ends, and never to a revoked device", async () => {
-    const renew = (until: number, ledger = estRules.ledger) =>
-      codeOf(renewByEst({ ledger, trust: { ...estRules.trust, lateRenewalUntil: () => until } }, NOW - 86_400));
-    expect(await renew(NOW + 1)).to.equal("done");
-    expect(await renew(NOW)).to.equal("grace-over");
-    expect(await renew(NOW + 1, { ...estRules.ledger, isRevoked: () => true })).to.equal("revoked");
   });
 });
