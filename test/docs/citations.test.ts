@@ -34,7 +34,7 @@ function isBroken({ page, section }: Citation): boolean {
 /** Applies the table "Citations in the contracts" of the index. */
 function translated(citation: Citation): Citation {
   const [first, subsection] = citation.section?.split(".") ?? [];
-  const start = `| \`${citation.page}\`${first === undefined ? "" : `, section ${first}`} |`;
+  const start = `| \`${posix.relative("docs", citation.page)}\`${first === undefined ? "" : `, section ${first}`} |`;
   const row = read(INDEX)
     .split("\n")
     .find((line) => line.startsWith(start));
