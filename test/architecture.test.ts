@@ -30,7 +30,7 @@ const OPTIONAL_PARTS = ["shards", "sealing", "custody", "attestation"];
 const PROTOCOLS = ["est", "acme"];
 /** Folders that are divided into sides, such as `core` and `node`. */
 const PARTS = [...REQUIRED_PARTS, ...PROTOCOLS, ...OPTIONAL_PARTS];
-const PURE_BASE = ["statements", "crypto", "encoding", "collections"];
+const PURE_BASE = ["statements", "crypto", "encoding", "collections", "compat"];
 
 interface Source {
   /** Below `src`. */

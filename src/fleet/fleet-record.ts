@@ -4,6 +4,7 @@
  */
 import { hexToBytes } from "@noble/hashes/utils.js";
 
+import { lacks } from "../base/compat/peer.js";
 import { toHex0x } from "../base/encoding/hex.js";
 import type { Account } from "../ledger/account.js";
 import { RemoteError } from "../base/net/error-body.js";
@@ -313,7 +314,7 @@ function mayHideNewer({ reports }: Read, items: readonly IssuedCertificate[]): b
 }
 
 const codeOf = (error: unknown): string | undefined => (error instanceof RemoteError ? error.code : undefined);
-const isOutdated = (error: unknown): boolean => error instanceof RemoteError && error.status === 404;
+const isOutdated = (error: unknown): boolean => lacks("certificate-record", error);
 
 function missingIn({ missing }: Round): MissingMember[] {
   return [...missing].map(([account, error]) => {

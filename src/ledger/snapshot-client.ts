@@ -5,6 +5,7 @@
  */
 import { ZeroAddress } from "ethers";
 
+import { lacks } from "../base/compat/peer.js";
 import { type Bls, nobleBls } from "../base/crypto/bls.js";
 import { equalBytes } from "../base/crypto/bytes.js";
 import { g1FromEip2537 } from "../base/crypto/points.js";
@@ -61,8 +62,7 @@ export async function fetchSnapshot(options: SnapshotFetch): Promise<OpenedSnaps
   const failures: string[] = [];
   const failed = ({ name }: SnapshotServer, error: unknown): [] => {
     signal?.throwIfAborted();
-    const isOlder = error instanceof SwarmkeepError && error.code === "not-found";
-    failures.push(`${name}: ${isOlder ? "its version has no snapshots" : (error as Error).message}`);
+    failures.push(`${name}: ${lacks("snapshots", error) ? "its version has no snapshots" : (error as Error).message}`);
     return [];
   };
   const common = signal === undefined ? {} : { signal };

@@ -1,4 +1,5 @@
 /** Coordinates the committee's challenge validation and certificate signing for this validator's ACME clients. */
+import type { ReportedCapability } from "../../base/compat/capabilities.js";
 import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
 import { HttpError } from "../../base/net/error-body.js";
 import { overloaded, typed } from "../../base/net/server-errors.js";
@@ -10,7 +11,7 @@ import type { Clock } from "../../base/runtime/clock.js";
 import { FairQueue, WorkQueue } from "../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { InOfficeParts } from "../../committee/node/published.js";
-import { type Ability, abilitiesFor, abilitiesForNames, expectAble } from "../../ca/node/compat/abilities.js";
+import { capabilitiesFor, capabilitiesForNames, expectAble } from "../../ca/node/compat/abilities.js";
 import { collectCertificate, isRefusal, withQuotaRetry } from "../../ca/node/issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../../ca/node/issuing/issuing.js";
 import { namesInRequest } from "./identifiers.js";
@@ -132,7 +133,7 @@ export class Ordering {
         missing = round.missing;
         // Members on an older version reject own names with misleading advice, so report their version instead.
         if (isRefusal(missing, "name-not-allowed")) {
-          await expectAble(this.#options.office().signing, abilitiesForNames([name]), signal);
+          await expectAble(this.#options.office().signing, capabilitiesForNames([name]), signal);
         }
         if (round.isBusy && busy < BUSY_ATTEMPTS) busy++;
         else if (++failed === ATTEMPTS.number) break;
@@ -203,7 +204,7 @@ export class Ordering {
       order.certificate = existing;
       return;
     }
-    const needs = [...abilitiesFor(csr), ...abilitiesForNames(names)];
+    const needs = [...capabilitiesFor(csr), ...capabilitiesForNames(names)];
     if (order.notAfter !== undefined) needs.push("not-after");
     const [{ queue }, { index }] = [this.#options, subscriber];
     let isAwaited = !this.#signatures.isBusy;
@@ -232,7 +233,7 @@ export class Ordering {
     { account, notBefore: start, notAfter }: Order,
     { index }: Subscriber,
     request: Uint8Array,
-    needs: readonly Ability[],
+    needs: readonly ReportedCapability[],
     stop: AbortSignal,
   ): Promise<Uint8Array> {
     const { office, clock, collect = collectCertificate } = this.#options;

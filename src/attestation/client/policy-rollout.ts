@@ -2,10 +2,10 @@
  * Checks that a registrar runs against the committee before changing a fleet's appraisal policy
  * (docs/protocol/attestation.md, sections 11 and 12).
  */
-import { SwarmkeepError } from "../../base/statements/errors.js";
+import { lacks } from "../../base/compat/peer.js";
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import { type Validators, askPatiently } from "../../ca/client/swarm-signature.js";
-import { committeeOutdated, revisionIn } from "../core/compat/member-revision.js";
+import { committeeOutdated } from "../core/compat/member-revision.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
 import {
   TRIAL_PAGE_BYTES,
@@ -14,8 +14,6 @@ import {
   decodeTrialPage,
   encodeTrialRequest,
 } from "../core/policy-trial.js";
-import type { AttestationPolicy } from "../evidence/policy.js";
-import { laterParts, revisionOfPolicy } from "../evidence/compat/revision.js";
 import { agreedByMoreThan } from "../../base/statements/quorum.js";
 
 type Committee = Pick<Validators, "members" | "client" | "quorum">;
@@ -24,23 +22,6 @@ type Committee = Pick<Validators, "members" | "client" | "quorum">;
 const MAXIMUM_PAGES = 512;
 /** Milliseconds for all pages of a member, including waits that it demands. */
 const TRIAL_TIMEOUT = 180_000;
-
-/**
- * Checks that enough members support the policy; otherwise devices would miss their deadlines. Members with older
- * appraisal rules count among the f that may fail.
- * @throws SwarmkeepError `committee-outdated`
- */
-export async function expectCommitteeJudges(committee: Committee, policy: AttestationPolicy): Promise<void> {
-  const revisions = await Promise.all(
-    committee.members.map((member) => {
-      const answer = committee.client(member).request({ method: "GET", path: ATTESTATION_PATH.revision });
-      return revisionIn(answer.then(({ body }) => body));
-    }),
-  );
-  const able = revisions.filter((revision = 0) => revision >= revisionOfPolicy(policy)).length;
-  const { n, f } = committee.quorum;
-  if (able < n - f) throw committeeOutdated(`a policy with ${laterParts(policy).join(", ")}`, able, n - f);
-}
 
 export interface Trial {
   /** One verdict for each device whose evidence the committee has, sorted by device index. */
@@ -84,7 +65,7 @@ export async function tryPolicy(committee: Committee, request: Omit<TrialRequest
   const answers = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
   if (answers.length <= f) {
     const errors = results.flatMap((result): unknown[] => (result.status === "rejected" ? [result.reason] : []));
-    const other = errors.find((error) => !(error instanceof SwarmkeepError && error.code === "not-found"));
+    const other = errors.find((error) => !lacks("policy-trials", error));
     throw other ?? committeeOutdated("a trial", answers.length, f + 1);
   }
   const reports = answers.flatMap(({ verdicts }) => verdicts);

@@ -1,4 +1,6 @@
 /** Paths of attestation's routes (docs/protocol/http.md, section 1). */
+import { REPORTED_AT } from "../../base/compat/capabilities.js";
+
 export const ATTESTATION_PATH = {
   verdict: "/v1/attestation",
   /** Activates the attestation key of a TPM (src/attestation/evidence/tpm/activation.ts). */
@@ -6,7 +8,7 @@ export const ATTESTATION_PATH = {
   /** Returns a fleet's current appraisal policy, given its SHA-256 in hex. */
   appraisalPolicy: "/v1/attestation/policy",
   /** Returns the revision of the appraisal rules that the member implements (`member-revision.ts`). */
-  revision: "/v1/attestation/revision",
+  revision: REPORTED_AT.revision,
   /** Lets a registrar test a policy before setting it (`policy-trial.ts`). */
   trial: "/v1/attestation/trial",
   leaves: "/v1/attestation/leaves",

@@ -19,6 +19,7 @@ import { COSE_ALG } from "../../base/statements/cose.js";
 import { deviceRevoked, refused } from "../../base/statements/errors.js";
 import { committeeTrust, notInOffice } from "../../committee/node/published.js";
 import { type IssuingOptions, expectSameChannel, issuanceLedger } from "../../ca/node/published.js";
+import { isUniversal } from "../evidence/compat/revision.js";
 import type { PendingRecords } from "./pending-records.js";
 import type { LastClaims } from "./policy-trials.js";
 import type { VerdictChecks } from "./verdict-checks.js";
@@ -81,7 +82,7 @@ export async function coSignAttestation(
   const activations = { externalAad, generation, groupKey: keys.bls, bls: checks.bls };
   const appraisal = { index, key, kind, evidence, policy, head, trust: activations };
   const { payload, claims, revision } = appraised(appraisal);
-  if (revision > 1) await options.expectRevision(revision);
+  if (!isUniversal(revision)) await options.expectRevision(revision);
   if (!equalBytes(sha256(payload), recordHash)) {
     const { reason, detail } = decodeAttestationPayload(payload);
     throw refused(

@@ -1,4 +1,7 @@
 /** Paths of the CA's routes (docs/protocol/http.md, section 1). */
+import { REPORTED_AT } from "../../base/compat/capabilities.js";
+import { announcing } from "../../base/compat/peer.js";
+
 export const CA_PATH = {
   bundle: "/v1/bundle",
   drlHead: "/v1/drl/head",
@@ -33,7 +36,7 @@ export const CA_PATH = {
    * Members ask each other for supported features (`abilities`), for used serials (`counters`, `issued-serials.ts`),
    * and whether they have signed a given certificate (`signed`).
    */
-  abilities: "/v1/abilities",
+  abilities: REPORTED_AT.list,
   counters: "/v1/counters",
   signed: "/v1/signed",
   /** Revocations of single certificates (`revoked-certificates.ts`). */
@@ -55,5 +58,5 @@ export const CA_PATH = {
   deltaCrl: "/crl/mesh-delta.crl",
 } as const;
 
-/** Asks for the bundle with the root history, which programs before 0.4.0 cannot read. */
-export const WHOLE_BUNDLE = `${CA_PATH.bundle}?roots=1`;
+/** Asks for the bundle with the root history. */
+export const WHOLE_BUNDLE = announcing("root-history", CA_PATH.bundle);

@@ -1,4 +1,5 @@
 /** Routes of a validator for certificates and revocations (docs/protocol/http.md, section 1). */
+import { announces } from "../../base/compat/peer.js";
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { answerTime } from "../core/signed-time.js";
 import { addressKey } from "../../base/net/addresses.js";
@@ -6,7 +7,7 @@ import { indexParameter } from "../../base/net/parameters.js";
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { AHEAD } from "../core/ahead.js";
 import { PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
-import { WITH_CONDITION, encodeStatusReport } from "../../committee/core/condition.js";
+import { encodeStatusReport } from "../../committee/core/condition.js";
 import { versionHeaders } from "../../committee/core/compat/member-version.js";
 import { packageVersion } from "../../base/runtime/version.js";
 import { CA_PATH } from "../core/paths.js";
@@ -24,7 +25,6 @@ import { signedRoute } from "./issuing/late-repeats.js";
 import { coSignCandidacy } from "./candidacy.js";
 import type { FleetIssuers } from "./issuer/fleet-issuers.js";
 import { rootHeaders } from "./root-news.js";
-import { TAKES_COMMON_NAME } from "../core/names/names-header.js";
 import { MAXIMUM_ACME_REQUEST } from "../core/revoked-certificates.js";
 import type { Naming } from "./names/naming.js";
 import { issue, noteRefusal, type IssueOptions } from "./issuing/agent-requests.js";
@@ -87,7 +87,7 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
           seat: signingStatus.signer?.seat ?? 0,
           headNumber: heads.newest?.head.number ?? 0,
         };
-        const body = query.has(WITH_CONDITION)
+        const body = announces("condition", query)
           ? encodeStatusReport(status, signingStatus.condition())
           : encodeStatus(status);
         return { headers: statusHeaders, body };
@@ -115,7 +115,7 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
         noteRefusal(issuing, error, body, { binding: peer.channelBinding, device: undefined }),
       handle: async ({ body, peer, query, signal, countFor }, caller) => {
         const device = caller.kind === "device" ? caller : undefined;
-        const channel = { binding: peer.channelBinding, device, takesCommonName: query.has(TAKES_COMMON_NAME) };
+        const channel = { binding: peer.channelBinding, device, takesCommonName: announces("chosen-name", query) };
         const issued = () => issue(forAgents, body, channel, query.get(AHEAD), signal);
         await naming.expectCurrent();
         const answer = await issued()

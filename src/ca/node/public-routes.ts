@@ -2,6 +2,7 @@
  * Routes of the trust bundle, the revocation head and the CRLs. Clients verify these themselves, so mirrors may serve
  * them too.
  */
+import { announces } from "../../base/compat/peer.js";
 import type { FileRequest, FileRoute } from "../../base/net/plain-server.js";
 import type { Route } from "../../base/net/server.js";
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
@@ -63,7 +64,7 @@ export function revocationRoutes(
 }
 
 function needsRootHistory({ nowSeconds }: Member, { roots }: BundleStores, { query }: FileRequest): boolean {
-  return query.has("roots") || nowSeconds() > roots.first.notAfter;
+  return announces("root-history", query) || nowSeconds() > roots.first.notAfter;
 }
 
 function bundleFor(member: Member, stores: BundleStores, request: FileRequest): Promise<Uint8Array> {

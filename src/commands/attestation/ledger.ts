@@ -1,6 +1,8 @@
 /** `attest log` and `attest policy set | show`: the log of attestation records, and policies of fleets, on the ledger. */
 import type { Command } from "commander";
 
+import { expectCommitteeJudges } from "../../attestation/client/compat/policy-support.js";
+import { isUniversal, revisionOfPolicy } from "../../attestation/evidence/compat/revision.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { decodePolicy, encodePolicy, policyDigest } from "../../attestation/evidence/policy.js";
 import { formatPolicyFile, parsePolicyFile } from "../../attestation/evidence/policy-file.js";
@@ -17,8 +19,6 @@ import {
   type OpenLog,
   policyInState,
 } from "../../attestation/client/attestation-log.js";
-import { expectCommitteeJudges } from "../../attestation/client/policy-rollout.js";
-import { revisionOfPolicy } from "../../attestation/evidence/compat/revision.js";
 import * as v from "../../base/encoding/schema.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { PUBLIC_FILE, readIfPresent } from "../../base/runtime/atomic-file.js";
@@ -79,7 +79,7 @@ async function setPolicy(context: CommandContext, options: SetOptions, file?: st
   await withSharedRegistrar(context, async (registrar) => {
     const mesh = options.mesh === undefined ? registrar.mesh : await readMeshFile(options.mesh);
     await withLedger(mesh, async (ledger) => {
-      if (parsed !== undefined && revisionOfPolicy(parsed) > 1) {
+      if (parsed !== undefined && !isUniversal(revisionOfPolicy(parsed))) {
         await withValidators(ledger, (validators) => expectCommitteeJudges(validators, parsed));
       }
       const receipt = await withSender(ledger.endpoint, registrar, (sender) =>

@@ -2,10 +2,12 @@
  * A validator's health state and its cause (docs/operate/monitoring.md). Each validator determines its own condition, and tools
  * display it unchanged. A tool makes its own judgement only if the validator does not respond.
  */
+import { announcing } from "../../base/compat/peer.js";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, boolean, nullable, text, tuple } from "../../base/encoding/reader.js";
 import { visibleText } from "../../base/statements/text.js";
 import { PATH, type Status, readStatus, statusItems } from "./api.js";
+import { bareStatusIn } from "./compat/bare-status.js";
 
 const STATES = ["signs", "waits", "refuses", "unreachable"] as const;
 export type MemberState = (typeof STATES)[number];
@@ -73,23 +75,19 @@ export function describeCondition({ state, cause, reason }: Condition): string {
 const isState = (value: unknown): value is MemberState => STATES.some((state) => state === value);
 const isCause = (value: unknown): value is string => typeof value === "string" && /^[a-z-]{1,32}$/.test(value);
 
-/** Returns the condition in the fields of `/health`; undefined for a version before 0.4.0. */
+/** Returns the condition in the fields of `/health`; undefined if they have none. */
 export function conditionIn({ state, cause, reason }: Readonly<Record<string, unknown>>): Condition | undefined {
   if (state === "signs") return SIGNS;
   if (!isState(state) || !isCause(cause) || typeof reason !== "string") return undefined;
   return { state, cause, reason: printable(reason) };
 }
 
-/**
- * Query parameter that adds the condition to the status. It is opt-in because clients before 0.4.0 reject a longer
- * status. Validators before 0.4.0 ignore it.
- */
-export const WITH_CONDITION = "condition";
-export const REPORT_PATH = `${PATH.status}?${WITH_CONDITION}=1`;
+/** Asks for the status together with the condition. */
+export const REPORT_PATH = announcing("condition", PATH.status);
 export const MAXIMUM_REPORT_BYTES = 4_096;
 
 export interface StatusReport extends Status {
-  /** Missing for a version before 0.4.0. */
+  /** Missing if the validator lacks the capability `condition`. */
   readonly condition?: OwnCondition;
 }
 
@@ -111,7 +109,8 @@ export function encodeStatusReport(status: Status, { state, cause, reason, isAbl
 /** Decodes a CBOR-encoded `StatusReport`. @throws Refusal `malformed` */
 export function decodeStatusReport(encoded: Uint8Array): StatusReport {
   const value = decodeCbor(encoded, "status", { maximumLength: MAXIMUM_REPORT_BYTES, maximumDepth: 4 });
-  if (!Array.isArray(value) || value.length !== 2) return readStatus(value, "status");
+  const bare = bareStatusIn(value);
+  if (bare !== undefined) return bare;
   const { status, condition } = readReport(value, "report");
   return { ...status, condition };
 }

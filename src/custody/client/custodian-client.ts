@@ -49,6 +49,7 @@ import { CUSTODY_PATH } from "../core/paths.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type ClientSettings, userOf } from "./client-settings.js";
+import { custodianWithoutKind } from "./compat/unknown-kind.js";
 import { CustodianConnections, type CustodianRequest } from "./custodian-connections.js";
 import { type Successor, findSuccessor } from "./following.js";
 import { Operations } from "./operations.js";
@@ -153,7 +154,7 @@ export class CustodianClient {
         return this.#connections
           .postPatiently(target, CUSTODY_PATH.run, { body, signal, ...limits }, () => true)
           .catch((error: unknown) => {
-            throw step === STEP.join ? withoutKind(target, plan, error) : error;
+            throw step === STEP.join ? custodianWithoutKind(target, plan, error) : error;
           });
       },
     };
@@ -398,18 +399,6 @@ export class CustodianClient {
     const body = encodeChangeRequest({ keyId, plan: plan === undefined ? null : encodePlan(plan) });
     return uint()(decodeCbor(await this.#manage(target, CUSTODY_PATH.change, { body }), "change"), "change");
   }
-}
-
-/** Gives a clearer error when a custodian rejects an ECDSA plan as malformed because it runs an older version. */
-function withoutKind({ endpoint }: Target, { kind }: KeyPlan, error: unknown): unknown {
-  if (!isEcdsa(kind) || !(error instanceof SwarmkeepError) || error.code !== "malformed") return error;
-  return new SwarmkeepError(`${endpoint} runs an older version without keys of the kind ${kind}`, {
-    kind: "refused",
-    code: "custody-kind-unknown",
-    advice: "Have its operator update Swarmkeep, or name other custodians with --custodian.",
-    details: { endpoint, kind },
-    cause: error,
-  });
 }
 
 function queueFull(): SwarmkeepError {

@@ -2,6 +2,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
+import { lacks } from "../../base/compat/peer.js";
 import { type Client, type ClientOptions, createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { RemoteError } from "../../base/net/error-body.js";
@@ -130,7 +131,7 @@ function refusalOf(endpoint: string, error: unknown): unknown {
       cause: error,
     });
   }
-  if (error.code !== "not-found") return error;
+  if (!lacks("custody", error)) return error;
   return new SwarmkeepError(`${endpoint} is not a custodian`, {
     kind: "refused",
     code: "not-custodian",

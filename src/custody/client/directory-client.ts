@@ -22,7 +22,6 @@ import {
   shortRecord,
 } from "../core/directory.js";
 import { KeyTree } from "../core/key-tree.js";
-import { isEcdsa } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import { type CompleteRecord, isWithinMandate } from "../core/succession.js";
 import { LedgerError } from "../../ledger/errors.js";
@@ -35,6 +34,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { askPatiently, gatherSwarmSignature, openValidators } from "../../ca/client/swarm-signature.js";
+import { committeeWithoutKind } from "./compat/unknown-kind.js";
 import { DirectoryReader, type DirectoryState } from "./directory-reader.js";
 import type { DirectoryMesh } from "./key-folder.js";
 import { withDigest } from "./listed-records.js";
@@ -172,7 +172,7 @@ export class DirectoryClient {
     await this.#post(changeOf(this.#options.identity.pin, version, changes), CUSTODY_PATH.directory, (signed) =>
       encodeDirectoryUpdate({ ...signed, version, changes }),
     ).catch((error: unknown) => {
-      throw withoutKind(complete.record, error);
+      throw committeeWithoutKind(complete.record, error);
     });
     return complete;
   }
@@ -273,18 +273,6 @@ export class DirectoryClient {
       endpoint.close();
     }
   }
-}
-
-/** Gives a clearer error when validators reject an ECDSA record as malformed because they run an older version. */
-function withoutKind({ plan: { kind } }: KeyRecord, error: unknown): unknown {
-  if (!isEcdsa(kind) || !(error instanceof SwarmkeepError) || error.code !== "malformed") return error;
-  return new SwarmkeepError(`committee members run an older version that cannot list keys of the kind ${kind}`, {
-    kind: "refused",
-    code: "custody-kind-unknown",
-    advice: "Run the command again after their operators have updated Swarmkeep, or use a client without a mesh.",
-    details: { kind },
-    cause: error,
-  });
 }
 
 function updateCall(change: DirectoryChange, signature: Uint8Array): string {

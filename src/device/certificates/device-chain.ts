@@ -9,6 +9,7 @@ import {
   CHAIN_PATH,
   type IssuerChain,
   MAXIMUM_CHAIN_LENGTH,
+  hasNoDocument,
   underRootInForce,
   usableIssuers,
 } from "../../ca/core/issuer/chain.js";
@@ -28,8 +29,6 @@ export interface ChainAsking {
 
 /** How long the issuer chain is cached, in seconds. */
 const FRESH_SECONDS = { direct: 20, withMirrors: 900 } as const;
-/** Error codes from a member that has no issuer chain, or that runs a version without the P-256 issuer. */
-const NO_CHAIN: ReadonlySet<string> = new Set(["no-root-document", "not-found"]);
 
 export class DeviceChain {
   readonly #context: IssuanceContext;
@@ -136,7 +135,7 @@ async function storedChain(
 }
 
 function noChain(failure: GatherError<unknown>): SwarmkeepError {
-  const isAbsent = failure.failures.some(({ error }) => error instanceof SwarmkeepError && NO_CHAIN.has(error.code));
+  const isAbsent = failure.failures.some(({ error }) => hasNoDocument(error));
   if (!isAbsent) return tooFewAnswers(failure);
   return new SwarmkeepError("the validators of this mesh have no P-256 issuer", {
     kind: "refused",

@@ -1,4 +1,5 @@
 /** Requests to a single member of the committee, with the verification of its answers. */
+import { announcing } from "../../base/compat/peer.js";
 import type { MeshTrust } from "../../ca/core/bundle.js";
 import type { CommitteeMember } from "../../ca/core/committee-list.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
@@ -18,7 +19,6 @@ import { evidenceDigest, evidenceDomain, frostDigest, verifyEvidence } from "../
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { AheadPlan } from "../certificates/ahead.js";
 import type { Asking, Mesh } from "./mesh.js";
-import { TAKES_COMMON_NAME } from "../../ca/core/names/names-header.js";
 
 /** Creates the body of a request for the connection with this channel binding. */
 export type BodyFor = (channelBinding: Uint8Array) => Promise<Uint8Array>;
@@ -111,7 +111,7 @@ export async function askIssue(
   checks: SignatureChecks,
 ): Promise<IssuePart> {
   const { body, compact, x509, signed, plan, as, signal } = request;
-  const path = `${CA_PATH.issue}?${AHEAD}=${plan?.parameterFor(member.seat) ?? ""}&${TAKES_COMMON_NAME}`;
+  const path = announcing("chosen-name", `${CA_PATH.issue}?${AHEAD}=${plan?.parameterFor(member.seat) ?? ""}`);
   const reply = await mesh.request(member, { method: "POST", path, body, signal }, as);
   const { answer, shares: given, next } = decodeAheadAnswer(reply.body, x509 !== undefined);
   const shares = given.map((one, which) => {

@@ -5,6 +5,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
+import type { ReportedCapability } from "../../base/compat/capabilities.js";
 import { isForAnyKey } from "../../ca/core/first-boot.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { isDeviceKey } from "../../base/encoding/certified-key.js";
@@ -13,6 +14,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { HttpError } from "../../base/net/error-body.js";
 import { expectToken } from "../../base/net/server-errors.js";
+import { tooFewToSign } from "../../ca/node/issuing/too-few.js";
 import { FROST_KIND } from "../../committee/core/member-messages.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { MAXIMUM_SERIALS_PER_DEVICE } from "../../base/statements/x509.js";
@@ -25,7 +27,7 @@ import { type HostNames, REFUSED } from "../../ca/core/names/host-names.js";
 import { judgeProofs, judgeEst, repeatableFrom } from "../core/est-issuance.js";
 import { type EstRules, presentedCertificate, signedCertificate } from "../core/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../core/est-request.js";
-import { type Ability, abilitiesFor, tooFewToSign } from "../../ca/node/compat/abilities.js";
+import { capabilitiesFor } from "../../ca/node/compat/abilities.js";
 import { neededAuthority } from "../../ca/node/issuing/authority.js";
 import { type FrostTopic, type InOfficeParts, committeeTrust } from "../../committee/node/published.js";
 import {
@@ -136,13 +138,13 @@ function rulesOf(
   };
 }
 
-function needsOf({ csr, handshake, code }: JudgedRequest, { certificate, factory }: EstProof): Ability[] {
+function needsOf({ csr, handshake, code }: JudgedRequest, { certificate, factory }: EstProof): ReportedCapability[] {
   // It is enough to require `factory-keys` or `any-key`: each version that supports one of them also supports
   // `key-types` and `new-key`.
   if (factory !== undefined) return ["factory-keys"];
   if (code !== undefined && isForAnyKey(code)) return ["any-key"];
   const hasOtherKey = certificate !== undefined && !isDeviceKey(decodeX509Certificate(certificate, "certificate").key);
-  return [...(hasOtherKey ? ["key-types" as const] : abilitiesFor(csr)), ...(handshake ? ["new-key" as const] : [])];
+  return [...(hasOtherKey ? ["key-types" as const] : capabilitiesFor(csr)), ...(handshake ? ["new-key" as const] : [])];
 }
 
 function inProgressError(): HttpError {

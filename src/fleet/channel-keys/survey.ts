@@ -2,14 +2,13 @@
  * Asks the members which channel keys they have (docs/protocol/certificates.md, section 3). It signs and changes
  * nothing.
  */
-import { RemoteError } from "../../base/net/error-body.js";
+import { lacks } from "../../base/compat/peer.js";
 import { uplink } from "../../base/net/link-speed.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
 import { MAXIMUM_KEY_COUNTS_BYTES, decodeKeyCounts } from "../../ca/core/messages.js";
 import { CA_PATH } from "../../ca/core/paths.js";
+import { probedKeys } from "../compat/key-probe.js";
 import { type KeyedBatch, isReleased } from "./keyed-batch.js";
-import { storedKeys } from "./member-keys.js";
 import type { KeyMember } from "./members.js";
 
 /** Timeout for one member, so that a slow member cannot stall the survey. */
@@ -20,7 +19,7 @@ export interface Survey {
   readonly registrar: string;
   readonly batches: readonly KeyedBatch[];
   readonly members: readonly KeyMember[];
-  /** Decrypts the registrar's key files; needed only to probe members older than Swarmkeep 0.4.0. */
+  /** Decrypts the registrar's key files; needed only to probe members that lack `key-counts`. */
   readonly sealer?: Sealer | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -35,7 +34,7 @@ export interface Holding {
   readonly held: number | undefined;
   /** Number of additional keys whose upload named no recipient. They work unless they were meant for another member. */
   readonly unconfirmed?: number;
-  /** Whether the member answers like a version before 0.4.0. */
+  /** Whether the member lacks the capability `key-counts`. */
   readonly isOutdated: boolean;
   /** Why keys are missing, if that is known. */
   readonly error?: unknown;
@@ -76,43 +75,11 @@ async function holdingsOf(member: KeyMember, survey: Survey, released: ReadonlyS
       return { ...one, held, unconfirmed: Math.max(0, all - held) };
     });
   } catch (error) {
-    if (!(error instanceof RemoteError) || error.status !== 404) return unknown.map((one) => ({ ...one, error }));
+    if (!lacks("key-counts", error)) return unknown.map((one) => ({ ...one, error }));
   }
   const holdings: Holding[] = [];
   for (const one of unknown) {
-    const found = await probe(one, survey.sealer, signal).then(
-      (held) => ({ held }),
-      (error: unknown) => ({ error }),
-    );
-    holdings.push({ ...one, isOutdated: true, ...found });
+    holdings.push({ ...one, isOutdated: true, ...(await probedKeys(one, survey.sealer, signal)) });
   }
   return holdings;
-}
-
-/**
- * Checks a member that is too old to report its key counts, by TLS handshakes with the batch's first and last channel
- * key. This detects a lost upload, but not keys in between that another member has overwritten.
- */
-async function probe(
-  { keyed: { batch }, member }: Holding,
-  sealer: Sealer | undefined,
-  signal: AbortSignal,
-): Promise<number> {
-  signal.throwIfAborted();
-  if (sealer === undefined) {
-    throw new SwarmkeepError("a member before Swarmkeep 0.4.0 does not count its channel keys", {
-      kind: "environment",
-      code: "members-outdated",
-      advice: "Run `swarmkeep fleet list`, which tries the keys themselves.",
-    });
-  }
-  const keys = [...((await storedKeys(batch, sealer, member.account)) ?? [])];
-  try {
-    for (const [position, key] of keys.filter((_, i) => i === 0 || i === keys.length - 1)) {
-      if (!(await member.accepts(batch.facts.base + position, key, signal))) return 0;
-    }
-    return keys.length;
-  } finally {
-    for (const [, key] of keys) key.fill(0);
-  }
 }

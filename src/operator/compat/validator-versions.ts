@@ -1,33 +1,20 @@
-/** Asks validators whether their software supports a feature before the root enables it. */
-import { decodeCbor } from "../../base/encoding/cbor.js";
-import { RemoteError } from "../../base/net/error-body.js";
+/** Asks validators whether their software supports a capability before the root enables it. */
+import type { ReportedCapability } from "../../base/compat/capabilities.js";
+import { supports } from "../../base/compat/peer.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
-import { CA_PATH } from "../../ca/core/paths.js";
 import { type DocumentHolder, documentHolders } from "../issuer/document-holders.js";
-
-/** Asks one validator. An answer with the status 404 counts as false. */
-type Question = (holder: DocumentHolder) => Promise<boolean>;
-
-export const knowsOwnNames: Question = (holder) => holder.request(CA_PATH.names).then(() => true);
-
-export const knowsSecondListFormat: Question = async (holder) => {
-  const limits = { maximumLength: 4_096, maximumDepth: 1 };
-  const abilities = decodeCbor(await holder.request(CA_PATH.abilities), "abilities", limits);
-  return Array.isArray(abilities) && abilities.includes("second-list-format");
-};
 
 /** Returns a sentence for each validator that is outdated or does not answer. */
 async function objections(
   holders: readonly DocumentHolder[],
-  knows: Question,
+  needed: ReportedCapability,
   ignoresSilent: boolean,
 ): Promise<string[]> {
-  const answers = await Promise.allSettled(holders.map(knows));
+  const answers = await Promise.allSettled(holders.map((holder) => supports((path) => holder.request(path), [needed])));
   return answers.flatMap((answer, i) => {
     if (answer.status === "fulfilled" && answer.value) return [];
-    const isEarlier =
-      answer.status === "fulfilled" || (answer.reason instanceof RemoteError && answer.reason.status === 404);
+    const isEarlier = answer.status === "fulfilled";
     if (ignoresSilent && !isEarlier) return [];
     return `${holders[i]?.endpoint} ${isEarlier ? "runs an earlier program" : "does not answer"}`;
   });
@@ -35,22 +22,22 @@ async function objections(
 
 /** Returns false if a validator answers that it does not know the second format of revocation lists. */
 export async function areValidatorsUpdated(ledger: MeshLedger): Promise<boolean> {
-  return (await objections(await documentHolders(ledger, "all"), knowsSecondListFormat, true)).length === 0;
+  return (await objections(await documentHolders(ledger, "all"), "second-list-format", true)).length === 0;
 }
 
 /**
- * Throws if a validator lacks a feature or, unless `isForced`, does not answer.
+ * Throws if a validator lacks a capability or, unless `isForced`, does not answer.
  * @param otherwise another remedy for the error's advice, starting with a comma
  * @throws SwarmkeepError `validators-outdated`
  */
 export async function expectUpdated(
   holders: readonly DocumentHolder[],
-  knows: Question,
+  needed: ReportedCapability,
   isForced: boolean,
   problem: string,
   otherwise = "",
 ): Promise<void> {
-  const problems = await objections(holders, knows, isForced);
+  const problems = await objections(holders, needed, isForced);
   if (problems.length === 0) return;
   throw new SwarmkeepError(`${problem}: ${problems.join("; ")}`, {
     kind: "refused",

@@ -2,13 +2,13 @@
  * Fetches the root-signed documents (the issuer chain and the first root's CRL) from validators, and publishes them
  * there. The documents are verified by their signatures, so no validator has to be trusted.
  */
+import { lacks } from "../../base/compat/peer.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
-import { RemoteError } from "../../base/net/error-body.js";
 import { type MeshLedger, VALIDATOR_STATES } from "../../committee/client/ledger.js";
-import { underRootInForce } from "../../ca/core/issuer/chain.js";
+import { hasNoDocument, underRootInForce } from "../../ca/core/issuer/chain.js";
 import { type DocumentKind, type Signed, orderOf } from "../../ca/core/issuer/document-kinds.js";
 
 const TIMEOUT_MILLISECONDS = 5_000;
@@ -77,16 +77,12 @@ export async function fetchDocument<T extends Signed>(
   );
   const valid = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value as T] : []));
   const answering = answers.flatMap((one, i) =>
-    one.status === "fulfilled" || isAbsent(one.reason) ? [holders[i]] : [],
+    one.status === "fulfilled" || hasNoDocument(one.reason) ? [holders[i]] : [],
   );
   const answeringMembers = answering.filter((holder) => holder?.isInOffice).length;
   const [newest] = valid.toSorted((a, b) => orderOf(kind, b) - orderOf(kind, a) || kind.timeOf(b) - kind.timeOf(a));
   const holding = valid.filter(({ encoded }) => newest !== undefined && equalBytes(encoded, newest.encoded));
   return { newest, holding: holding.length, answering: answering.length, answeringMembers };
-}
-
-function isAbsent(error: unknown): boolean {
-  return error instanceof RemoteError && error.status === 404;
 }
 
 export interface Published {
@@ -107,7 +103,8 @@ export async function publishDocument<T extends Signed>(
       const stored = await holder.request(kind.path, document.encoded);
       return equalBytes(stored, document.encoded) ? undefined : `keeps version ${kind.numberOf(kind.verify(stored))}`;
     } catch (error) {
-      return isAbsent(error) ? "runs an earlier program" : error instanceof Error ? error.message : String(error);
+      if (lacks("root-documents", error)) return "runs an earlier program";
+      return error instanceof Error ? error.message : String(error);
     }
   };
   const holders = await currentHolders();

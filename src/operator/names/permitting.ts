@@ -19,7 +19,7 @@ import type { DocumentHolder } from "../issuer/document-holders.js";
 import { type ChainChange, IssuerOperator } from "../issuer/issuer-operator.js";
 import { type OperatedMesh, operatedMesh } from "../issuer/operated-mesh.js";
 import type { RootOwner } from "../issuer/second-root.js";
-import { expectUpdated, knowsOwnNames, knowsSecondListFormat } from "../compat/validator-versions.js";
+import { expectUpdated } from "../compat/validator-versions.js";
 import { announcesSecondListFormat } from "../../ca/core/x509/list-format.js";
 
 export interface NameChange {
@@ -69,7 +69,7 @@ export async function changeOwnNames(
   await expectRangesRead(mesh.holders, added, change.force === true);
   if (newlyShared.length > 0) {
     const problem = "older versions cannot sign validator certificates with a shared name";
-    await expectUpdated(mesh.holders, knowsOwnNames, change.force === true, problem);
+    await expectUpdated(mesh.holders, "own-names", change.force === true, problem);
   }
   const secondListFormat = change.updatesProfile === true && !(await hasCurrentProfile(mesh));
   if (secondListFormat) {
@@ -78,7 +78,7 @@ export async function changeOwnNames(
     const asked = mesh.holders.filter(({ isInOffice }) => isInOffice || change.force !== true);
     await expectUpdated(
       asked,
-      knowsSecondListFormat,
+      "second-list-format",
       change.force === true,
       "older versions build revocation lists in a different format",
     );
@@ -178,5 +178,5 @@ export async function expectRangesRead(
   });
   if (range === undefined) return;
   const problem = `older versions stop issuing under a range such as ${range}`;
-  await expectUpdated(holders, knowsOwnNames, isForced, problem, ", or permit single addresses");
+  await expectUpdated(holders, "own-names", isForced, problem, ", or permit single addresses");
 }

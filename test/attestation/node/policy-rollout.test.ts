@@ -3,7 +3,8 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 import { Wallet } from "ethers";
 
-import { expectCommitteeJudges, tryPolicy } from "../../../src/attestation/client/policy-rollout.js";
+import { expectCommitteeJudges } from "../../../src/attestation/client/compat/policy-support.js";
+import { tryPolicy } from "../../../src/attestation/client/policy-rollout.js";
 import { attestationNonce } from "../../../src/attestation/core/attestation-request.js";
 import { ATTESTATION_PATH } from "../../../src/attestation/core/paths.js";
 import { decodeTrialPage, encodeTrialRequest } from "../../../src/attestation/core/policy-trial.js";

@@ -5,8 +5,8 @@
 import { setImmediate } from "node:timers/promises";
 
 import { malformed } from "../../../base/encoding/refusal.js";
-import { type HandoverPage, decodeHandoverPage, encodeHandoverRequest } from "../../core/records.js";
-import { isRefusal } from "../../../ca/node/issuing/collecting.js";
+import { decodeHandoverPage, encodeHandoverRequest } from "../../core/records.js";
+import { pageOfOlderMember } from "../compat/no-records.js";
 import { type Held, type AcmeRecordStore, digestOf } from "./record-store.js";
 
 /** A reader yields one event loop turn per this much verification time, which is about that of an ordinary record. */
@@ -82,7 +82,7 @@ export class ReportReader {
 
   async #fetch({ shelf, ceremony, digests }: Question, signal: AbortSignal): Promise<void> {
     const request = encodeHandoverRequest({ kind: shelf.kind, ceremony, digests, after: this.#current.after });
-    const { records, next, known } = await this.#post(request, signal).then(decodeHandoverPage, pageOfRelease);
+    const { records, next, known } = await this.#post(request, signal).then(decodeHandoverPage, pageOfOlderMember);
     const size = records.reduce((sum, { length }) => sum + length, this.#current.size);
     if (size > this.#maximumBytes() || (next !== null && records.length === 0))
       throw malformed("handoverPage.records", `have ${size} bytes by now, and ${records.length} are in the last page`);
@@ -95,10 +95,4 @@ export class ReportReader {
 /** Returns the state of a question before its first page. `records` are fetched, and not verified yet. */
 function unread(): { items: Held[]; records: Uint8Array[]; after: Uint8Array | null; isLast: boolean; size: number } {
   return { items: [], records: [], after: null, isLast: false, size: 0 };
-}
-
-/** Treats a missing route as an empty page: members on Swarmkeep 0.2.0 store no records. */
-function pageOfRelease(error: unknown): HandoverPage {
-  if (isRefusal(error, "not-found")) return { records: [], next: null, known: Infinity };
-  throw error;
 }

@@ -5,6 +5,7 @@
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
+import { lacks } from "../../../base/compat/peer.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { Committee, Peers, SigningStatus } from "../../../committee/node/published.js";
@@ -16,7 +17,6 @@ import {
   encodeRecordList,
 } from "../../core/records.js";
 import { CA_PATH } from "../../../ca/core/paths.js";
-import { isRefusal } from "../../../ca/node/issuing/collecting.js";
 import type { Held, AcmeRecordStore } from "./record-store.js";
 
 /**
@@ -40,11 +40,11 @@ export interface Shared<Item> {
   readonly isComplete: boolean;
   /** Returns whether t members store a record that matches the predicate. */
   isHeld(has: (item: Item) => boolean): boolean;
-  /** Like `isHeld`, but also counts the members of Swarmkeep 0.2.0, which need no record to serve a new account. */
+  /** Like `isHeld`, but also counts members without `acme-records`, which need no record to serve a new account. */
   isAccepted(has: (item: Item) => boolean): boolean;
   /** The records in all answers. */
   readonly reported: readonly Item[];
-  /** Whether t of the answering members can store records. Members on Swarmkeep 0.2.0 cannot. */
+  /** Whether t of the answering members have the capability `acme-records`. */
   readonly canStore: boolean;
 }
 
@@ -121,7 +121,7 @@ export class Sharing {
     const records = own.map(({ encoded }) => encoded);
     const body = encodeRecordExchange({ kind: shelf.kind, epoch, name: hexToBytes(name), records });
     const reports: Item[][] = signer === undefined ? [] : [own];
-    let released = 0;
+    let withoutRecords = 0;
     const peers = this.#peersOf(committee, signer?.seat);
     await new Promise<void>((resolve) => {
       const ask = async (seat: number): Promise<void> => {
@@ -132,7 +132,7 @@ export class Sharing {
           reports.push(report);
           if (reports.filter((other) => summaryOf(other) === summaryOf(report)).length >= quorum.t) resolve();
         } catch (error) {
-          if (isRefusal(error, "not-found")) released++;
+          if (lacks("acme-records", error)) withoutRecords++;
         }
       };
       void Promise.all(peers.seats.map(ask)).then(() => resolve());
@@ -142,11 +142,11 @@ export class Sharing {
     await shelf.flush();
     const holders = (has: (item: Item) => boolean): number => answers.filter((report) => report.some(has)).length;
     return {
-      isComplete: answers.length + released >= quorum.t,
+      isComplete: answers.length + withoutRecords >= quorum.t,
       canStore: answers.length >= quorum.t,
       reported: answers.flat(),
       isHeld: (has) => holders(has) >= quorum.t,
-      isAccepted: (has) => holders(has) + released >= quorum.t,
+      isAccepted: (has) => holders(has) + withoutRecords >= quorum.t,
     };
   }
 }

@@ -1,18 +1,16 @@
 /** Asks members which revision of the appraisal rules they implement (docs/protocol/attestation.md, section 11). */
-import { decodeCbor } from "../../../base/encoding/cbor.js";
-import { uint } from "../../../base/encoding/reader.js";
+import { type AskPeer, supports } from "../../../base/compat/peer.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 
 /**
- * Reads the revision from a member's response. Returns 1 if the member runs an older version without this route, and
- * undefined if it does not answer.
+ * Returns the newest revision that both this program and a member implement; undefined if the member does not answer.
  */
-export async function revisionIn(answer: Promise<Uint8Array>): Promise<number | undefined> {
+export async function revisionOf(member: AskPeer): Promise<number | undefined> {
   try {
-    return uint(0xff)(decodeCbor(await answer, "revision"), "revision");
+    return (await supports(member, ["second-appraisal-rules"])) ? 2 : 1;
   } catch (error) {
-    if (!(error instanceof SwarmkeepError)) throw error;
-    return error.code === "not-found" ? 1 : undefined;
+    if (error instanceof SwarmkeepError) return undefined;
+    throw error;
   }
 }
 

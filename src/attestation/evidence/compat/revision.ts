@@ -46,3 +46,6 @@ export function laterParts({ kinds }: Policy): string[] {
 export function revisionOfPolicy(policy: Policy): Revision {
   return laterParts(policy).length === 0 ? 1 : 2;
 }
+
+/** Returns whether members of every version apply this revision, so that none has to be asked. */
+export const isUniversal = (revision: Revision): boolean => revision === 1;

@@ -5,8 +5,7 @@
  */
 import type { Peers } from "../../../committee/node/published.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
-import { committeeOutdated, revisionIn } from "../../core/compat/member-revision.js";
-import { ATTESTATION_PATH } from "../../core/paths.js";
+import { committeeOutdated, revisionOf } from "../../core/compat/member-revision.js";
 
 /** Seconds after which members are asked again. */
 const REFRESH_SECONDS = 10;
@@ -35,7 +34,7 @@ export class CommitteeRevisions {
     survey.time = this.#nowSeconds();
     survey.answered = Promise.allSettled(
       peers.seats.map(async (seat) => {
-        const revision = await revisionIn(peers.get(seat, ATTESTATION_PATH.revision));
+        const revision = await revisionOf((path, limits) => peers.get(seat, path, limits));
         if (revision !== undefined) survey.revisions.set(seat, revision);
       }),
     );

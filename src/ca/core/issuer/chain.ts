@@ -4,6 +4,7 @@
  * they pin. It does not cross-certify the P-256 root, because software that trusts the first root would then accept
  * P-256 leaves too. Experimental.
  */
+import { announcing, lacks } from "../../../base/compat/peer.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import type { Signer } from "../../../base/encoding/cose.js";
@@ -21,6 +22,7 @@ import {
 import { meshLabel, meshName } from "../../../base/encoding/x509/x509-names.js";
 import { verifyRootCertificate } from "../../../base/encoding/x509/x509-root.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
+import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { TAG } from "../../../base/statements/tags.js";
 import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, isListed, verifyRootCrl } from "./root-crl.js";
 
@@ -31,11 +33,13 @@ export const CHAIN_PATH = {
   firstRootCrl: "/v1/root-crl",
 } as const;
 
-/**
- * Returns the path of a document as signed by the current root key. Versions before 0.4.0 omit this query, and know
- * only the first root key.
- */
-export const underRootInForce = (path: string): string => `${path}?roots=1`;
+/** Returns the path of a document as signed by the current root key. */
+export const underRootInForce = (path: string): string => announcing("root-history", path);
+
+/** Returns whether a request for a root document failed because the validator has none. */
+export function hasNoDocument(error: unknown): boolean {
+  return lacks("root-documents", error) || (error instanceof SwarmkeepError && error.code === "no-root-document");
+}
 
 /** Paths of the files for TLS software, which are also served over plain HTTP. */
 export const CHAIN_FILE_PATH = {

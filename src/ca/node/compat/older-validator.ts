@@ -2,12 +2,14 @@
  * Reads replicated records from a validator that runs Swarmkeep 0.3.0 or earlier. Such a validator has a route for each
  * kind instead of the routes of `serving.ts`, and none for one-time codes.
  */
+import { NO_ROUTE } from "../../../base/compat/capabilities.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { CHAIN_PATH } from "../../core/issuer/chain.js";
 import { FLEET_ISSUER_PATH } from "../../core/issuer/fleet-issuer.js";
 import { pageOf } from "../../core/names/device-page.js";
 import { CA_PATH } from "../../core/paths.js";
+import type { RecordSummary } from "../../core/replication.js";
 import { MAXIMUM_REVOKED_LENGTH } from "../../core/revoked-certificates.js";
 import type { Ask, Intake } from "../replication/reading.js";
 import { splitRecordList } from "../replication/record-files.js";
@@ -18,7 +20,7 @@ export const OLDER_ANSWER_BYTES = MAXIMUM_REVOKED_LENGTH;
  * Number of rules of one kind requested per sync. Each takes its own request, so the next sync continues with the rest.
  */
 const RULES_PER_READING = 64;
-const ABSENT = new Set(["not-found", "no-host-names", "no-serials", "no-root-document"]);
+const ABSENT = new Set([NO_ROUTE, "no-host-names", "no-serials", "no-root-document"]);
 
 type Fleets = Pick<Projection, "fleets">;
 
@@ -42,6 +44,11 @@ const RULES: Readonly<Record<string, (projection: Fleets) => string[]>> = {
         return Array.from({ length }, (_, i) => `${CA_PATH.serials}/${first + i}`);
       }),
 };
+
+/** An older validator cannot say which term it follows, so it counts as ready for the one before the reader's. */
+export function assumedSummary(term: number): Pick<RecordSummary, "readyTerm" | "isRestored"> {
+  return { readyTerm: term - 1, isRestored: false };
+}
 
 export class OlderValidator {
   readonly #projection: Fleets;

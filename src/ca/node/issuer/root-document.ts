@@ -4,6 +4,7 @@
  */
 import { parse } from "node:path";
 
+import { announces } from "../../../base/compat/peer.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { Route } from "../../../base/net/server.js";
@@ -112,7 +113,7 @@ export class RootDocument<T extends Signed> {
         handle: ({ query }) => {
           const document = this.store.all()[0]?.record ?? this.expect();
           const earlier = this.#kind.underFirstKey?.(document);
-          const body = earlier === undefined || query.has("roots") ? document.encoded : earlier;
+          const body = earlier === undefined || announces("root-history", query) ? document.encoded : earlier;
           return { body: query.get(SINCE) === contentTag(body, nativeSha256) ? new Uint8Array() : body, maximumAge: 1 };
         },
       },

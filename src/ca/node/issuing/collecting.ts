@@ -4,6 +4,7 @@
  * values are called a slot. A signer that has signed a request is "bound": it refuses the same request with another
  * slot.
  */
+import type { ReportedCapability } from "../../../base/compat/capabilities.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { agreedByMoreThan } from "../../../base/statements/quorum.js";
@@ -17,8 +18,9 @@ import {
   judgeOwnRequest,
 } from "../../../committee/node/published.js";
 import { signedBySwarm } from "../../core/x509/x509-authority.js";
-import { type Ability, expectAble, tooFewToSign } from "../compat/abilities.js";
+import { expectAble } from "../compat/abilities.js";
 import { type CertificateSlot, RETRY_RULE, isUsedError, slotIn, slotKey } from "./certificate-slot.js";
+import { tooFewToSign } from "./too-few.js";
 
 /** Limit for the serials that are tried in a row. */
 const MAXIMUM_SERIALS = 8;
@@ -30,7 +32,7 @@ export interface CollectionRequest {
   /** Encodes the request that is forwarded to the signers. */
   readonly encode: (slot: CertificateSlot) => Uint8Array;
   /** The features that a member must support to validate the request. */
-  readonly needs?: readonly Ability[];
+  readonly needs?: readonly ReportedCapability[];
   /** Set if the signers bind the request to one slot, so that a client that repeats it gets the same certificate. */
   readonly repeatable?: {
     /** The slot with which this member has signed the request before, if any. */

@@ -2,6 +2,7 @@
  * Schedules the fetching of records from one other validator during a term, and tracks the results. One pass over that
  * validator's records is called a reading.
  */
+import { ifSupported } from "../../../base/compat/peer.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
@@ -10,7 +11,7 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { Peers } from "../../../committee/node/published.js";
 import { CA_PATH } from "../../core/paths.js";
 import { REPLICATION_LIMITS, type RecordSummary, decodeRecordSummary } from "../../core/replication.js";
-import { OLDER_ANSWER_BYTES, OlderValidator } from "../compat/older-validator.js";
+import { OLDER_ANSWER_BYTES, OlderValidator, assumedSummary } from "../compat/older-validator.js";
 import { type Ask, Intake, readRecords } from "./reading.js";
 import type { RecordStore } from "./record-store.js";
 
@@ -132,11 +133,10 @@ export class Source {
     const intakes = stores.map((store) => new Intake(store, () => seconds(clock), rest, free));
     if (this.summary === undefined) this.#firstIntakes = intakes;
     const ask = this.#askWithin(REPLICATION_LIMITS.answerBytes);
-    const summary = await summaryOf(ask);
+    const summary = await ifSupported("replication", ask(CA_PATH.replicationSummary).then(decodeRecordSummary));
     if (summary === undefined) {
       const isWhole = await this.#older.read(this.#askWithin(OLDER_ANSWER_BYTES), intakes);
-      // An older validator cannot say which term it follows.
-      this.summary = { readyTerm: term - 1, isRestored: false };
+      this.summary = assumedSummary(term);
       return isWhole && intakes.every(({ isClean }) => isClean);
     }
     await readRecords(ask, summary, intakes);
@@ -154,15 +154,5 @@ export class Source {
         ? peers.get(seat, path, { signal, maximumAnswerBytes })
         : peers.post(seat, path, body, signal, { maximumAnswerBytes, timeoutMilliseconds: MILLISECONDS.request });
     };
-  }
-}
-
-/** Returns undefined for a validator that runs Swarmkeep 0.3.0 or earlier. */
-async function summaryOf(ask: Ask): Promise<RecordSummary | undefined> {
-  try {
-    return decodeRecordSummary(await ask(CA_PATH.replicationSummary));
-  } catch (error) {
-    if (error instanceof SwarmkeepError && error.code === "not-found") return undefined;
-    throw error;
   }
 }

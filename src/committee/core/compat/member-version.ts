@@ -1,6 +1,6 @@
 /**
  * The Swarmkeep version that a validator reports with its status. It is sent as an HTTP header, because older clients
- * reject a status body with an extra field.
+ * reject a status body with an extra field. It is only shown to people: programs ask for capabilities.
  */
 const HEADER = "swarmkeep-version";
 /** Three numbers and an optional suffix, without any character that a terminal interprets. */

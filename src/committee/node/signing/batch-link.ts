@@ -3,6 +3,7 @@
  * One batch is in flight at a time, and requests that arrive meanwhile form the next one. So a busy member shares HTTP
  * requests and disk writes between certificates, and an idle member does not wait.
  */
+import { lacks } from "../../../base/compat/peer.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type CommitmentAnswer, PATH } from "../../core/api.js";
 import { type BatchTopicRequest, MAXIMUM_BATCH, decodeBatchAnswer, encodeFrostBatch } from "../../core/frost-batch.js";
@@ -19,8 +20,6 @@ const COMMITMENT_MILLISECONDS = 20_000;
 const TIMEOUT_MILLISECONDS = 2_000;
 /** Pause before commitments are requested again from a member that has failed, or that runs an older version. */
 const REST_MILLISECONDS = { failed: 5_000, outdated: 60_000 } as const;
-/** Members before 0.3.0 lack the route, and members of 0.3.0 cannot decode a batch that contains a renewal. */
-const OUTDATED: readonly string[] = ["not-found", "malformed"];
 
 export interface BatchLinkOptions {
   readonly peers: Pick<Peers, "post">;
@@ -100,8 +99,7 @@ export class BatchLink {
       try {
         await this.#send(batch);
       } catch (error) {
-        const isOutdated = error instanceof SwarmkeepError && OUTDATED.includes(error.code);
-        this.drop(REST_MILLISECONDS[isOutdated ? "outdated" : "failed"]);
+        this.drop(REST_MILLISECONDS[lacks("frost-batches", error) ? "outdated" : "failed"]);
         for (const { reject } of [...batch, ...this.#waiting.splice(0)]) reject(error);
       }
     } while (this.#waiting.length > 0);

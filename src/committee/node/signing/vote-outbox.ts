@@ -2,6 +2,7 @@
  * Sends votes to other members. Votes that are ready together, such as those on a head, its checkpoint and the
  * committee list, share one request: requests take most of the processor time of an idle member.
  */
+import { lacks } from "../../../base/compat/peer.js";
 import { Batcher } from "../../../base/runtime/batcher.js";
 import { PATH } from "../../core/api.js";
 import {
@@ -13,7 +14,6 @@ import {
   encodeVote,
   encodeVotes,
 } from "../../core/member-messages.js";
-import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { Peers } from "../network/peers.js";
 
 export class VoteOutbox {
@@ -44,7 +44,7 @@ export class VoteOutbox {
       try {
         return decodeVoteReceipts(await this.#peers.post(seat, PATH.votes, encodeVotes(votes), signal), votes.length);
       } catch (error) {
-        if (!(error instanceof SwarmkeepError) || error.code !== "not-found") return votes.map(() => false);
+        if (!lacks("vote-batches", error)) return votes.map(() => false);
         this.#older.add(seat);
       }
     }

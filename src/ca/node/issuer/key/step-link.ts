@@ -2,6 +2,7 @@
  * Sends threshold ECDSA requests ("steps") to one other member. The steps of concurrent signatures can share an HTTP
  * request. Each signature still has its own two rounds and its own nonce, which is dealt after its message is fixed.
  */
+import { lacks } from "../../../../base/compat/peer.js";
 import { ANSWER_TIMEOUT_MS, MAXIMUM_MESSAGE } from "../../../../base/crypto/ecdsa/types.js";
 import { decodeError } from "../../../../base/net/error-body.js";
 import { Batcher } from "../../../../base/runtime/batcher.js";
@@ -15,8 +16,6 @@ import { MAXIMUM_STEPS, decodeStepResults, encodeSteps } from "../../../core/iss
 const WAIT_MILLISECONDS = 50;
 /** Time for which steps are sent singly after a batch has failed. */
 const SINGLY_MILLISECONDS = 60_000;
-/** The answers of version 0.3.0, which lacks the batch route. It limits the body of an unknown route to 16 KiB. */
-const NO_ROUTE: readonly string[] = ["not-found", "body-too-large"];
 
 export interface StepLinkOptions {
   readonly peers: Pick<Peers, "post">;
@@ -55,7 +54,7 @@ export class StepLink {
       signal?.throwIfAborted();
       result = await untilAborted(this.#batcher.add(step), signal);
     } catch (error) {
-      if (!(error instanceof SwarmkeepError) || !NO_ROUTE.includes(error.code)) throw error;
+      if (!lacks("step-batches", error)) throw error;
       // Both attempts share one timeout. Otherwise a cheater could stall until the honest signers' nonces expire.
       const remaining = Math.max(1, Math.floor(begun + ANSWER_TIMEOUT_MS - now()));
       return this.#post(ISSUER_KEY_PATH.step, step, remaining, signal);
@@ -68,8 +67,8 @@ export class StepLink {
     const timeout = ANSWER_TIMEOUT_MS - WAIT_MILLISECONDS;
     if (steps.length === 1) return [await this.#post(ISSUER_KEY_PATH.step, steps[0] as Uint8Array, timeout)];
     const answer = await this.#post(ISSUER_KEY_PATH.batch, encodeSteps(steps), timeout).catch((error: unknown) => {
-      // Stop batching after any failure, not only after `NO_ROUTE`: an older member may close the connection before its
-      // refusal can be read.
+      // Stop batching after any failure: a member without `step-batches` may close the connection before its refusal
+      // can be read.
       this.#singlyUntil = this.#options.now() + SINGLY_MILLISECONDS;
       throw error;
     });

@@ -1,0 +1,9 @@
+/** Members of version 0.2.0 serve ACME, but store no accounts and no certificates. */
+import { lacks } from "../../../base/compat/peer.js";
+import type { HandoverPage } from "../../core/records.js";
+
+/** Returns an empty page for the refusal of such a member, and throws any other error. */
+export function pageOfOlderMember(error: unknown): HandoverPage {
+  if (lacks("acme-records", error)) return { records: [], next: null, known: Infinity };
+  throw error;
+}

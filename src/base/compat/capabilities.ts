@@ -1,0 +1,88 @@
+/**
+ * The capabilities that some released version of Swarmkeep lacks, grouped by how a peer shows them. The released
+ * programs fix these forms on the wire. Other code names a capability, and `peer.ts` does the rest.
+ */
+
+interface Row {
+  /** The first version that has the capability. It is for people: no decision compares version numbers. */
+  readonly since: `${number}.${number}.${number}`;
+  /** The description in messages. */
+  readonly what: string;
+}
+
+/** The routes at which a validator reports capabilities: a list of names, and the revision of its appraisal rules. */
+export const REPORTED_AT = { list: "/v1/abilities", revision: "/v1/attestation/revision" } as const;
+
+export interface ReportedRow extends Row {
+  /** The lowest revision that implies the capability. Without it, the validator lists the capability's name. */
+  readonly revision?: number;
+}
+
+/** Capabilities that are checked in advance, because a failed attempt would do harm, such as using up a serial. */
+export const REPORTED = {
+  "second-list-format": { since: "0.4.0", what: "revocation lists with long periods" },
+  "common-names": { since: "0.4.0", what: "common names that a registrar has chosen" },
+  "key-types": { since: "0.3.0", what: "requests with RSA, P-384 or another hash than SHA-256" },
+  "any-key": { since: "0.4.0", what: "codes for a key that is made at first boot" },
+  "not-after": { since: "0.3.0", what: "orders with notAfter" },
+  "own-names": { since: "0.3.0", what: "names outside swarm.internal, more than 8 names, or serial numbers" },
+  "factory-keys": { since: "0.4.0", what: "an enrolment with a factory certificate" },
+  "new-key": { since: "0.3.0", what: "a renewal by EST with a new key" },
+  "single-revocation": { since: "0.3.0", what: "the revocation of one certificate" },
+  "second-appraisal-rules": { since: "0.3.0", what: "revision 2 of the appraisal rules", revision: 2 },
+} as const satisfies Record<string, ReportedRow>;
+
+export interface TriedRow extends Row {
+  /** The error codes with which a peer without the capability refuses the request. */
+  readonly refusals: readonly string[];
+}
+
+/** The error code of every version for a route that it does not have. */
+export const NO_ROUTE = "not-found";
+
+/** Capabilities that are simply used, which costs no extra request. A peer's refusal shows that it lacks one. */
+export const TRIED = {
+  "vote-batches": { since: "0.2.0", what: "several votes in one request", refusals: [NO_ROUTE] },
+  // A daemon of any version lacks these routes unless it is set up as a custodian.
+  custody: { since: "0.2.0", what: "the routes of a custodian", refusals: [NO_ROUTE] },
+  "acme-records": { since: "0.3.0", what: "stored ACME accounts and certificates", refusals: [NO_ROUTE] },
+  "certificate-record": { since: "0.3.0", what: "the record of certificates", refusals: [NO_ROUTE] },
+  "ecdsa-keys": { since: "0.3.0", what: "custody keys for ECDSA", refusals: ["malformed"] },
+  "policy-trials": { since: "0.3.0", what: "trials of appraisal policies", refusals: [NO_ROUTE] },
+  "root-documents": { since: "0.3.0", what: "the issuer chain and the root's CRL", refusals: [NO_ROUTE] },
+  snapshots: { since: "0.3.0", what: "snapshots of the ledger's state", refusals: [NO_ROUTE] },
+  // A client of custodians reports each missing route as `not-custodian`.
+  "held-keys": { since: "0.4.0", what: "the list of a customer's keys", refusals: ["not-custodian"] },
+  // Version 0.3.0 has the route, but cannot decode a batch that contains a renewal.
+  "frost-batches": { since: "0.4.0", what: "batches of FROST requests", refusals: [NO_ROUTE, "malformed"] },
+  "key-counts": { since: "0.4.0", what: "counts of channel keys", refusals: [NO_ROUTE] },
+  "relayed-renewal": { since: "0.4.0", what: "a renewal through one member", refusals: [NO_ROUTE] },
+  replication: { since: "0.4.0", what: "the common routes for replicated records", refusals: [NO_ROUTE] },
+  // Version 0.3.0 limits the body of an unknown route to 16 KiB.
+  "step-batches": { since: "0.4.0", what: "batches of ECDSA steps", refusals: [NO_ROUTE, "body-too-large"] },
+} as const satisfies Record<string, TriedRow>;
+
+interface AnnouncedRow extends Row {
+  /** The query parameter, exactly as it is sent: mirrors cache by URL. Only its name counts. */
+  readonly parameter: string;
+}
+
+/**
+ * Capabilities of a client, which a server cannot ask for. The client announces them in its request, since it would
+ * reject an answer that it does not know. An older server ignores the announcement.
+ */
+export const ANNOUNCED = {
+  "chosen-name": { since: "0.4.0", what: "a retry after the refusal `common-name-differs`", parameter: "common-name" },
+  condition: { since: "0.4.0", what: "a status with the validator's condition", parameter: "condition=1" },
+  "root-history": { since: "0.4.0", what: "documents under a renewed or replaced root", parameter: "roots=1" },
+} as const satisfies Record<string, AnnouncedRow>;
+
+export type ReportedCapability = keyof typeof REPORTED;
+export type TriedCapability = keyof typeof TRIED;
+export type AnnouncedCapability = keyof typeof ANNOUNCED;
+
+export const CAPABILITIES: Readonly<Record<ReportedCapability | TriedCapability | AnnouncedCapability, Row>> = {
+  ...REPORTED,
+  ...TRIED,
+  ...ANNOUNCED,
+};
