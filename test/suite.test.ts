@@ -6,6 +6,7 @@ import { dirname, join, resolve } from "node:path";
 
 import { expect } from "chai";
 
+import { canShiftClock } from "../scripts/tooling/test-clock.mjs";
 // @ts-expect-error scripts have no types
 import { machineNeeds, suiteFiles } from "../scripts/tooling/test-suite.mjs";
 import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
@@ -24,7 +25,7 @@ async function folderWith(files: Record<string, string>): Promise<string> {
 }
 
 /** Creates a project with the real runner, whose suite is one file with `code`, and returns a function that runs it. */
-async function projectWith(code: string) {
+async function projectWith(code: string, files: Record<string, string> = {}, variables: Record<string, string> = {}) {
   const cwd = await folderWith({
     "package.json": '{ "type": "module" }',
     "scripts/tooling/contracts.mjs": "",
@@ -33,6 +34,7 @@ async function projectWith(code: string) {
     "test/other.test.ts": 'it("is outside the suite", () => {});',
     "test/durations.json": "{}",
     "test/allowed-skips.json": '[{ "file": "test/chosen.test.ts", "title": "", "reason": "only in test:all" }]',
+    ...files,
   });
   const scripts = readdirSync("scripts/tooling").filter((name) => name.endsWith(".mjs"));
   const hooks = ["only-node", "property-seed", "run-report", "exit-check"].map((name) => `test/${name}.ts`);
@@ -41,7 +43,7 @@ async function projectWith(code: string) {
   }
   await symlink(resolve("node_modules"), join(cwd, "node_modules"));
   return (...words: string[]) => {
-    const env = { ...process.env, SWARMKEEP_CONTEXT: "mine", HOME: cwd };
+    const env = { ...process.env, SWARMKEEP_CONTEXT: "mine", HOME: cwd, ...variables };
     const ended = spawnSync(process.execPath, ["scripts/tooling/test.mjs", ...words], { cwd, env, encoding: "utf8" });
     return { ...ended, cwd, lines: ended.stdout.trimEnd().split("\n") };
   };
@@ -70,7 +72,7 @@ describe("the suite of npm test", () => {
     ['existsSync("/usr/include/mbedtls");', "another program"],
     ["await startLocalNode();", "anvil"],
     ['process.env["SWARMKEEP_VECTORS"];', "published vectors"],
-    ['new URL("../../shared/compat/meshes.tar.xz", base);', "a folder beside the checkout"],
+    ['new URL("../../shared/vectors/bls", base);', "a folder beside the checkout"],
     ['readdirSync("/proc");', "/proc"],
     ['server.listen(0, "127.0.0.2");', "a second loopback address"],
     ['server.listen(0, "::1");', "a second loopback address"],
@@ -145,5 +147,55 @@ describe("the suite of npm test", () => {
       expect(stdout).to.contain("1 passing");
     }
     expect(run("--grep", "no such title").status).to.equal(1);
+  });
+});
+
+describe("skipped tests in CI", () => {
+  after(removeScratchFolders);
+
+  async function totalsOf(code: string, folder: string): Promise<string | undefined> {
+    const copies = ["test/allowed-skips.json", "test/vectors.ts"].map((path) => [path, readFileSync(path, "utf8")]);
+    const files = { ...Object.fromEntries(copies), "test/part/some.test.ts": code };
+    const run = await projectWith("", files, { SWARMKEEP_SKIPS: "fail", SWARMKEEP_VECTORS: folder });
+    return run("part").lines.at(-1);
+  }
+
+  it("allows only the skips of published vectors if their folder is absent", async () => {
+    const code = 'import { withVectors } from "../vectors.js"; withVectors("BLS", () => it("verifies", () => {}));';
+    expect(await totalsOf(code, "")).to.equal("0 passed, 0 failed");
+    expect(await totalsOf(`${code} it("has no body");`, "")).to.equal("0 passed, 1 failed");
+  });
+
+  it("refuses a skip of published vectors if their folder is present", async () => {
+    const code = 'it("BLS: set SWARMKEEP_VECTORS to the folder of published vectors to run these");';
+    expect(await totalsOf(code, await scratchFolder())).to.equal("0 passed, 1 failed");
+  });
+});
+
+describe("npm test -- --days-ahead", () => {
+  after(removeScratchFolders);
+
+  it("sets the clock of child processes ahead, in the suite and for named files", async function () {
+    if (!canShiftClock()) this.skip();
+    // Node's diagnostic report reads the clock in C, as TLS does.
+    const run = await projectWith(`
+      import assert from "node:assert";
+      import { execFileSync } from "node:child_process";
+      it("is ahead", () => {
+        const words = ["--report-exclude-network", "-p", "process.report.getReport().header.dumpEventTimeStamp"];
+        for (const time of [Date.now(), Number(execFileSync(process.execPath, words))]) {
+          assert.equal(Math.round((time - ${Date.now()}) / 86_400_000), 730);
+        }
+      });`);
+    for (const files of [[], ["test/chosen.test.ts"]]) {
+      const { status, stdout } = run("--days-ahead", "730", ...files);
+      expect(status, stdout).to.equal(0);
+    }
+  });
+
+  it("refuses a value that is not a number of days", async () => {
+    const { status, stderr } = (await projectWith(""))("--days-ahead", "2y");
+    expect(status).to.equal(2);
+    expect(stderr).to.contain("such as 730, not 2y");
   });
 });

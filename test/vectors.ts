@@ -1,11 +1,11 @@
 /**
  * Published test vectors: the folder in the environment variable SWARMKEEP_VECTORS. If it is not set, tests that need
- * them are skipped with a message; if it is set and a file is missing, they fail.
+ * them are skipped with a message; if it is set and a file is missing, they fail. CONTRIBUTING.md lists the sources.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-const root = process.env["SWARMKEEP_VECTORS"];
+const root = process.env["SWARMKEEP_VECTORS"] || undefined;
 
 /** Runs `define` if the vectors are available. `what` names the tests. */
 export function withVectors(what: string, define: () => void): void {

@@ -43,9 +43,15 @@ export function shardFiles(files, durations, index, count) {
   return shards[index - 1].files.toSorted();
 }
 
-/** Returns the skipped tests that no entry of `allowed` names by its file and a part of its title, with a reason. */
+/**
+ * Returns the skipped tests that no entry of `allowed` names by a part of its title, with a reason. An entry with `file`
+ * applies only to that file, and one with `unlessSet` only while that variable is empty or not set.
+ */
 export function unexpectedSkips(skipped, allowed) {
+  const entries = allowed.filter(
+    ({ reason, unlessSet }) => reason?.length > 0 && !(unlessSet && process.env[unlessSet]),
+  );
   const isAllowed = ({ file, title }) =>
-    allowed.some((entry) => entry.file === file && title.includes(entry.title) && entry.reason?.length > 0);
+    entries.some((entry) => (entry.file ?? file) === file && title.includes(entry.title));
   return skipped.filter((test) => !isAllowed(test));
 }

@@ -10,6 +10,7 @@ import { join, posix, resolve } from "node:path";
 import { parseArgs } from "node:util";
 
 import { runJobs } from "./job-pool.mjs";
+import { canShiftClock, shiftedClock } from "./test-clock.mjs";
 import { batchesOf, isScenario, shardFiles, unexpectedSkips } from "./test-plan.mjs";
 import { sourcesOf, testFiles } from "./test-sources.mjs";
 import { SUITE, bareEnvironment, machineNeeds, suiteFiles } from "./test-suite.mjs";
@@ -57,6 +58,7 @@ const OPTIONS = {
   shard: { type: "string" },
   record: { type: "boolean" },
   grep: { type: "string" },
+  "days-ahead": { type: "string" },
 };
 
 const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
@@ -68,6 +70,7 @@ const PARTS = [...new Set(FILES.map((path) => path.split("/")).flatMap((names) =
 
 const { values: options, positionals } = commandLine();
 const isPart = (word) => PARTS.includes(word);
+const clock = clockVariables(options["days-ahead"]);
 
 if (options.record) recordDurations();
 else if (options.grep === undefined && positionals.every(isPart)) process.exitCode = (await runAll(plan())) ? 0 : 1;
@@ -82,6 +85,15 @@ function commandLine() {
   }
 }
 
+/** Returns the variables that set the clock of tests ahead. The build keeps the real one, by which its caches expire. */
+function clockVariables(days) {
+  if (days === undefined) return {};
+  if (!/^\d{1,5}$/.test(days)) refuse(`--days-ahead takes days from 0 to 99999, such as 730, not ${days}`);
+  if (!canShiftClock())
+    refuse("--days-ahead cannot set the clock: install the package libfaketime of Debian or Ubuntu");
+  return shiftedClock(86_400 * Number(days));
+}
+
 /** Returns the files that a word of the command line names. */
 function filesOf(word) {
   if (isPart(word)) return FILES.filter((path) => path.startsWith(`test/${word}/`));
@@ -94,7 +106,10 @@ function filesOf(word) {
 async function runNamed(files) {
   if (!(await contracts("--tests", { isShown: true })).ok) process.exit(1);
   const pattern = options.grep === undefined ? [] : [`--grep=${options.grep}`];
-  const child = spawn(process.execPath, [MOCHA, ...files, ...pattern], { stdio: "inherit" });
+  const child = spawn(process.execPath, [MOCHA, ...files, ...pattern], {
+    stdio: "inherit",
+    env: { ...process.env, ...clock },
+  });
   child.once("exit", (code) => process.exit(code ?? 1));
 }
 
@@ -158,7 +173,11 @@ async function mocha(files, niceness, isSuite) {
   const path = `cache/report-${files[0].replaceAll("/", "-")}.json`;
   rmSync(path, { force: true });
   const home = isSuite ? mkdtempSync(join(tmpdir(), "swarmkeep-home-")) : undefined;
-  const env = { ...(isSuite ? bareEnvironment(process.env, home) : process.env), SWARMKEEP_TEST_REPORT: path };
+  const env = {
+    ...(isSuite ? bareEnvironment(process.env, home) : process.env),
+    ...clock,
+    SWARMKEEP_TEST_REPORT: path,
+  };
   const words = [MOCHA, ...(isSuite ? [ONLY_NODE] : []), ...files, ...HOOKS];
   const ended = await start(process.execPath, words, { niceness, env });
   if (isSuite) rmSync(home, { recursive: true, force: true });

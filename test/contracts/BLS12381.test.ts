@@ -1,6 +1,4 @@
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 
 import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { expect } from "chai";
@@ -9,6 +7,7 @@ import { network } from "hardhat";
 
 import type { BLS12381Harness, BLS12381ReduceHarness } from "../../typechain-types/index.js";
 import { revertName } from "../errors.js";
+import { readVector, readVectors, withVectors } from "../vectors.js";
 
 // The independent implementation is @noble/curves; the published vectors are those of the IETF and of Ethereum.
 
@@ -447,25 +446,7 @@ describe("BLS12381", () => {
     });
   });
 
-  describe("published vectors", function () {
-    const folder = process.env["SWARMKEEP_VECTORS"];
-
-    before(function () {
-      if (folder !== undefined) return;
-      console.log("      skipped: set SWARMKEEP_VECTORS to the folder of the published vectors");
-      this.skip();
-    });
-
-    function load<T>(...path: string[]): T {
-      return JSON.parse(readFileSync(join(folder!, ...path), "utf8")) as T;
-    }
-
-    function loadAll<T>(...path: string[]): [name: string, T][] {
-      const names = readdirSync(join(folder!, ...path)).filter((name) => name.endsWith(".json"));
-      expect(names).to.not.equal([]);
-      return names.map((name) => [name, load<T>(...path, name)]);
-    }
-
+  withVectors("published vectors", () => {
     type AffineG2 = { x: string; y: string };
 
     function g2OfVector({ x, y }: AffineG2) {
@@ -479,7 +460,10 @@ describe("BLS12381", () => {
     it("bls/verify", async () => {
       type Case = { input: { pubkey: string; message: string; signature: string }; output: boolean };
       let accepted = 0;
-      for (const [name, { input, output }] of loadAll<Case>("bls", "verify")) {
+      for (const {
+        name,
+        vector: { input, output },
+      } of readVectors<Case>("bls", "verify")) {
         let key, made;
         try {
           key = g1(G1.fromHex(input.pubkey.slice(2)));
@@ -497,14 +481,19 @@ describe("BLS12381", () => {
 
     it("bls/hash_to_G2", async () => {
       const dst = bytes("QUUX-V01-CS02-with-BLS12381G2_XMD:SHA-256_SSWU_RO_");
-      for (const [, { input, output }] of loadAll<{ input: { msg: string }; output: AffineG2 }>("bls", "hash_to_G2")) {
+      for (const {
+        vector: { input, output },
+      } of readVectors<{ input: { msg: string }; output: AffineG2 }>("bls", "hash_to_G2")) {
         expectPoint(await harness.hashToG2(bytes(input.msg), dst), g2OfVector(output));
       }
     });
 
     it("bls/deserialization_G1: a hint is accepted only for valid encodings", async () => {
       type Case = { input: { pubkey: string }; output: boolean };
-      for (const [name, { input, output }] of loadAll<Case>("bls", "deserialization_G1")) {
+      for (const {
+        name,
+        vector: { input, output },
+      } of readVectors<Case>("bls", "deserialization_G1")) {
         const encoded = fromHex(input.pubkey);
         // Possible hints of an attacker: the x of the encoding with every matching y, and infinity.
         const x = BigInt(`0x${Buffer.from(encoded.subarray(0, 48)).toString("hex")}`) & ((1n << 381n) - 1n);
@@ -525,7 +514,7 @@ describe("BLS12381", () => {
 
     it("hash-to-curve: BLS12381G2_XMD:SHA-256_SSWU_RO_ (RFC 9380, appendix J.10.1)", async () => {
       type Suite = { dst: string; vectors: { msg: string; P: AffineG2 }[] };
-      const suite = load<Suite>("hash-to-curve", "BLS12381G2_XMD_SHA-256_SSWU_RO_.json");
+      const suite = readVector<Suite>("hash-to-curve", "BLS12381G2_XMD_SHA-256_SSWU_RO_.json");
       expect(suite.vectors).to.have.length.greaterThan(3);
       for (const { msg, P: point } of suite.vectors) {
         expectPoint(await harness.hashToG2(bytes(msg), bytes(suite.dst)), g2OfVector(point));
@@ -535,14 +524,14 @@ describe("BLS12381", () => {
     type Expansions = { DST: string; tests: { msg: string; len_in_bytes: string; uniform_bytes: string }[] };
 
     it("hash-to-curve: expand_message_xmd with SHA-256 (RFC 9380, appendix K.1)", async () => {
-      const { DST: dst, tests } = load<Expansions>("hash-to-curve", "expand_message_xmd_SHA256_38.json");
+      const { DST: dst, tests } = readVector<Expansions>("hash-to-curve", "expand_message_xmd_SHA256_38.json");
       for (const { msg, len_in_bytes: length, uniform_bytes: uniform } of tests) {
         expect(await harness.expandMessageXmd(bytes(msg), bytes(dst), BigInt(length))).to.equal(`0x${uniform}`);
       }
     });
 
     it("hash-to-curve: a tag of more than 255 bytes is refused, and its hash accepted (RFC 9380, appendix K.2)", async () => {
-      const { DST: dst, tests } = load<Expansions>("hash-to-curve", "expand_message_xmd_SHA256_256.json");
+      const { DST: dst, tests } = readVector<Expansions>("hash-to-curve", "expand_message_xmd_SHA256_256.json");
       const hashed = createHash("sha256").update("H2C-OVERSIZE-DST-").update(dst).digest();
       for (const { msg, len_in_bytes: length, uniform_bytes: uniform } of tests) {
         await expect(harness.expandMessageXmd(bytes(msg), bytes(dst), BigInt(length)))
@@ -557,7 +546,7 @@ describe("BLS12381", () => {
 
     /** Expects a precompile to return every case's result with exactly its gas, and to fail with one less. */
     async function expectAnswers(file: string, precompile: number): Promise<void> {
-      for (const { Name, Input, Expected, Gas } of load<Good[]>("precompiles", file)) {
+      for (const { Name, Input, Expected, Gas } of readVector<Good[]>("precompiles", file)) {
         const input = `0x${Input}`;
         expect(await harness.ask(precompile, input, Gas), Name).to.equal(`0x${Expected}`);
         expect(await harness.answers(precompile, input, Gas - 1), Name).to.equal(false);
@@ -565,7 +554,7 @@ describe("BLS12381", () => {
     }
 
     async function expectRefusals(file: string, precompile: number): Promise<void> {
-      for (const { Name, Input } of load<Bad[]>("precompiles", file)) {
+      for (const { Name, Input } of readVector<Bad[]>("precompiles", file)) {
         expect(await harness.answers(precompile, `0x${Input}`, 400_000), Name).to.equal(false);
       }
     }
@@ -583,11 +572,11 @@ describe("BLS12381", () => {
     it("precompiles/blsG1Add, by the EVM and by the library", async () => {
       await expectAnswers("blsG1Add.json", 0x0b);
       await expectRefusals("fail-blsG1Add.json", 0x0b);
-      for (const { Name, Input, Expected } of load<Good[]>("precompiles", "blsG1Add.json")) {
+      for (const { Name, Input, Expected } of readVector<Good[]>("precompiles", "blsG1Add.json")) {
         const sum = await harness.add(g1At(Input, 0), g1At(Input, 128));
         expect(wordsOf(sum), Name).to.deep.equal(wordsAt(Expected, 0, 4));
       }
-      const whole = load<Bad[]>("precompiles", "fail-blsG1Add.json").filter(({ Input }) => Input.length === 512);
+      const whole = readVector<Bad[]>("precompiles", "fail-blsG1Add.json").filter(({ Input }) => Input.length === 512);
       expect(whole).to.not.have.length(0);
       for (const { Input } of whole) {
         await expect(harness.add(g1At(Input, 0), g1At(Input, 128))).to.be.revertedWithCustomError(
@@ -609,7 +598,7 @@ describe("BLS12381", () => {
     });
 
     it("precompiles/p256Verify", async () => {
-      const cases = load<Good[]>("precompiles", "p256Verify.json");
+      const cases = readVector<Good[]>("precompiles", "p256Verify.json");
       expect(cases).to.have.length.greaterThan(700);
       for (const { Name, Input, Expected, Gas } of cases) {
         expect(await harness.ask(0x100, `0x${Input}`, Gas), Name).to.equal(`0x${Expected}`);

@@ -8,6 +8,7 @@ import { network } from "hardhat";
 
 import { COMB_FILE, combSource } from "../../scripts/tooling/ed25519-comb.js";
 import type { Ed25519Harness } from "../../typechain-types/index.js";
+import { readVector, withVectors } from "../vectors.js";
 
 type Point = InstanceType<typeof ed25519.Point>;
 
@@ -266,20 +267,7 @@ describe("Ed25519: a share judged on chain", () => {
     });
   });
 
-  describe("published FROST vectors", function () {
-    const folder = process.env["SWARMKEEP_VECTORS"];
-
-    before(function () {
-      if (folder === undefined) {
-        console.log("      skipped: SWARMKEEP_VECTORS does not name the folder with the published vectors");
-        this.skip();
-      }
-    });
-
-    function vectors<T>(name: string): T {
-      return JSON.parse(readFileSync(`${folder}/frost/${name}`, "utf8")) as T;
-    }
-
+  withVectors("published FROST vectors", () => {
     const number = (hex: string): bigint => BigInt(`0x${bytesToHex(hexToBytes(hex).reverse())}`);
 
     it("zcash DKG: dealt shares are valid, altered and exchanged ones are not", async () => {
@@ -287,7 +275,7 @@ describe("Ed25519: a share judged on chain", () => {
         vss_commitments: string[];
         signing_shares: Record<string, string>;
       }
-      const { inputs } = vectors<{ inputs: Record<string, Member> }>("zcash/ed25519/vectors_dkg.json");
+      const { inputs } = readVector<{ inputs: Record<string, Member> }>("frost", "zcash/ed25519/vectors_dkg.json");
       const decode = (commitments: string[]): Point[] => commitments.map((hex) => Point.fromHex(hex));
       let judged = 0;
 
@@ -317,7 +305,7 @@ describe("Ed25519: a share judged on chain", () => {
           participant_shares: { identifier: number; participant_share: string }[];
         };
       }
-      const { inputs } = vectors<Rfc9591>("cfrg/frost-ed25519-sha512.json");
+      const { inputs } = readVector<Rfc9591>("frost", "cfrg/frost-ed25519-sha512.json");
       const coefficients = [inputs.group_secret_key, ...inputs.share_polynomial_coefficients].map(number);
       const points = commit(coefficients);
       expect(points[0]!.toHex()).to.equal(inputs.group_public_key);

@@ -177,7 +177,7 @@ withVectors("evidence from the field", () => {
     });
 
     withTool("openssl", "the comparison of vendors' authorities with OpenSSL", () => {
-      it("accepts the same authorities of TPMs as `openssl verify`, today and when many have expired", async () => {
+      it("accepts the same authorities of TPMs as `openssl verify`, in 2026 and when many have expired", async () => {
         const all = certificatesOf("ek/authorities.pem");
         const roots = all.filter((one) => isSelfIssued(readVendorCertificate(one, "authority")));
         const folder = await mkdtemp(join(tmpdir(), "swarmkeep-test-"));

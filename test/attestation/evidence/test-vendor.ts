@@ -32,7 +32,8 @@ export interface CertificateOptions {
 }
 
 export const FROM = Date.parse("2026-01-01") / 1_000;
-export const UNTIL = Date.parse("2036-01-01") / 1_000;
+/** No expiry (RFC 5280, section 4.1.2.5), since commands and daemons verify at the real time. */
+const UNTIL = Date.parse("9999-12-31T23:59:59Z") / 1_000;
 /** A time at which everything of the vendor is valid. */
 export const NOW = Date.parse("2027-01-01") / 1_000;
 

@@ -13,10 +13,12 @@ import { initDevice } from "../../../src/device/open.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { letMembersAttest } from "../../attestation/evidence/attesting-members.js";
 import { tpmMachine } from "../../attestation/evidence/made-evidence.js";
+import { SNP_TIME } from "../../attestation/evidence/real-evidence.js";
 import { issue } from "../../attestation/evidence/test-vendor.js";
 import { keySecret } from "../../device/device-fixture.js";
 import { type TlsMesh, startTlsMesh } from "../../device/tls-mesh.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { clockAhead } from "../../e2e/mesh-clock.js";
 import { readVectorBytes, withVectors } from "../../vectors.js";
 import { type Outcome, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
 
@@ -82,11 +84,13 @@ describe("attest", () => {
     it("makes a policy from a vendor's report, unless its machine can be debugged", async () => {
       const names = ["attestation.bin", "vcek.testcer", "milan.testcer"];
       for (const name of names) await writeFile(file(name), readVectorBytes("attestation", "sev-snp", name));
-      const from = ["policy", "init", "--from", ...names.map(file)];
-      expectSentence(await attest(...from), "refused", "machine-in-debug");
-      expect(await succeed(...from, "--accept-debug")).to.match(
-        /"launch": \[\s+"b07af962[^]+"milan\.snp": 5,[^]+"acceptDebug": true/,
-      );
+      const from = ["attest", "policy", "init", "--from", ...names.map(file), "--data", file("device")];
+      // The machine's certificate expires in 2029.
+      const environment = { HOME: folder, ...clockAhead(SNP_TIME - Math.floor(Date.now() / 1_000)) };
+      expectSentence(await swarmkeep(from, environment), "refused", "machine-in-debug");
+      const { code, stdout, stderr } = await swarmkeep([...from, "--accept-debug"], environment);
+      expect(code, stderr).to.equal(0);
+      expect(stdout).to.match(/"launch": \[\s+"b07af962[^]+"milan\.snp": 5,[^]+"acceptDebug": true/);
       expectSentence(await attest("policy", "init", "--from", file("attestation.bin")), "usage", "evidence-files");
     });
   });

@@ -1,0 +1,2 @@
+export function shiftedClock(seconds: number): Record<string, string>;
+export function canShiftClock(): boolean;
