@@ -1,16 +1,15 @@
-/** Compatibility: exports of the package and commands of a release remain available. */
+/**
+ * Compatibility: exports of the package and commands of a released version remain available. Its list has one item on
+ * each line: `export <path> <name> <type>`, or `command <words> [<option as in the help>]`. A line is removed only with a
+ * new major version.
+ */
 import { readFile } from "node:fs/promises";
 
 import type { Command } from "commander";
 import { expect } from "chai";
 
 import { wholeProgram } from "../../src/cli/program.js";
-
-/**
- * The released versions. The list of each has one item on each line: `export <path> <name> <type>`, or `command <words> [<option
- * as in the help>]`. A line is removed only with a new major version.
- */
-const RELEASES = ["0.1.0", "0.2.0", "0.3.0"];
+import { VERSIONS } from "../releases/archives.js";
 
 /** Removes the names of an option's arguments, which may change. Their number may not. */
 function withoutNames(flags: string): string {
@@ -38,7 +37,7 @@ function commandsBelow(command: Command, words: readonly string[]): string[] {
   ];
 }
 
-for (const release of RELEASES)
+for (const release of VERSIONS)
   describe(`the interface of Swarmkeep ${release}`, () => {
     let released: string[];
 

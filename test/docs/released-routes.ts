@@ -1,4 +1,4 @@
-/** Paths that Swarmkeep 0.1.0, 0.2.0 and 0.3.0 serve. A line of the list is removed only with a new major version. */
+/** Paths that the released versions serve. A line of the list is removed only with a new major version. */
 import { readFileSync } from "node:fs";
 
 /** Those of the explorer are below `/api`. */

@@ -17,15 +17,17 @@ import { eventually } from "./waiting.js";
 /** Exit code of a refused command. */
 const REFUSED = 4;
 const LEFT_OUT = "Shards are left out";
+/** The folder of `swarmkeep start` in each archive that has one. */
+const FOLDERS = { "0.1.0": "compat", "0.2.0": "demo" } as const;
 
-/** Checks all steps of the demonstration on the stored mesh. @param grantEnds seconds since 1970 */
-function expectWhole({ code, stdout, stderr }: Ended, grantEnds = Infinity): void {
+/** Checks all steps of the demonstration on the stored mesh. */
+function expectWhole({ code, stdout, stderr }: Ended, hasGrantEnded = false): void {
   expect(code, `${stdout}\n${stderr}`).to.equal(0);
   expect(stdout).to.contain("Continuing the mesh of the last start");
   expect(stdout).to.match(/✓ P-256 issuer +experimental; .*5 sign, but 3 could compute the key/);
   // The stored certificate of the revoked device expired some hours after it was issued.
   expect(stdout).to.match(/the gate (requests a renewal, and the validators refuse it: revoked|was already revoked)/);
-  if (stdout.includes(LEFT_OUT)) expect(grantEnds).to.be.below(Date.now() / 1_000);
+  if (stdout.includes(LEFT_OUT)) expect(hasGrantEnded, stdout).to.equal(true);
   else expect(stdout).to.match(/✓ rebuild +the lamp fetches and verifies its shards, and reconstructs its key/);
 }
 
@@ -35,8 +37,8 @@ describe("a mesh stored by a release", function () {
   let mesh: StoredMesh;
   let stored: Record<string, unknown>;
 
-  async function unpack(release: "0.1.0" | "0.2.0", context: Mocha.Context): Promise<void> {
-    mesh = await StoredMesh.unpack(`start of ${release}`, context);
+  async function unpack(release: keyof typeof FOLDERS, context: Mocha.Context): Promise<void> {
+    mesh = await StoredMesh.unpack(release, FOLDERS[release], context);
     stored = await mesh.state();
     expect(stored["isRevoked"]).to.equal(true);
   }
@@ -51,9 +53,9 @@ describe("a mesh stored by a release", function () {
       await unpack(release, this);
       const counts = mesh.file("devices", "lamp", "one-time.json");
       const counted = JSON.parse(await readFile(counts, "utf8")) as Record<string, number>;
-      // The stored grants end in December 2027, and their contracts cannot put a fleet under another one.
+      // The stored grants end after a year, and their contracts cannot put a fleet under another one.
       const started = await mesh.start();
-      expectWhole(started, Number(stored["grantExpiry"]));
+      expectWhole(started, Number(stored["grantExpiry"]) < mesh.now() / 1_000);
       expect(await mesh.state()).to.deep.equal(stored);
 
       expect(JSON.parse(await readFile(counts, "utf8"))).to.include(counted);

@@ -1,29 +1,28 @@
-/** The data folder of an earlier release, which separate processes use. */
+/**
+ * The data folder of a released version, which separate processes use. Their clocks and the chain's are set to a fixed
+ * age of the folder, since its certificates, grants and roots expire.
+ */
 import { cp, readFile } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 
-import { expect } from "chai";
-
+import { canShiftClock, shiftedClock } from "../../scripts/tooling/test-clock.mjs";
 import { LOCAL_CHAIN_ID, type LocalNode } from "../../src/ledger/local-node.js";
 import { areFree } from "../../src/base/net/free-ports.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { openMeshLedger } from "../../src/committee/client/ledger.js";
+import { type Clock, systemClock } from "../../src/base/runtime/clock.js";
 import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
 import { startKeptChain } from "../../src/local/chain/kept-chain.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
-import { run } from "../tools.js";
+import { STORED_AT, type Version, unpacked } from "../releases/archives.js";
+import { type Ran, run } from "../tools.js";
 import { type Ended, command, daemon, succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 
-/** Archives beside the project (2 MB each) with data folders of the releases, and each folder's name in its archive. */
-const STORED = {
-  "start of 0.1.0": ["local-mesh-2da8fb2.tar.xz", "compat"],
-  "start of 0.2.0": ["meshes-566d5392.tar.xz", "demo"],
-  "up of 0.2.0": ["meshes-566d5392.tar.xz", "up"],
-  "up of 0.3.0": ["meshes-fcb7ac41.tar.xz", "up"],
-} as const;
+const DAY_MILLISECONDS = 86_400_000;
+/** Age at which a mesh continues. After ten days, its devices' certificates and its committee's epoch have ended. */
+const AGE_DAYS = process.env["SWARMKEEP_STORED_DAYS"] ?? "10";
 /** The gate, which was revoked before the mesh was stored. */
 const REVOKED = 2;
 const ATTEMPTS = 3;
@@ -38,32 +37,33 @@ export class StoredMesh {
   readonly folder: string;
   readonly #passphrase: string;
   readonly #ports: Ports;
+  /** Milliseconds by which the mesh's clock is ahead of this process's. */
+  #ahead: number;
   #node: LocalNode | undefined;
   #daemons: ReturnType<typeof daemon>[] = [];
 
-  private constructor(folder: string, passphrase: string, ports: Ports) {
+  private constructor(folder: string, passphrase: string, ports: Ports, now: number) {
     this.folder = folder;
     this.#passphrase = passphrase;
     this.#ports = ports;
+    this.#ahead = 1_000 * Math.round((now - Date.now()) / 1_000);
   }
 
-  /** Skips the tests of `context` if the archive does not exist. */
-  static async unpack(name: keyof typeof STORED, context: Mocha.Context): Promise<StoredMesh> {
-    const [file, inner] = STORED[name];
-    const archive = fileURLToPath(new URL(`../../../shared/compat/${file}`, import.meta.url));
-    if (!existsSync(archive)) {
-      console.log(`      skipped: there is no ${archive}`);
+  /** Skips the tests of `context` without libfaketime. @param name the mesh's folder in the archive */
+  static async unpack(version: Version, name: string, context: Mocha.Context): Promise<StoredMesh> {
+    if (!/^[1-9]\d{0,4}$/.test(AGE_DAYS))
+      throw new Error(`set SWARMKEEP_STORED_DAYS to days from 1 to 99999, not ${AGE_DAYS}`);
+    if (!canShiftClock()) {
+      console.log("      skipped: install libfaketime to run these");
       context.skip();
     }
-    const scratch = await scratchFolder();
-    const { code, stderr } = await run("tar", ["-xJf", archive, "-C", scratch]);
-    expect(code, stderr).to.equal(0);
-    const folder = join(scratch, inner);
+    const folder = join(await unpacked(version), name);
     const passphrase = (await readFile(join(folder, "passphrase"), "utf8")).trim();
     const mesh = new StoredMesh(
       folder,
       passphrase,
       JSON.parse(await readFile(join(folder, "start.json"), "utf8")) as Ports,
+      Date.parse(STORED_AT[version]) + Number(AGE_DAYS) * DAY_MILLISECONDS,
     );
     await mesh.untilPortsAreFree();
     return mesh;
@@ -71,6 +71,23 @@ export class StoredMesh {
 
   file(...names: readonly string[]): string {
     return join(this.folder, ...names);
+  }
+
+  /** Returns the mesh's time, in milliseconds since 1970. */
+  now(): number {
+    return Date.now() + this.#ahead;
+  }
+
+  /** Stops the mesh, and sets its clock ahead. */
+  async rest(days: number): Promise<void> {
+    await this.stop();
+    await this.untilPortsAreFree();
+    this.#ahead += days * DAY_MILLISECONDS;
+  }
+
+  /** Runs a system program at the mesh's time. */
+  tool(...words: readonly string[]): Promise<Ran> {
+    return run("env", [...Object.entries(this.#clockVariables).map((entry) => entry.join("=")), ...words]);
   }
 
   /** The registry contains its validators' endpoints, so it can only run at its own ports. */
@@ -92,7 +109,7 @@ export class StoredMesh {
   /** Starts the mesh like a user, and repeats this if the machine was too busy for the demonstration. */
   async start(): Promise<Ended> {
     for (let attempt = 1; ; attempt++) {
-      const ended = await command(["start", "--persist", "--once", "--data", this.folder]).ended;
+      const ended = await command(["start", "--persist", "--once", "--data", this.folder], this.#clockVariables).ended;
       if (attempt === ATTEMPTS || !ended.stderr.includes("(too-slow)")) return ended;
     }
   }
@@ -106,7 +123,7 @@ export class StoredMesh {
 
   /** Runs only the chain and the validators, until `stop`. */
   async run(): Promise<void> {
-    this.#node = await startKeptChain({ folder: this.folder, port: this.#ports.chainPort });
+    this.#node = await startKeptChain({ folder: this.folder, port: this.#ports.chainPort, clock: this.#clock });
     this.#daemons = this.validators.map((name) =>
       daemon(
         this.#words(`validators/${name}`, ["validator", "run", "--mesh", this.file("operator", "mesh.json")]),
@@ -146,7 +163,7 @@ export class StoredMesh {
     for (const name of ["chain.json", "chain"].filter((one) => existsSync(this.file(one)))) {
       await cp(this.file(name), join(folder, name), { recursive: true });
     }
-    const node = await startKeptChain({ folder, port: 0 });
+    const node = await startKeptChain({ folder, port: 0, clock: this.#clock });
     const mesh = await readMeshFile(this.file("operator", "mesh.json"));
     const ledger = await openMeshLedger({ ...mesh, chainId: LOCAL_CHAIN_ID, rpc: [node.url] });
     try {
@@ -166,8 +183,16 @@ export class StoredMesh {
     }
   }
 
+  get #clock(): Clock {
+    return { ...systemClock, now: () => this.now() };
+  }
+
+  get #clockVariables(): Record<string, string> {
+    return shiftedClock(this.#ahead / 1_000);
+  }
+
   get #environment(): Record<string, string> {
-    return { SWARMKEEP_PASSPHRASE: this.#passphrase };
+    return { ...this.#clockVariables, SWARMKEEP_PASSPHRASE: this.#passphrase };
   }
 
   #words(role: string, words: readonly string[]): string[] {

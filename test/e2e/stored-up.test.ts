@@ -8,7 +8,6 @@ import { expect } from "chai";
 
 import { fromHex0x } from "../../src/base/encoding/hex.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
-import { httpRequest } from "../../src/base/net/http-request.js";
 import { packageVersion } from "../../src/base/runtime/version.js";
 import type { AcmeCredential } from "../../src/fleet/acme-credential.js";
 import type { MeshStatus } from "../../src/operator/mesh/mesh-status.js";
@@ -16,14 +15,14 @@ import type { Page } from "../../src/explorer/lines.js";
 import type { KeyLine } from "../../src/explorer/views/keys/view.js";
 import type { LocalAcme } from "../../src/local/local-acme.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
-import { run } from "../tools.js";
+import { STORED_AT, VERSIONS, type Version } from "../releases/archives.js";
 import { expectPages } from "./explorer-beside.js";
 import { StoredMesh } from "./stored-mesh.js";
 import { eventually } from "./waiting.js";
 
 const NAMES = ["10.20.0.0/16", "example.test"];
-/** End of the retention that 0.3.0 stored with the device's keys (docs/devices/sealing.md). */
-const RETAINED_UNTIL = Date.parse("2027-03-29T08:29:09Z");
+/** Age of a mesh of 0.3.0 or later from which its device has erased its keys (docs/devices/sealing.md). */
+const RETAINED_DAYS = 92;
 
 /** JSON of `keys show`. */
 interface ShownKey extends Pick<KeyLine, "customer" | "kind" | "version" | "threshold" | "publicKey"> {
@@ -33,9 +32,9 @@ interface ShownKey extends Pick<KeyLine, "customer" | "kind" | "version" | "thre
 const compressed = (point: string): string =>
   `0x${ECDH.convertKey(point.slice(2), "prime256v1", "hex", "hex", "compressed") as string}`;
 
-function scenario(storedBy: "0.2.0" | "0.3.0"): void {
-  const hasAcme = storedBy === "0.3.0";
-  /** Keys in custody that sign; the two meshes differ in the second. */
+function scenario(storedBy: Version): void {
+  const hasAcme = storedBy !== "0.2.0";
+  /** Keys in custody that sign; the meshes differ in the second. */
   const signingKeys = ["ed25519-key", storedBy === "0.2.0" ? "bls-key" : "p256-key"];
   let ready: { readonly acme?: LocalAcme };
   let storedCredential: AcmeCredential;
@@ -61,14 +60,18 @@ function scenario(storedBy: "0.2.0" | "0.3.0"): void {
     }
   }
 
-  before(async function () {
-    mesh = await StoredMesh.unpack(`up of ${storedBy}`, this);
-    message = await textOf("message.txt");
-    if (hasAcme)
-      storedCredential = JSON.parse(await readFile(mesh.file("acme-credential.json"), "utf8")) as AcmeCredential;
+  async function up(): Promise<void> {
     const options = [...(hasAcme ? ["--acme"] : []), "--domain", ...NAMES];
     ready = JSON.parse(await mesh.serve(".", "up", "--json", ...options)) as typeof ready;
     expect(ready).to.include({ ready: true });
+  }
+
+  before(async function () {
+    mesh = await StoredMesh.unpack(storedBy, "up", this);
+    message = await textOf("message.txt");
+    if (hasAcme)
+      storedCredential = JSON.parse(await readFile(mesh.file("acme-credential.json"), "utf8")) as AcmeCredential;
+    await up();
   });
 
   after(async () => {
@@ -76,15 +79,17 @@ function scenario(storedBy: "0.2.0" | "0.3.0"): void {
     await removeScratchFolders();
   });
 
-  it("opens a file that a device sealed", async () => {
+  async function expectSealedFile(): Promise<void> {
     const words = ["open", sample("message.sealed"), "--out", "-"];
-    if (storedBy === "0.2.0" || Date.now() < RETAINED_UNTIL) {
+    if (storedBy === "0.2.0" || mesh.now() < Date.parse(STORED_AT[storedBy]) + RETAINED_DAYS * 86_400_000) {
       expect(await mesh.succeed("devices/lamp", "device", ...words)).to.equal(message);
     } else {
       expect((await mesh.command("devices/lamp", "device", ...words).ended).stderr).to.contain("(not-retained)");
       expect(await mesh.succeed("registrar", "shards", ...words)).to.equal(message);
     }
-  });
+  }
+
+  it("opens a file that a device sealed", expectSealedFile);
 
   it("permits own names, and grants them to its registrar", async () => {
     const shown = await mesh.succeed("operator", "mesh", "names", "show", "--json");
@@ -111,7 +116,7 @@ function scenario(storedBy: "0.2.0" | "0.3.0"): void {
       await writeTlsFiles("lamp", issuer, out("."));
       const lists = ["-CRLfile", out("crl.pem"), "-CRLfile", mesh.file("roots", `${root}-crl.pem`)];
       const chain = ["-CAfile", mesh.file("roots", `${root}.pem`), "-untrusted", out("tls.crt"), out("tls.crt")];
-      expect(await run("openssl", ["verify", "-crl_check_all", ...lists, ...chain])).to.include({
+      expect(await mesh.tool("openssl", "verify", "-crl_check_all", ...lists, ...chain)).to.include({
         code: 0,
         stderr: "",
       });
@@ -187,14 +192,10 @@ function scenario(storedBy: "0.2.0" | "0.3.0"): void {
   it("serves ACME under the stored P-256 root, with the stored credential", async () => {
     const { keyId, hmacKey, expiry } = storedCredential;
     // `up` replaces a credential in its last 30 days.
-    if (expiry > Date.now() / 1_000 + 30 * 86_400) expect(ready.acme).to.include({ keyId, hmacKey });
-    const request = {
-      ca: await readFile(sample("meter-tls/root.pem")),
-      agent: false,
-      maximumBytes: 8_192,
-      milliseconds: 60_000,
-    };
-    expect(await httpRequest(ready.acme?.p256Directory ?? "", request)).to.include({ status: 200 });
+    if (expiry > mesh.now() / 1_000 + 30 * 86_400) expect(ready.acme).to.include({ keyId, hmacKey });
+    const words = ["-q", "-fsS", "--cacert", sample("meter-tls/root.pem"), ready.acme?.p256Directory ?? ""];
+    const { stdout, stderr } = await mesh.tool("curl", ...words);
+    expect(stdout, stderr).to.contain('"newOrder"');
   });
 
   it("certifies its device of the P-256 issuer under the stored root", async () => {
@@ -202,7 +203,7 @@ function scenario(storedBy: "0.2.0" | "0.3.0"): void {
     // The stored certificate has expired. The first files that the agent writes must already have the new one.
     await writeTlsFiles("meter", "p256", mesh.file("tls", "meter"));
     const words = ["verify", "-CAfile", sample("meter-tls/root.pem"), "-untrusted", chain, chain];
-    expect(await run("openssl", words)).to.include({ code: 0, stderr: "" });
+    expect(await mesh.tool("openssl", ...words)).to.include({ code: 0, stderr: "" });
   });
 
   it("restores the registrar's backup, with its inventory", async () => {
@@ -216,8 +217,19 @@ function scenario(storedBy: "0.2.0" | "0.3.0"): void {
     expect(await mesh.succeed("../restored-customer", ...words)).to.equal(message);
     await expectP256Signature("../restored-customer");
   });
+
+  if (storedBy !== VERSIONS.at(-1)) return;
+
+  it("continues two years later, when the grant and the device's retention have ended", async () => {
+    await mesh.rest(730);
+    await up();
+    await certify("lamp");
+    await expectSealedFile();
+    await expectP256Signature("customer");
+  });
 }
 
-for (const version of ["0.2.0", "0.3.0"] as const) {
+// The first version had no `up`.
+for (const version of VERSIONS.slice(1)) {
   describe(`the mesh of \`swarmkeep up\` stored by Swarmkeep ${version}`, () => scenario(version));
 }

@@ -1,31 +1,20 @@
 /** An inventory for a batch that Swarmkeep 0.2.0 stored. */
-import { existsSync } from "node:fs";
 import { readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
 import { openDeviceFinder } from "../../../src/fleet/answers/device-finder.js";
-import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { codeOf } from "../../errors.js";
-import { run } from "../../tools.js";
-
-const ARCHIVE = fileURLToPath(new URL("../../../../shared/compat/meshes-566d5392.tar.xz", import.meta.url));
+import { unpacked } from "../../releases/archives.js";
 
 describe("a batch that Swarmkeep 0.2.0 stored", () => {
   let folder: string;
 
-  before(async function () {
-    if (!existsSync(ARCHIVE)) {
-      console.log(`      skipped: there is no ${ARCHIVE}`);
-      this.skip();
-    }
-    folder = await scratchFolder();
-    const members = ["up/registrar", "up/passphrase"];
-    const { code, stderr } = await run("tar", ["-xJf", ARCHIVE, "-C", folder, ...members], "", 300);
-    expect(code, stderr).to.equal(0);
+  before(async () => {
+    folder = await unpacked("0.2.0", "up/registrar", "up/passphrase");
   });
   after(removeScratchFolders);
 

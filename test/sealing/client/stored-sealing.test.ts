@@ -1,10 +1,6 @@
 /** A file that Swarmkeep 0.2.0 sealed, with the folders of its device and registrar. */
-import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { execFile } from "node:child_process";
 
 import { expect } from "chai";
 
@@ -14,21 +10,15 @@ import { decodeFleetKey, openSealingMaster, openWithFleetKey } from "../../../sr
 import { chainFor, removeRun } from "../../../src/shards/client/registrar/shard-folder.js";
 import { openMaster } from "../../../src/shards/client/registrar/shard-master.js";
 import { textOf } from "./sealing-world.js";
-import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-
-const ARCHIVE = fileURLToPath(new URL("../../../../shared/compat/meshes-566d5392.tar.xz", import.meta.url));
+import { removeScratchFolders } from "../../base/runtime/scratch.js";
+import { unpacked } from "../../releases/archives.js";
 
 describe("a file that Swarmkeep 0.2.0 sealed", () => {
   let [folder, passphrase, text] = ["", "", ""];
   let sealed: Uint8Array;
 
-  before(async function () {
-    if (!existsSync(ARCHIVE)) {
-      console.log(`      skipped: there is no ${ARCHIVE}`);
-      this.skip();
-    }
-    folder = await scratchFolder();
-    await promisify(execFile)("tar", ["-xJf", ARCHIVE, "-C", folder]);
+  before(async () => {
+    folder = await unpacked("0.2.0", "up", "samples");
     passphrase = (await readFile(join(folder, "up", "passphrase"), "utf8")).trim();
     text = await readFile(join(folder, "samples", "message.txt"), "utf8");
     sealed = await readFile(join(folder, "samples", "message.sealed"));
