@@ -1,0 +1,64 @@
+# Runs the shards of .ci/run, which installs what the tests need. The tests of published vectors are skipped here.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  shard:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
+    container:
+      # Root on Debian 12, whose package names .ci/run uses, with the oldest supported Node.
+      image: node:20-bookworm
+      # Tests create network namespaces, mount file systems and listen on ::1. Some wait for the end of orphaned
+      # processes, which an init process has to reap.
+      options: --privileged --init --shm-size 2g --sysctl net.ipv6.conf.all.disable_ipv6=0
+    env:
+      GOCACHE: /root/.cache/go-build
+      GOMODCACHE: /root/go/pkg/mod
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          # Released programs are built from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Give the checkout to root, since Git refuses that of another user
+        run: chown -R root:root .
+      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
+        with:
+          go-version: "1.26"
+          cache-dependency-path: |
+            .ci/run
+            test/e2e/clients/cert-manager/go.sum
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          micromamba-version: 2.9.0-0
+          init-shell: none
+      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        with:
+          # Entries are named by their version or content, so an older cache is still valid.
+          path: |
+            /root/.npm
+            /root/.cache/swarmkeep-tests/cometbft-*
+            /root/.cache/swarmkeep-tests/geth-*
+            /root/.cache/swarmkeep-tests/release-*
+            /root/.cache/swarmkeep-tests/solc
+          key: tests-${{ matrix.shard }}-${{ hashFiles('.ci/run', 'package-lock.json', 'contracts/**', 'test/e2e/released-program.ts') }}
+          restore-keys: tests-${{ matrix.shard }}-
+      - run: npm install --global npm@11.19.1
+      # The home folder that the runner provides belongs to another user too.
+      - run: HOME=/root .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
