@@ -10,9 +10,10 @@ import { type Reader, bytes, list, nullable, tuple, uint } from "../../base/enco
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { type PartialAnswer, decodePartialAnswer, encodePartialAnswer } from "../../committee/core/api.js";
+import { RECORDS_FOR_ANY_MEMBER } from "./compat/batch-size.js";
 
-/** Pending records per page. Also the largest page that Swarmkeep 0.2.0 reads, and the largest batch that it signs. */
-export const PAGE_RECORDS = 2_048;
+/** Pending records per page. */
+export const PAGE_RECORDS = RECORDS_FOR_ANY_MEMBER;
 
 const bytesOf = (records: number): number => records * (MAXIMUM_RECORD_LENGTH + 3) + 256;
 /** Maximum length in bytes of a message with a complete batch, and of one with a page. */

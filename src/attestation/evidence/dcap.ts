@@ -6,6 +6,7 @@ import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, extendedTuple } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { concatBytes, equalBytes } from "../../base/crypto/bytes.js";
+import { revisionClaim } from "./compat/first-revision.js";
 import {
   type Collateral,
   type PlatformStatus,
@@ -122,5 +123,5 @@ export function verifyDcap(
     quotingEnclave,
     module: moduleOf(quote.report),
   });
-  return { report: quote.report, paravisor, ...platformState, ...(quote.version >= 5 && { revision: 2 }) };
+  return { report: quote.report, paravisor, ...platformState, ...revisionClaim(quote.version >= 5) };
 }

@@ -1,5 +1,4 @@
 /** The interface of all kinds of evidence. A kind is one file in `kinds/`, and its line in `kinds.ts`. */
-
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import type { Boot } from "./boot/events.js";
 
@@ -38,7 +37,7 @@ export interface Claims {
   readonly boot?: Boot | undefined;
   /** Whether the registers or their signature rely on SHA-1, which needs the approval of a policy. */
   readonly usesSha1?: boolean | undefined;
-  /** 2 if members that implement only revision 1 of the appraisal rules refuse this evidence (`revision.ts`). */
+  /** 2 if members that implement only revision 1 of the appraisal rules refuse this evidence (`compat/revision.ts`). */
   readonly revision?: 2 | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Everything that a policy objects to in the claims of a machine, in the order of docs/protocol/attestation.md, section
- * 2. Revision 1 means the appraisal rules of Swarmkeep 0.2.0 and earlier.
+ * 2. `evidence/compat/revision.ts` defines revisions.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 

@@ -1,7 +1,7 @@
 /**
  * Appraisal policies define which evidence a machine must present and which software it may run. All members use the
- * same encoded policy, which records identify by its SHA-256 (docs/protocol/attestation.md, section 2). Revision 1
- * means the appraisal rules of Swarmkeep 0.2.0 and earlier.
+ * same encoded policy, which records identify by its SHA-256 (docs/protocol/attestation.md, section 2).
+ * `evidence/compat/revision.ts` defines revisions.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";

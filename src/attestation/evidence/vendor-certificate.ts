@@ -1,6 +1,6 @@
 /**
  * Chains of certificates of hardware vendors (RFC 5280): finds them among other certificates, and verifies them.
- * Revision 1 means the appraisal rules of Swarmkeep 0.2.0 and earlier.
+ * `evidence/compat/revision.ts` defines revisions.
  */
 import { type X509Certificate, createHash } from "node:crypto";
 

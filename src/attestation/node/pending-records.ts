@@ -216,8 +216,7 @@ export class PendingRecords {
   #restore(payload: Uint8Array, sequence: number): void {
     const known = this.#records.get(leafOf(payload));
     if (known === undefined) {
-      // A journal written by Swarmkeep 0.2.0 can exceed the per-device limit. Keep the newest records, as that version
-      // did.
+      // An older journal can exceed the per-device limit. Keep the newest records, as its writer did.
       const ofDevice = this.#ofDevice.get(summaryOf(payload).index) ?? [];
       if (ofDevice.length >= MAXIMUM_OF_DEVICE) this.#forget(ofDevice[0] as string);
     }

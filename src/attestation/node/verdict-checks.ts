@@ -1,14 +1,13 @@
 /**
  * Checks that the other members appraise evidence correctly, which affects their reputation
  * (docs/protocol/attestation.md, section 9). Machines collect partial signatures themselves, so a member sees its
- * peers' verdicts only by requesting them. Revision 1 means the appraisal rules of Swarmkeep 0.2.0 and earlier.
+ * peers' verdicts only by requesting them.
  */
 import { randomInt } from "node:crypto";
 
 import { sha256 } from "@noble/hashes/sha2.js";
 
 import { type Appraisal, appraised } from "../evidence/appraisal.js";
-import { REVISION } from "../evidence/compat/revision.js";
 import type { CommitteeRevisions } from "./compat/committee-revisions.js";
 import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -20,6 +19,7 @@ import type { Logger } from "../../base/runtime/log.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type CalledRoute, type InOfficeParts, expectValidator } from "../../committee/node/published.js";
 import type { IssuingOptions } from "../../ca/node/published.js";
+import { isWithinRevision, questionsBySeat } from "./compat/verdict-questions.js";
 
 /** Rate limit per member. Each check takes two requests. */
 const CHECKS = { perSecond: 2, burst: 8 } as const;
@@ -31,7 +31,7 @@ const CHECKS = { perSecond: 2, burst: 8 } as const;
 function verdictOn(appraisal: Appraisal & VerdictCheck): Uint8Array {
   try {
     const { payload, revision } = appraised(appraisal);
-    return revision > (appraisal.revision ?? 1) ? new Uint8Array(32) : sha256(payload);
+    return isWithinRevision(revision, appraisal.revision) ? sha256(payload) : new Uint8Array(32);
   } catch (error) {
     if (error instanceof SwarmkeepError) return new Uint8Array(32);
     throw error;
@@ -100,14 +100,8 @@ export class VerdictChecks {
           .map((one) => ({ ...one, revision }))
           .map((one) => ({ body: encodeVerdictCheck(one), verdict: verdictOn(one) }));
       const known = await revisions.of(parts.peers);
-      const isFirst = (seat: number): boolean => (known.get(seat) ?? 1) < REVISION;
-      const { seats } = parts.peers;
-      const current = questionsBy(REVISION);
-      const first = seats.some(isFirst) ? questionsBy(undefined) : [];
-      // Skip members with revision 1 if that revision rejects both copies: their answers would prove nothing.
-      const isJudged = first.some(({ verdict }) => verdict.some((byte) => byte !== 0));
-      const asked = seats.filter((seat) => isJudged || !isFirst(seat));
-      await Promise.all(asked.map((seat) => this.#ask(parts, seat, isFirst(seat) ? first : current)));
+      const asked = questionsBySeat(parts.peers.seats, known, questionsBy);
+      await Promise.all(asked.map(([seat, questions]) => this.#ask(parts, seat, questions)));
     } catch (error) {
       log.warn({ error }, "the verdicts of the other members were not checked");
     }

@@ -1,9 +1,9 @@
 /**
  * Derives claims (facts for a policy to check) from a verified TPM quote's event log and kernel image signature. A log
- * "explains" a PCR if replaying its events gives the quoted value. Revision 1 means the appraisal rules of Swarmkeep
- * 0.2.0 and earlier.
+ * "explains" a PCR if replaying its events gives the quoted value.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { isOfFirstRevision, revisionClaim } from "../compat/first-revision.js";
 import { type EventLog, type LogEvent, banksOfLog, parseEventLog, registersOf } from "../event-log.js";
 import type { Claims } from "../evidence.js";
 import { BANK_BYTES, type Bank, PREFERRED_BANKS } from "../tpm/banks.js";
@@ -13,8 +13,6 @@ import { GLOBAL_VARIABLE } from "./secure-boot.js";
 
 /** The PCRs for firmware, boot loader and Secure Boot (0-7), GRUB (8, 9), and a unified kernel image (11, 12). */
 export const DEFAULT_REGISTERS: readonly number[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 12];
-/** Revision 1 refuses a log whose events do not explain a quoted register below this number. */
-const FIRMWARE_REGISTERS = 8;
 /** Length of UEFI_VARIABLE_DATA of SecureBoot. */
 const SECURE_BOOT_BYTES = 53;
 
@@ -54,18 +52,6 @@ function secureBootIn({ bank, explained }: Boot): Uint8Array | undefined {
 }
 
 /**
- * Returns whether revision 1 accepts the log. It refuses SHA-1, padding after the last event, a hardware root of trust
- * (H-CRTM) without a locality event, and firmware PCRs that were extended after the log ended.
- */
-function isOfFirstRevision(log: EventLog, encoded: Uint8Array, { bank, registers }: QuotedBoot): boolean {
-  if (bank === "sha1" || log.length < encoded.length || !banksOfLog(encoded).includes(bank)) return false;
-  const withoutTypes = { ...log, events: log.events.map((event) => ({ ...event, type: 0 })) };
-  return [...registersOf(withoutTypes, bank)].every(
-    ([number, value]) => number >= FIRMWARE_REGISTERS || equalBytes(registers.get(number) ?? value, value),
-  );
-}
-
-/**
  * Returns the claims that follow from a quote's event log and kernel image signature.
  * @throws Refusal `malformed`; EvidenceError for the signature of an image
  */
@@ -79,12 +65,12 @@ export function bootClaims(quoted: QuotedBoot): BootClaims {
     boot = bootOf(log, quoted);
     const secureBoot = secureBootIn(boot);
     if (secureBoot !== undefined) measurements.set("secureBoot", secureBoot);
-    isNew ||= !isOfFirstRevision(log, eventLog, quoted);
+    isNew ||= !isOfFirstRevision(log, eventLog, bank, registers);
   }
   if (imageSignature !== undefined) {
     measurements.set(IMAGE_SIGNER, imageSigner(imageSignature, bank, registers.get(PCR.image)));
   }
-  return { measurements, boot, usesSha1: bank === "sha1", revision: isNew ? 2 : undefined };
+  return { measurements, boot, usesSha1: bank === "sha1", ...revisionClaim(isNew) };
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
  * Adds what systemd has measured since the firmware's log ended, so that replaying the log gives the quoted PCR values.
- * Verifiers replay these events like all others. Revision 1 means the appraisal rules of Swarmkeep 0.2.0 and earlier.
+ * Verifiers replay these events like all others. `evidence/compat/revision.ts` defines revisions.
  */
 import { concatBytes, equalBytes, toBytes } from "../../../base/crypto/bytes.js";
 import { readHex } from "../../../base/encoding/hex.js";

@@ -1,7 +1,7 @@
 /**
  * Attestation tokens of microcontrollers with Arm's Platform Security Architecture, as Trusted Firmware-M signs them
  * (RFC 9783, and the two profiles before it). No vendor certifies the key in a token, so that a policy lists it.
- * Revision 1 means the appraisal rules of Swarmkeep 0.2.0 and earlier.
+ * `evidence/compat/revision.ts` defines revisions.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -10,6 +10,7 @@ import { decodeCoseSign1, sigStructure } from "../../../base/encoding/cose.js";
 import { type Reader, bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { malformed } from "../../../base/encoding/refusal.js";
 import { COSE_HEADER } from "../../../base/statements/cose.js";
+import { revisionClaim } from "../compat/first-revision.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type EvidenceKind, lengths, nonceOf } from "../evidence.js";
 import { type Hash, isSignedBy, keyOfInfo } from "../keys.js";
@@ -120,7 +121,7 @@ export const PSA: EvidenceKind = {
       versions: new Map(),
       status: undefined,
       isDebug: claim("lifecycle", uint(0xffff)) >> 8 !== SECURED,
-      ...(profile !== PROFILE && { revision: 2 }),
+      ...revisionClaim(profile !== PROFILE),
     };
   },
 };

@@ -6,9 +6,10 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { MAXIMUM_EVIDENCE_LENGTH } from "../../core/attestation-request.js";
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
-import { DER, DerReader, derOid, readSequence } from "../../../base/encoding/der.js";
+import { DER, DerReader, derOid } from "../../../base/encoding/der.js";
 import { bytes, extendedTuple, list, tuple } from "../../../base/encoding/reader.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { lacksTrailer, revisionClaim } from "../compat/first-revision.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type EvidenceKind, type VendorRoots, lengths, nonceOf } from "../evidence.js";
 import {
@@ -99,15 +100,6 @@ function expectCertifiedFor(leaf: VendorCertificate, report: SnpReport, generati
 }
 
 /**
- * Returns whether a certificate or CRL has RSASSA-PSS parameters without `trailerField`. Swarmkeep 0.2.0 refuses those.
- */
-function lacksTrailer(signed: Uint8Array): boolean {
-  const reader = readSequence(signed, "evidence", "signed");
-  reader.any();
-  return /^06092a864886f70d01010a(?!.*a303020101$)/.test(bytesToHex(reader.content(DER.sequence)));
-}
-
-/**
  * Returns the verifier of SEV-SNP reports.
  * @param roots overrides AMD's root certificates, for tests
  */
@@ -155,7 +147,7 @@ export function sevSnp(roots: VendorRoots = AMD_ROOTS): EvidenceKind {
         generation: root.toLowerCase(),
         status: undefined,
         isDebug: report.isDebug,
-        ...((isMasked || [...certificates, ...lists].some(lacksTrailer)) && { revision: 2 }),
+        ...revisionClaim(isMasked || [...certificates, ...lists].some(lacksTrailer)),
       };
       return behindParavisor(claims, paravisor, time);
     },

@@ -9,6 +9,7 @@ import { DerReader } from "../../../base/encoding/der.js";
 import { readSubjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import { bytes, extendedTuple, list, nullable, tuple } from "../../../base/encoding/reader.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
+import { revisionClaim } from "../compat/first-revision.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type Endorsement, type EvidenceKind, lengths, ENDORSEMENT_AUTHORITY } from "../evidence.js";
 import { bootClaims } from "../boot/claims.js";
@@ -127,7 +128,8 @@ export const TPM2: EvidenceKind = {
       isDebug: false,
       boot,
       usesSha1: quote.usesSha1,
-      revision: quote.isNew ? 2 : revision,
+      revision,
+      ...revisionClaim(quote.isNew),
       endorsement: parts.endorsement && checkEndorsement(parts.endorsement, attestationKey),
     };
   },

@@ -60,7 +60,7 @@ export interface VerifiedQuote {
   readonly registers: ReadonlyMap<number, Uint8Array>;
   /** Whether the registers or the signature depend on SHA-1, which has collisions. */
   readonly usesSha1: boolean;
-  /** Whether Swarmkeep 0.2.0 refuses this quote. */
+  /** Whether revision 1 of the appraisal rules refuses this quote. */
   readonly isNew: boolean;
 }
 
