@@ -20,9 +20,9 @@ import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { TAG } from "../../base/statements/tags.js";
 
 /**
- * The credential's format, which the registrar signs in the entry's device class field. For `derived` (Swarmkeep
- * 0.2.0), the MAC key is computed from the credential. For `bound`, the code hash field contains the secret's public
- * key.
+ * The credential's format, which the registrar signs in the entry's device class field. For `derived`
+ * (`compat/derived-credential.ts`), the MAC key is computed from the credential. For `bound`, the code hash field
+ * contains the secret's public key.
  */
 export const CREDENTIAL_FORM = { derived: 0, bound: 1 } as const;
 
@@ -109,11 +109,6 @@ function secretOf(capsule: Uint8Array, first: G1Point, second: G2Point): Uint8Ar
   return sha256(tagged(TAG.acmeSecret, concatBytes(capsule, shared)));
 }
 
-/** The MAC key of a `derived` credential. */
-export function derivedSecret(credential: Uint8Array): Uint8Array {
-  return sha256(tagged(TAG.acmeCredential, credential));
-}
-
 /** Messages that the key of a secret signs: its capsule, and the canonical JSON of each account's key. */
 type Bound = { readonly capsule: Uint8Array } | { readonly key: string };
 
@@ -139,6 +134,6 @@ function messageOf(bound: Bound): Uint8Array {
   return "key" in bound ? tagged(TAG.acmeAccount, utf8ToBytes(bound.key)) : capsuleIdentity(bound.capsule);
 }
 
-function tagged(tag: string, content: Uint8Array): Uint8Array {
+export function tagged(tag: string, content: Uint8Array): Uint8Array {
   return concatBytes(utf8ToBytes(tag), content);
 }

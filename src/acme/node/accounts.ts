@@ -2,10 +2,11 @@
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { expectToken } from "../../base/net/server-errors.js";
 import { TokenBuckets } from "../../base/net/token-buckets.js";
-import { SwarmkeepError, refused } from "../../base/statements/errors.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type AcmeAccount, decodeAcmeAccount, encodeAcmeAccount } from "../core/acme.js";
 import { RECORD_LIMITS } from "../core/records.js";
 import type { Bindings } from "./bindings.js";
+import { accountsUnsupported } from "./compat/no-records.js";
 import { contactsOf } from "./contacts.js";
 import { type Grant, credentialIn, grantOf } from "./grants.js";
 import { type Jws, accountIn, badRequest, expectSignedBy, parseJws, payloadOf, unknownAccount } from "./jws.js";
@@ -226,8 +227,8 @@ export class Accounts {
 
   /**
    * Stores the first request signed with an account's URL, as proof that the key holder uses this account and not one
-   * that somebody else bound to its key. This also creates the record for accounts from before 0.3.0. If storage is
-   * full, such an account keeps working from its URL alone.
+   * that somebody else bound to its key. This also creates the record for accounts that members without `acme-records`
+   * created. If storage is full, such an account keeps working from its URL alone.
    */
   async adopt({ account, key }: Subscriber, { body }: Sent): Promise<void> {
     const { accounts, checks } = this.#records;
@@ -259,7 +260,7 @@ export class Accounts {
     expectToken(this.#changing.take(current().id), "to change this account");
     // A change spreads once any member stores it, so first check that enough members are available to complete it.
     const earlier = await this.#share(current());
-    if (!earlier.canStore) throw earlier.isComplete ? unsupported() : tooFew(undefined);
+    if (!earlier.canStore) throw earlier.isComplete ? accountsUnsupported() : tooFew(undefined);
     const { checks } = this.#records;
     expectInUse(key, checks);
     const before = current();
@@ -310,12 +311,4 @@ function shows(history: History, { position, next, grant, contact }: Change): bo
   if (next !== undefined) return steps.length === 1 && steps[0]?.next === next;
   if (grant !== undefined) return history.grant.name === grant.name;
   return contact === undefined || contact.join(" ") === history.contact.join(" ");
-}
-
-function unsupported(): SwarmkeepError {
-  return refused(
-    "accounts-unsupported",
-    "too many validators have an earlier version, which cannot store account changes",
-    "Ask their operators to update them. The account continues to work unchanged.",
-  );
 }

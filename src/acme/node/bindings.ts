@@ -7,12 +7,12 @@ import type { Bls } from "../../base/crypto/bls.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { assembleSignature, verifyPartial } from "../../base/crypto/threshold-bls.js";
 import type { AcmeAccount } from "../core/acme.js";
+import { isDerivedBinding } from "../core/compat/derived-credential.js";
 import {
   bind,
   capsuleIdentity,
   decapsulate,
   decodeAcmeKeyId,
-  derivedSecret,
   encodeAcmeOpening,
   isAcmeKeyId,
   isBound,
@@ -75,11 +75,7 @@ export class Bindings {
       return grant.bindingKey;
     };
     if (!isAcmeKeyId(keyId)) {
-      if (!isSignedWith(derivedSecret(keyId), jws)) throw wrongBinding();
-      // Reject a credential of the current (`bound`) format that comes without its capsule, as if it were from
-      // Swarmkeep 0.2.0. Its MAC key would be derived from the credential alone, which anybody can copy from an account
-      // URL.
-      if (bindingKeyOf(keyId) !== undefined) throw wrongBinding();
+      if (!isDerivedBinding(keyId, (secret) => isSignedWith(secret, jws), bindingKeyOf)) throw wrongBinding();
       return { credential: keyId, key };
     }
     const { credential, capsule, signature } = decodeAcmeKeyId(keyId);

@@ -33,7 +33,7 @@ export interface Grant {
   readonly scope: string;
   /** The time from which the credential cannot create new accounts, in seconds since 1970. */
   readonly expiry: number;
-  /** The public key derived from the credential's MAC key; absent in credentials of Swarmkeep 0.2.0. */
+  /** The public key derived from the credential's MAC key; absent in `derived` credentials. */
   readonly bindingKey?: Uint8Array;
 }
 

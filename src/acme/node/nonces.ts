@@ -21,7 +21,8 @@ const MAXIMUM_LINKS = 4_096;
 const MAXIMUM_WAITING = 32;
 
 /**
- * u64 microseconds since 1970 | mark 2 | link 6 | 8 random bytes. Swarmkeep 0.3.0 has only random bytes after the time.
+ * u64 microseconds since 1970 | mark 2 | link 6 | 8 random bytes. A nonce without the mark has only random bytes after
+ * the time.
  */
 const NONCE = { mark: 8, link: 10, random: 16, bytes: 24 } as const;
 const MARK = 0x4c31;

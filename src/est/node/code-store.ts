@@ -24,6 +24,7 @@ import {
 import { firstBootEnd } from "../../ca/core/first-boot.js";
 import { filePerRecord } from "../../ca/node/replication/record-files.js";
 import { type RecordKind, RecordStore } from "../../ca/node/replication/record-store.js";
+import { OlderCodes } from "./compat/older-codes.js";
 
 /** A device has at most this many valid codes: those that expire last. */
 const CODES_PER_DEVICE = 4;
@@ -71,11 +72,7 @@ export interface CodeStoreOptions extends ErasingOptions {
 
 export class CodeStore {
   readonly store: RecordStore<CodeList>;
-  /**
-   * Codes that Swarmkeep 0.3.0 or earlier stored. They are replicated only once a use is recorded: those versions kept
-   * no proof of a code's use, so a new member would accept a used code again.
-   */
-  readonly #older: RecordStore<CodeList>;
+  readonly #older: OlderCodes<CodeList>;
   readonly #options: CodeStoreOptions;
   /** Each device's codes, sorted by `latestFirst`. */
   readonly #byDevice = new Map<number, readonly ListedCode[]>();
@@ -94,8 +91,8 @@ export class CodeStore {
       withRoom: (lists) => lists.filter((list) => !this.#isDisplaced(list) && this.#hasRoom(list)),
     };
     this.store = new RecordStore(kind, filePerRecord(options.folder, ".code-list.cbor"));
-    this.#older = new RecordStore(kind, filePerRecord(options.folder, ".codes.cbor"));
-    for (const store of [this.store, this.#older]) {
+    this.#older = new OlderCodes(kind, options.folder);
+    for (const store of [this.store, this.#older.store]) {
       store.onChange((added, removed) => {
         if (removed !== undefined) this.#remove(removed);
         if (added !== undefined) this.#add(added);
@@ -106,8 +103,7 @@ export class CodeStore {
   /** Loads the one-time codes from disk. @throws SwarmkeepError `record-damaged` */
   static async open(options: CodeStoreOptions): Promise<CodeStore> {
     const book = new CodeStore(options);
-    await book.#older.load();
-    await book.#older.sweep(erasureTime(options, options.nowSeconds()));
+    await book.#older.load(erasureTime(options, options.nowSeconds()));
     await book.store.load();
     return book;
   }
@@ -148,8 +144,7 @@ export class CodeStore {
    */
   async replicateUsed({ index, codeHash }: EnrolmentCode): Promise<void> {
     const listed = this.#codesOf(index).find(({ code }) => equalBytes(code.codeHash, codeHash));
-    const older = listed && this.#older.find(listed.list.key);
-    if (older?.record.codes.length === 1) await this.store.merge([older.encoded], this.#options.nowSeconds());
+    if (listed !== undefined) await this.#older.replicate(listed.list.key, this.store, this.#options.nowSeconds());
   }
 
   #codesOf(index: number): readonly ListedCode[] {

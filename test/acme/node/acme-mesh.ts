@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { getBytes } from "ethers";
 
+import { derivedSecret } from "../../../src/acme/core/compat/derived-credential.js";
 import { DER, DerReader } from "../../../src/base/encoding/der.js";
 import { meshLabel, scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";
 import { decodeError, encodeError, statusOf } from "../../../src/base/net/error-body.js";
@@ -19,7 +20,7 @@ import { blstBls } from "../../../src/base/runtime/blst.js";
 import { type Clock, systemClock } from "../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
 import { statementDigest } from "../../../src/base/statements/eip712.js";
-import { CREDENTIAL_FORM, derivedSecret } from "../../../src/acme/core/credential.js";
+import { CREDENTIAL_FORM } from "../../../src/acme/core/credential.js";
 import { decodeRecordExchange, encodeRecordList } from "../../../src/acme/core/records.js";
 import { encodeCodeList, encodeEnrolmentCodes } from "../../../src/ca/core/enrolment-codes.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";

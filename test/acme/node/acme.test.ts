@@ -6,6 +6,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { expect } from "chai";
 import { getBytes } from "ethers";
 
+import { derivedSecret } from "../../../src/acme/core/compat/derived-credential.js";
 import { makeCertificateRequest } from "../../../src/ca/core/x509/csr-proofs.js";
 import { meshLabel, scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";
 import type { RunningServer } from "../../../src/base/net/server.js";
@@ -22,7 +23,6 @@ import {
   capsuleIdentity,
   decodeAcmeKeyId,
   decodeAcmeOpening,
-  derivedSecret,
   encapsulate,
   encodeAcmeKeyId,
   encodeAcmeOpening,
