@@ -21,7 +21,7 @@
  *
  * Files are replaced as a whole, so that commands and an agent may read them while another command writes.
  */
-import { readdir, stat } from "node:fs/promises";
+import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -30,7 +30,6 @@ import { Wallet } from "ethers";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { bytes, extendedTuple, list, nullable, tuple } from "../../base/encoding/reader.js";
-import { equalBytes } from "../../base/crypto/bytes.js";
 import * as v from "../../base/encoding/schema.js";
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
@@ -51,6 +50,7 @@ import { type MeshFile, readMeshFile, writeMeshFile } from "../../base/runtime/m
 import { type KdfCost, type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { type ClientSettings, readClientSettings } from "./client-settings.js";
+import { formerCreationTime } from "./compat/older-files.js";
 import { CHOICE, WEIGHINGS } from "./stored-inputs.js";
 
 export const KEYS_ROLE = "keys";
@@ -372,10 +372,8 @@ export class KeyFolder {
     const path = join(this.path, FILE.created, bytesToHex(plan.keyId));
     const stored = new TextDecoder().decode(await readIfPresent(path));
     if (/^[0-9]{1,12}\n$/.test(stored)) return Number(stored);
-    // Versions before 0.4.0 stored no creation time, and reported the key file's modification time instead.
     const before = (await this.find(name).catch(() => undefined))?.record;
-    const isEarlier = before !== undefined && equalBytes(before.plan.keyId, plan.keyId);
-    const time = isEarlier ? Math.floor((await stat(this.#file(name))).mtimeMs / 1_000) : created;
+    const time = (await formerCreationTime(this.#file(name), before, plan.keyId)) ?? created;
     await makeFolder(join(this.path, FILE.created));
     await writeAtomically(path, `${time}\n`);
     return time;

@@ -15,7 +15,6 @@ import { ageFormOf } from "../core/age-format.js";
 import { approversOf, isAmong, missingApprovers } from "../core/approval.js";
 import type { KeyPolicy } from "../core/policy.js";
 import { type KeyRecord, encodeRecord } from "../core/record.js";
-import { roleOf } from "../core/subkeys.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../base/net/tls-identity.js";
 import {
   makeFolder,
@@ -27,6 +26,7 @@ import {
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { RECOVERY_STANZA, keepPrevious } from "../../base/runtime/key-material.js";
 import { type AgeEncrypter, ageEncrypter } from "./age-package.js";
+import { isBegunWithoutNote, separateMacFile } from "./compat/older-files.js";
 import { CustodianClient } from "./custodian-client.js";
 import { exportedRecord } from "./exported-keys.js";
 import type { KeyFolder } from "./key-folder.js";
@@ -224,11 +224,7 @@ export async function withRecovery(
       if (recipient === undefined) file = { ...file, replaces: await writeRecoveryFile(file) };
     } else if (recipient === undefined) {
       file = { ...(await readRecoveryFile(path)), note, replaces };
-      // Versions before 0.4.0 wrote no notes for unencrypted files, so recognise those by location or key id.
-      const isBegun =
-        file.record === undefined
-          ? folders[i] === undefined
-          : begun && equalBytes(begun.plan.keyId, file.record.plan.keyId);
+      const isBegun = isBegunWithoutNote(file.record, begun, folders[i] === undefined);
       if (!(isNoted || isBegun) || (file.record && !(await isGivenUp(file.record)))) throw recoveryExists(path);
       if (file.record !== undefined && !(keptPin && equalBytes(keptPin, file.identity.pin))) {
         // Generate a new private key, so that the file that is moved aside cannot approve anything for the new key.
@@ -333,20 +329,12 @@ export interface RecoveryFiles {
 }
 
 /**
- * Reads a file such as `orders.1.recovery`, and `orders@mac.1.recovery` if it lies beside it: older versions gave the
- * MAC key separate approvers.
+ * Reads a file such as `orders.1.recovery`, and that of its MAC key if there is one.
  * @throws SwarmkeepError from `readRecoveryFile`
  */
 export async function readRecoveryFiles(path: string, content?: Uint8Array): Promise<RecoveryFiles> {
   const own = await readRecoveryFile(path, content);
-  const beside = path.replace(/\.[0-9]+\.recovery$/, "@mac$&");
-  const isThere = beside !== path && (await stat(beside).catch(() => undefined)) !== undefined;
-  const file = isThere ? await readRecoveryFile(beside) : undefined;
-  const [main, codes] = [own.record?.plan, file?.record?.plan];
-  // Ignore a MAC key's file that is left over from an earlier key with the same name. Newer keys have no such file.
-  const isStale = main && codes && roleOf(main.keyId) === "main" && roleOf(codes.keyId) === "unmarked";
-  const isOfKey = main && codes?.kind === "prf" && equalBytes(codes.customer, main.customer) && !isStale;
-  return { own, ofCodes: isOfKey ? file : undefined };
+  return { own, ofCodes: await separateMacFile(path, own, readRecoveryFile) };
 }
 
 async function isInFolder(folder: KeyFolder, known: KeyRecord | undefined): Promise<boolean> {

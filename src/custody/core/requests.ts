@@ -6,6 +6,7 @@
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, boolean, bytes, extendedTuple, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
 import type { NonceCommitment } from "../../base/crypto/frost.js";
+import { asChangeList } from "./compat/single-change.js";
 import type { PartialEvaluation } from "./threshold-oprf.js";
 import type { PartialSecret } from "./threshold-x25519.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
@@ -258,14 +259,9 @@ const readChange = tuple<RequestedChange>({
   due: uint(),
 });
 
-/**
- * Reads requested changes from a status response or a stored key. Older software stored a single change instead of a
- * list.
- */
-export const readChanges: Reader<readonly RequestedChange[]> = (value, field) => {
-  const isSingle = Array.isArray(value) && value[0] instanceof Uint8Array;
-  return isSingle ? [readChange(value, field)] : list(readChange, 0, MAXIMUM_USERS + 1)(value, field);
-};
+/** Reads requested changes from a status response or a stored key. */
+export const readChanges: Reader<readonly RequestedChange[]> = (value, field) =>
+  list(readChange, 0, MAXIMUM_USERS + 1)(asChangeList(value), field);
 
 export function changesValue(changes: readonly RequestedChange[]): CborValue {
   return changes.map(({ plan, users, due }) => [plan, [...users], due]);

@@ -7,10 +7,11 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { type Custodian as KeyCustodian, type KeyPlan, positionOf, shareCount } from "../core/plan.js";
+import { type Custodian as KeyCustodian, type KeyPlan, shareCount } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { CompleteRecord } from "../core/succession.js";
 import type { CustodianClient } from "../client/custodian-client.js";
+import { leastLiveVersion } from "./compat/unerased.js";
 import { isComplete, rivalsOf, withoutRivals } from "./kept-key.js";
 import type { Mandates } from "./mandates.js";
 import type { HeldVersion, ShareVault } from "./share-vault.js";
@@ -84,9 +85,7 @@ export class Leftovers {
     const { plan } = known.record;
     const others = this.#others(plan);
     const answers = await Promise.allSettled(others.map((one) => client.newest(one, plan.keyId, known)));
-    // Ignore outdated answers: Swarmkeep 0.2.0 still returns intermediate records of deleted keys. Such records are
-    // older than the version that removed this custodian.
-    const least = plan.version + (positionOf(plan, this.#options.pin) === undefined ? 0 : 1);
+    const least = leastLiveVersion(plan, this.#options.pin);
     const isAlive = (one: CompleteRecord | undefined): one is CompleteRecord =>
       one !== undefined && one.record.plan.version >= least;
     const found = answers.map((one) => (one.status === "fulfilled" ? one.value : undefined)).filter(isAlive);

@@ -18,6 +18,7 @@ import { type CompleteRecord, isSuccessor, replacedByMandate } from "../core/suc
 import { blstBls } from "../../base/runtime/blst.js";
 import { publicEcdsaEngine } from "../../base/runtime/ecdsa-engine.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
+import { eraseStaleMandates } from "./compat/unerased.js";
 import { Contacts } from "./contacts.js";
 import type { KeptKey } from "./kept-key.js";
 import { isBeside, isSameKey } from "./key-versions.js";
@@ -53,8 +54,7 @@ export class Mandates {
   }
 
   /**
-   * Loads all files before any request is served. Removes leftovers of Swarmkeep 0.2.0: proofs about erased keys, and
-   * standby records that another customer sent under the id of a key held here.
+   * Loads all files before any request is served.
    * @param onDamaged called for each key whose files cannot be read
    */
   async load(
@@ -64,13 +64,7 @@ export class Mandates {
     const { files } = this.#options;
     for (const id of await files.keys()) {
       try {
-        const [kept, standby] = [await keyOf(id), await files.standby(id)];
-        const isOwn = ({ record }: Pick<CompleteRecord, "record">): boolean =>
-          standby !== undefined &&
-          isSameKey(record, standby.record) &&
-          equalBytes(record.plan.customer, standby.record.plan.customer);
-        if (kept === undefined) await files.eraseProofs(id);
-        else if (!kept.versions.some(isOwn)) await files.eraseStandby(id);
+        await eraseStaleMandates(files, id, await keyOf(id));
         await this.#note(id);
       } catch (error) {
         onDamaged(id, error);

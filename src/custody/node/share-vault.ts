@@ -34,7 +34,8 @@ import type { Sealer } from "../../base/runtime/sealed-file.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { AuditLogs } from "./audit-logs.js";
-import { type KeptKey, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
+import { withoutUnerased } from "./compat/withheld-versions.js";
+import { type KeptKey, newestComplete, rivalsOf, versionOf } from "./kept-key.js";
 import { OperationApprovals } from "./operation-approvals.js";
 import { type KnownRun, RunFiles } from "./run-files.js";
 import { CUSTODY_FOLDER } from "./settings.js";
@@ -150,9 +151,7 @@ export class ShareVault {
     for (const id of await this.keys()) {
       try {
         const stored = (await this.key(id)) as KeptKey;
-        // Remove versions that a former customer had stored here but never completed, and could use to take the key
-        // back. Swarmkeep 0.2.0 failed to erase them.
-        const kept = { ...stored, versions: withoutWithheld(stored.versions) };
+        const kept = withoutUnerased(stored);
         if (kept.versions.length < stored.versions.length) await this.keep(id, kept);
         else this.#note(id, kept);
         const isUseless = ({ plan }: KnownRun): boolean =>

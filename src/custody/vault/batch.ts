@@ -2,11 +2,10 @@
  * Batch operations of the transit API. `batch_input` lists the items, and `batch_results` their results or errors in
  * the same order. Top-level parameters are defaults for every item.
  */
-import { isDeepStrictEqual } from "node:util";
-
 import { inParallel } from "../../base/runtime/in-parallel.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { isJsonObject } from "../../base/statements/json.js";
+import { withOwnParametersToo } from "./compat/batch-parameters.js";
 import { ConversionError, type Reader, type Shape, type Values, integer, readParameters, text } from "./parameters.js";
 import { type Address, type Call, type Route, answerWith, describeFailure, route } from "./route.js";
 import { type Fields, ListedError, TransitError, quoted } from "./values.js";
@@ -28,9 +27,7 @@ export interface Operation<S extends Shape> extends Omit<Address, "method"> {
    * fails the whole batch, and a failed item sets the HTTP status.
    */
   readonly strict?: "encrypt" | "decrypt";
-  /**
-   * Retries a failed item without the top-level parameters, which Swarmkeep 0.2.0 ignored when it encrypted a batch.
-   */
+  /** Whether a failed item is retried without the top-level parameters. */
   readonly opensEarlier?: true;
   /** Default values for fields that every batch result must contain. */
   readonly defaults?: Fields;
@@ -92,13 +89,7 @@ export function batchRoute<S extends Shape>(operation: Operation<S>): Route {
       call.signal.throwIfAborted();
       const { reference = "" } = item;
       try {
-        const result = await call.queue.run(() =>
-          perform(item).catch((error: unknown) => {
-            const own = alone?.[i];
-            if (own === undefined || isDeepStrictEqual(own, item) || describeFailure(error).status !== 400) throw error;
-            return perform(own).catch(() => Promise.reject(error));
-          }),
-        );
+        const result = await call.queue.run(() => withOwnParametersToo(perform, item, alone?.[i]));
         return { ...defaults, ...result, reference };
       } catch (error) {
         const { status, message } = describeFailure(error);

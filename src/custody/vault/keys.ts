@@ -16,6 +16,7 @@ import { addCodes, addVersion } from "../client/whole-key/adding.js";
 import { findSubkeys } from "../client/whole-key/finding.js";
 import { isInferred } from "../client/whole-key/inferred.js";
 import { isSubkeyOf, namedSlots, slotName, subkeysIn } from "../client/whole-key/names.js";
+import { timeInSettings } from "./compat/timed-version.js";
 import { DEFAULT_SETTINGS, type KeySettings, readSettings, removeSettings, writeSettings } from "./settings.js";
 import { TransitError, type VersionedKind, shortened } from "./values.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
@@ -313,8 +314,7 @@ export class TransitKeys {
 
   /** Seconds since 1970 at which a version was added. */
   async time({ name, settings }: TransitKey, version: number): Promise<number> {
-    if (version === settings.timedVersion) return settings.timedSince;
-    return this.access.folder.time(slotName(name, { version, isMac: false }));
+    return timeInSettings(settings, version) ?? this.access.folder.time(slotName(name, { version, isMac: false }));
   }
 
   /**

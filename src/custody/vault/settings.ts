@@ -16,8 +16,9 @@ import type { KeyRecord } from "../core/record.js";
 import { type KeyFolder, checkedName } from "../client/key-folder.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError, systemCode } from "../../base/runtime/errors.js";
+import type { TimedVersion } from "./compat/timed-version.js";
 
-export interface KeySettings {
+export interface KeySettings extends TimedVersion {
   /** Whether encrypting and decrypting require a context. */
   readonly isDerived: boolean;
   readonly minDecryption: number;
@@ -26,9 +27,6 @@ export interface KeySettings {
   readonly minAvailable: number;
   /** Seconds after which the agent adds a version. */
   readonly rotationPeriod: number;
-  /** Swarmkeep 0.3.0 stored the creation time of one version here. Newer software uses `KeyFolder.time`. */
-  readonly timedVersion: number;
-  readonly timedSince: number;
 }
 
 export const DEFAULT_SETTINGS: KeySettings = {

@@ -10,8 +10,9 @@ import { seconds } from "../../../base/runtime/clock.js";
 import { inParallel } from "../../../base/runtime/in-parallel.js";
 import { shareCount } from "../../core/plan.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
-import { hasTermsOf, roleOf } from "../../core/subkeys.js";
+import { roleOf } from "../../core/subkeys.js";
 import { isSameKey } from "../../core/succession.js";
+import { isPartOfOlderKey } from "../compat/unmarked-labels.js";
 import { type KeyAccess, isCustomerOf } from "../custody-keys.js";
 import { type DeletionState, deletionState, noteDeletion, provenState, releaseName } from "../deleted-keys.js";
 import { MAXIMUM_NAME_LENGTH, type Turn } from "../key-folder.js";
@@ -104,18 +105,6 @@ async function isAcceptable(
   // A known key is normally updated by verifying its custodians' receipts for the next version. Take the record from
   // the label only if the known record names another customer, or too few of its custodians remain.
   return !isCustomerOf(access, known) || !["kept", "deleting"].includes(await deletionState(access, known));
-}
-
-/**
- * Whether a key is a legacy subkey of a known key, judged by name and settings. Only older software created subkeys
- * whose ids do not identify their main key.
- */
-function isPartOfOlderKey({ known }: Pick<Survey, "known">, { name, record }: Pick<Label, "name" | "record">): boolean {
-  if (roleOf(record.plan.keyId) !== "unmarked") return false;
-  const mains = [...known.values()].filter((main) => roleOf(main.record.plan.keyId) === "unmarked");
-  return slotsOfName(name).some((slot) =>
-    mains.some((main) => main.name === slot.main && hasTermsOf(record.plan, main.record.plan, slot)),
-  );
 }
 
 /**

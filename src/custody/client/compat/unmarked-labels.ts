@@ -1,0 +1,20 @@
+/** Recognises the subkeys of older software while a client's folder is restored. */
+import { hasTermsOf, roleOf } from "../../core/subkeys.js";
+import type { Label } from "../restoring/labels.js";
+import type { Survey } from "../restoring/survey.js";
+import { slotsOfName } from "../whole-key/names.js";
+
+/**
+ * Whether a key is a legacy subkey of a known key, judged by name and settings. Only older software created subkeys
+ * whose ids do not identify their main key.
+ */
+export function isPartOfOlderKey(
+  { known }: Pick<Survey, "known">,
+  { name, record }: Pick<Label, "name" | "record">,
+): boolean {
+  if (roleOf(record.plan.keyId) !== "unmarked") return false;
+  const mains = [...known.values()].filter((main) => roleOf(main.record.plan.keyId) === "unmarked");
+  return slotsOfName(name).some((slot) =>
+    mains.some((main) => main.name === slot.main && hasTermsOf(record.plan, main.record.plan, slot)),
+  );
+}
