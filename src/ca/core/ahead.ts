@@ -2,10 +2,7 @@
  * FROST without its first round trip (docs/protocol/certificates.md, section 3): members commit to nonces before they
  * know the message (RFC 9591 permits it), so that a device with such commitments of t members gets their signature
  * shares in the response to its request. It gets them with the first trust bundle, and with each certificate for the
- * next one.
- *
- * All of it is in the query of existing paths: validators of Swarmkeep 0.1.0 ignore it and respond as before, which
- * costs the device one more round trip.
+ * next one. All of it is in the query of existing paths.
  */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, entry, list, map, nullable, tuple, uint } from "../../base/encoding/reader.js";
@@ -17,6 +14,7 @@ import {
   readFrostSign,
   readShare,
 } from "../../committee/core/api.js";
+import { bareBundleIn, bareIssueAnswerIn } from "./compat/without-ahead.js";
 import { type IssueAnswer, decodeIssueAnswer, encodeIssueAnswer } from "./messages.js";
 
 /** Name of the query parameter. */
@@ -55,12 +53,13 @@ export function encodeIntroduction({ bundle, authority, ahead }: Introduction): 
 }
 
 /**
- * Decodes an introduction. Also accepts a bare trust bundle (a CBOR map), which validators of Swarmkeep 0.1.0 send.
+ * Decodes an introduction.
  * @throws Refusal `malformed`
  */
 export function decodeIntroduction(encoded: Uint8Array): Introduction {
   const value = decodeCbor(encoded, "introduction", LARGE);
-  if (value instanceof Map) return { bundle: encoded, authority: undefined, ahead: [] };
+  const bare = bareBundleIn(value, encoded);
+  if (bare !== undefined) return bare;
   const { bundle, authority, ahead } = readIntroduction(value, "introduction");
   return { bundle: bundle ?? undefined, authority: authority ?? undefined, ahead };
 }
@@ -109,13 +108,13 @@ export function encodeAheadAnswer({ answer, shares, next }: AheadAnswer): Uint8A
 }
 
 /**
- * Decodes an issuance response with signature shares. Also accepts the response without shares (a CBOR array), which
- * validators of Swarmkeep 0.1.0 send.
+ * Decodes an issuance response with signature shares.
  * @throws Refusal `malformed`
  */
 export function decodeAheadAnswer(encoded: Uint8Array, hasX509: boolean): AheadAnswer {
   const value = decodeCbor(encoded, "issueAnswer", SMALL);
-  if (!(value instanceof Map)) return { answer: decodeIssueAnswer(encoded, hasX509), shares: [], next: [] };
+  const bare = bareIssueAnswerIn(value, encoded, hasX509);
+  if (bare !== undefined) return bare;
   const { answer, shares, next } = readAheadAnswer(value, "issueAnswer");
   return { answer: decodeIssueAnswer(answer, hasX509), shares, next };
 }

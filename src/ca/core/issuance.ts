@@ -32,7 +32,7 @@ export interface RequestChannel {
   readonly binding: Uint8Array;
   /** The device whose pre-shared key or certificate opened the channel, if any. */
   readonly device: { readonly index: number; readonly by: "pre-shared-key" | "certificate" } | undefined;
-  /** Whether the agent supports common names chosen by the registrar. Agents before 0.4.0 get the default name. */
+  /** Whether the agent supports common names chosen by the registrar. Other agents get the default name. */
   readonly takesCommonName?: boolean;
 }
 

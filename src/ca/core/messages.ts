@@ -143,8 +143,8 @@ export interface PreSharedKeys {
   /** The registrar's signature over the statement PreSharedKeys, 65 bytes. */
   readonly signature: Uint8Array;
   /**
-   * The receiving validator's account, 20 bytes. Messages from before Swarmkeep 0.4.0 omit it, so one validator can
-   * replay them to another.
+   * The receiving validator's account, 20 bytes. Without it, one validator can replay the message to another
+   * (`fleet/compat/key-delivery.ts`).
    */
   readonly recipient?: Uint8Array | undefined;
 }

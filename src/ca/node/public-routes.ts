@@ -2,7 +2,6 @@
  * Routes of the trust bundle, the revocation head and the CRLs. Clients verify these themselves, so mirrors may serve
  * them too.
  */
-import { announces } from "../../base/compat/peer.js";
 import type { FileRequest, FileRoute } from "../../base/net/plain-server.js";
 import type { Route } from "../../base/net/server.js";
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
@@ -12,6 +11,7 @@ import type { SigningStatus } from "../../committee/node/published.js";
 import { AHEAD, encodeIntroduction, messagesAhead } from "../core/ahead.js";
 import { encodeSignedDrlHead } from "../core/drl.js";
 import { CA_PATH } from "../core/paths.js";
+import { getsRootHistory } from "./compat/first-root.js";
 import { currentBundle } from "./issuing/bundle.js";
 import type { IssuingHost } from "./issuing/issuing.js";
 import { cacheableAnswer, fileRoutes } from "./revocation/x509-routes.js";
@@ -63,12 +63,8 @@ export function revocationRoutes(
   }));
 }
 
-function needsRootHistory({ nowSeconds }: Member, { roots }: BundleStores, { query }: FileRequest): boolean {
-  return announces("root-history", query) || nowSeconds() > roots.first.notAfter;
-}
-
 function bundleFor(member: Member, stores: BundleStores, request: FileRequest): Promise<Uint8Array> {
-  const history = needsRootHistory(member, stores, request) ? stores.roots.signed : undefined;
+  const history = getsRootHistory(request.query, stores.roots, member.nowSeconds()) ? stores.roots.signed : undefined;
   return currentBundle(member.signingStatus.projection, stores, history);
 }
 
@@ -89,7 +85,9 @@ export function bundleRoute(member: Member, stores: BundleStores): Route {
     async handle(request) {
       const ahead = request.query.get(AHEAD);
       if (ahead === undefined) return plain.handle(request);
-      const first = needsRootHistory(member, stores, request) ? undefined : files.get("firstAuthority");
+      const first = getsRootHistory(request.query, stores.roots, member.nowSeconds())
+        ? undefined
+        : files.get("firstAuthority");
       return {
         // The response must not be cached, since its FROST commitments can be used only once.
         headers: { "cache-control": "no-store" },

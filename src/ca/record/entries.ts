@@ -5,7 +5,7 @@
  * text, which compares and counts faster than arrays of bytes.
  */
 import type { SwarmkeepError } from "../../base/statements/errors.js";
-import type { IssuedRecord } from "../core/compat/issued-serials.js";
+import type { IssuedRecord } from "../core/claims.js";
 
 /** Bytes of an entry in each table. */
 export const ENTRY_BYTES = { claims: 48, certificates: 65, refusals: 512 } as const;
@@ -32,7 +32,7 @@ export const RECORD_KEPT = {
 /**
  * Enrolment protocols; the position is the encoded number. Signers record `own` (the agent's protocol), `est` or
  * `acme`. A `coap` or `twin` entry is a mark: it annotates the certificate with the same fields, at the members
- * involved. `unknown` is used for serials signed by a version before 0.3.0, which stored only a digest.
+ * involved. `unknown` is used for serials without details (`ca/node/compat/bare-serials.ts`).
  */
 export const WAYS = ["unknown", "own", "est", "acme", "coap", "twin"] as const;
 export type Way = (typeof WAYS)[number];
@@ -98,7 +98,7 @@ export function certificateEntry({ index, notBefore, expires, serial, key, way }
 export const expiryOf = (entry: Entry): number => numberAt(entry, 11, 5);
 export const serialOf = (entry: Entry): string => entry.slice(32, 64);
 /**
- * Marks an entry that a member copied although fewer than t members vouched for it. Swarmkeep 0.3.0 shows no such mark.
+ * Marks an entry that a member copied although fewer than t members vouched for it. Older programs show no such mark.
  */
 const HEARSAY = "06";
 export const isHearsay = (entry: Entry): boolean => entry.endsWith(HEARSAY);

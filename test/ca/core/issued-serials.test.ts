@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 
-import { type IssuedRecord, isChainWhole } from "../../../src/ca/core/compat/issued-serials.js";
+import { type IssuedRecord, isChainWhole } from "../../../src/ca/core/claims.js";
 import { claimEntry, claimOf } from "../../../src/ca/record/entries.js";
 import { confirmed } from "../../../src/ca/record/merging.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";

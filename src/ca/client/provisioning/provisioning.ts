@@ -60,7 +60,7 @@ export interface Provisioning {
   readonly chainId: bigint;
   readonly anchor: Uint8Array;
   readonly rootFingerprint: Uint8Array;
-  /** A second pinned fingerprint, if the root key was replaced before provisioning. Agents before 0.4.0 ignore it. */
+  /** A second pinned fingerprint, if the root key was replaced before provisioning. Older agents ignore it. */
   readonly laterRoot?: Uint8Array | undefined;
   readonly validators: readonly string[];
   readonly periodSeconds: number;

@@ -4,12 +4,7 @@
  */
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, list, nullable, text, tuple, uint } from "../../../base/encoding/reader.js";
-import type { DeviceSerial } from "../issuance-rules.js";
-
-export interface IssuedRecord extends DeviceSerial {
-  /** SHA-256 of the signed bytes, 32 bytes. */
-  readonly digest: Uint8Array;
-}
+import type { IssuedRecord } from "../claims.js";
 
 /** Maximum number of records in one response, some 50 bytes each. */
 export const MAXIMUM_SERIALS = 16_384;
@@ -72,18 +67,4 @@ export function encodeSerialsAnswer({ records, next, known }: SerialsAnswer): Ui
 /** Decodes a CBOR-encoded `SerialsAnswer`. @throws Refusal `malformed` */
 export function decodeSerialsAnswer(encoded: Uint8Array): SerialsAnswer {
   return readAnswer(decodeCbor(encoded, "countersAnswer", LARGE), "countersAnswer");
-}
-
-/**
- * Returns whether a committee's reports also cover the serials that earlier committees signed. They do if so many
- * members had copied those serials that more than f of them are honest. Otherwise the caller has to ask the preceding
- * committee too.
- * @param names the names of this committee's term and of later terms
- */
-export function isChainWhole(
-  reports: readonly Pick<SerialsAnswer, "known">[],
-  names: ReadonlySet<string>,
-  f: number,
-): boolean {
-  return reports.filter(({ known }) => known !== null && names.has(known)).length > 2 * f;
 }

@@ -185,16 +185,10 @@ const readBody = tuple({
   ),
 });
 
-function decodeSigned(encoded: Uint8Array) {
+export function decodeSignedChain(encoded: Uint8Array) {
   const value = decodeCbor(encoded, FIELD, LIMITS);
   if (!Array.isArray(value) || value.length !== 3) return { ...readSigned(value, FIELD), byFirstKey: [] };
   return { ...readSigned(value.slice(0, 2), FIELD), byFirstKey: [bytes(64)(value[2], FIELD)] };
-}
-
-/** Returns a chain as programs before 0.4.0 verify it; undefined if it has no signature by a replaced first key. */
-export function underFirstKey({ encoded }: IssuerChain): Uint8Array | undefined {
-  const { body, byFirstKey } = decodeSigned(encoded);
-  return byFirstKey.length === 0 ? undefined : encodeCbor([body, ...byFirstKey]);
 }
 
 /**
@@ -203,7 +197,7 @@ export function underFirstKey({ encoded }: IssuerChain): Uint8Array | undefined 
  * @throws Refusal `malformed`, `wrong-kind`, `wrong-mesh`, `revoked` or `bad-signature`
  */
 export function verifyIssuerChain(encoded: Uint8Array, trust: ChainTrust, signatures: DeviceSignatures): IssuerChain {
-  const { body, signature, byFirstKey } = decodeSigned(encoded);
+  const { body, signature, byFirstKey } = decodeSignedChain(encoded);
   const first = decodeX509Certificate(trust.rootCertificate, "root");
   if (!signatures.verifyP256(first.key.bytes, signedBytes(body, ...byFirstKey), signature)) {
     throw new Refusal("bad-signature", "the issuer chain is not signed by the mesh's root", { field: FIELD });

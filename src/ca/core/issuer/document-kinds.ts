@@ -1,14 +1,8 @@
 /** A common interface to the two documents that roots sign: the issuer chain and the first root's CRL. */
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate, type X509Certificate } from "../../../base/encoding/x509/x509.js";
-import {
-  CHAIN_PATH,
-  type ChainTrust,
-  type IssuerChain,
-  MAXIMUM_CHAIN_LENGTH,
-  underFirstKey,
-  verifyIssuerChain,
-} from "./chain.js";
+import { underFirstKey } from "../compat/first-key-chain.js";
+import { CHAIN_PATH, type ChainTrust, type IssuerChain, MAXIMUM_CHAIN_LENGTH, verifyIssuerChain } from "./chain.js";
 import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, verifyRootCrl } from "./root-crl.js";
 import { lastOfEachKey } from "../roots/root-steps.js";
 
@@ -39,7 +33,10 @@ export interface DocumentKind<T extends Signed> {
   verify(encoded: Uint8Array): T;
   /** Returns whether a replaced root key has signed a result of `verify`. */
   isReplaced(document: T): boolean;
-  /** Returns the encoding for versions before 0.4.0; undefined if the document has no separate encoding for them. */
+  /**
+   * Returns the encoding for clients without `root-history`; undefined if the document has no separate encoding for
+   * them.
+   */
   underFirstKey?(document: T): Uint8Array | undefined;
   /** Returns the sequence number. A document replaces all documents with lower numbers. */
   numberOf(document: T): number;

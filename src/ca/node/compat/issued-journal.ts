@@ -1,5 +1,5 @@
 /** Migrates the journal in which versions before 0.3.0 recorded their certificates to the database. */
-import { statSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type Journal, openJournal } from "../../../base/runtime/journal.js";
@@ -85,4 +85,22 @@ function damaged(problem: string): SwarmkeepError {
     advice:
       "Restore the folder `issued` from a backup of this validator, or stop it until the next period and remove that folder.",
   });
+}
+
+export function hasJournal(folder: string): boolean {
+  return existsSync(folder) && readdirSync(folder).some((name) => name.endsWith(".journal"));
+}
+
+/**
+ * Returns the state of the record of certificates in a migrated folder. The journal had the serials of only the last
+ * two periods, so the record begins there.
+ * @param known the last term of office whose handover was completed
+ * @param period the first period for which certificates can be signed now
+ */
+export function stateAfterJournal(
+  known: string,
+  period: number,
+  periodSeconds: number,
+): { known: string; begins: number } {
+  return { known, begins: Math.max(0, period - 1) * periodSeconds };
 }

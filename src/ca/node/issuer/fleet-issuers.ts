@@ -6,7 +6,6 @@ import { encodeCbor } from "../../../base/encoding/cbor.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { indexParameter } from "../../../base/net/parameters.js";
 import type { Exchange, Route } from "../../../base/net/server.js";
-import { Pace } from "../../../base/runtime/pace.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
@@ -28,6 +27,7 @@ import {
 } from "../../core/issuer/fleet-issuer.js";
 import { ISSUER_HEADER } from "../../core/issuer/issuer-name.js";
 import { decodeRequest } from "../../core/request.js";
+import { fleetIssuersListing } from "../compat/record-listings.js";
 import { listFile } from "../replication/record-files.js";
 import { type RecordKind, RecordStore } from "../replication/record-store.js";
 
@@ -51,8 +51,7 @@ interface StoredChoice {
 export class FleetIssuers {
   readonly store: RecordStore<StoredChoice>;
   readonly #options: FleetIssuersOptions;
-  /** The cached public list of choices. It has up to 10,000 entries, so it is reused for a second unless it changes. */
-  #list: { readonly at: number; readonly encoded: Promise<Uint8Array> } | undefined;
+  readonly #listing: Route;
 
   private constructor(options: FleetIssuersOptions) {
     this.#options = options;
@@ -74,7 +73,7 @@ export class FleetIssuers {
       withRoom: (choices) => this.#withRoom(choices),
     };
     this.store = new RecordStore(kind, listFile(path, MAXIMUM_FLEET_ISSUERS_LENGTH));
-    this.store.onChange(() => (this.#list = undefined));
+    this.#listing = fleetIssuersListing(this.store, () => options.nowSeconds());
   }
 
   /** Loads the fleets' issuer choices from disk. @throws SwarmkeepError `record-damaged` */
@@ -122,11 +121,7 @@ export class FleetIssuers {
           return { body: encodeCbor((await this.take(exchange.body)).issued) };
         },
       },
-      {
-        method: "GET",
-        path: FLEET_ISSUER_PATH.choices,
-        handle: async () => ({ body: await this.#encodedList(), maximumAge: 1 }),
-      },
+      this.#listing,
       {
         method: "GET",
         path: `${FLEET_ISSUER_PATH.choices}/:fleet`,
@@ -140,24 +135,6 @@ export class FleetIssuers {
 
   #ofFleet(fleetId: number | bigint): FleetIssuer | undefined {
     return this.store.find(String(fleetId))?.record.choice;
-  }
-
-  /**
-   * Encodes the list without the choices of former registrars, for which Swarmkeep 0.3.0 would reject the whole list.
-   */
-  #encodedList(): Promise<Uint8Array> {
-    const encode = async (): Promise<Uint8Array> => {
-      const pace = new Pace("urgent");
-      const choices: FleetIssuer[] = [];
-      for (const { key, record } of this.store.all()) {
-        if (this.store.find(key) !== undefined) choices.push(record.choice);
-        await pace.step();
-      }
-      return encodeFleetIssuers(choices);
-    };
-    const at = this.#options.nowSeconds();
-    if (this.#list?.at !== at) this.#list = { at, encoded: encode() };
-    return this.#list.encoded;
   }
 
   /** Filters the choices of fleets that have none stored yet, keeping only as many as the limits allow. */

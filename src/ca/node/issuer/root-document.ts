@@ -4,12 +4,12 @@
  */
 import { parse } from "node:path";
 
-import { announces } from "../../../base/compat/peer.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { Route } from "../../../base/net/server.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type DocumentKind, type Signed, orderOf, signerOf } from "../../core/issuer/document-kinds.js";
+import { documentFor } from "../compat/first-root.js";
 import { singleFile } from "../replication/record-files.js";
 import { type RecordKind, RecordStore, isDamaged } from "../replication/record-store.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
@@ -112,8 +112,7 @@ export class RootDocument<T extends Signed> {
         path,
         handle: ({ query }) => {
           const document = this.store.all()[0]?.record ?? this.expect();
-          const earlier = this.#kind.underFirstKey?.(document);
-          const body = earlier === undefined || announces("root-history", query) ? document.encoded : earlier;
+          const body = documentFor(query, this.#kind, document);
           return { body: query.get(SINCE) === contentTag(body, nativeSha256) ? new Uint8Array() : body, maximumAge: 1 };
         },
       },

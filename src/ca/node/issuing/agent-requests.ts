@@ -1,6 +1,7 @@
 /**
  * Judges the requests of Swarmkeep's own agent, and serves its direct route, on which the device asks t members and
- * combines their parts itself. Enrolments and agents before 0.4.0 use that route; renewals begin in `renewing.ts`.
+ * combines their parts itself. Enrolments and agents without `relayed-renewal` use that route; renewals begin in
+ * `renewing.ts`.
  */
 import type { FindCode } from "../../core/first-boot.js";
 import { Refusal } from "../../../base/encoding/refusal.js";

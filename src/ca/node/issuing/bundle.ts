@@ -10,7 +10,7 @@ import type { Stores } from "../stores.js";
 
 /**
  * Builds the trust bundle from the ledger's state and the stored committee list.
- * @param history the root history; undefined gives the bundle of the first root, which programs before 0.4.0 can read
+ * @param history the root history; undefined gives the bundle of the first root, for clients without `root-history`
  * @throws SwarmkeepError `no-bundle` before the root has certified the group keys
  */
 export async function currentBundle(

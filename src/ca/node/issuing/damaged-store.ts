@@ -1,5 +1,5 @@
 /** Replaces a damaged database of certificates by an empty one that is marked as lost. `rebuilding.ts` fills it again. */
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -8,7 +8,7 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { isDamage } from "../../../base/runtime/sqlite-store.js";
 import { IssuedStore } from "./issued-store.js";
-import { hasContent } from "../compat/issued-journal.js";
+import { hasContent, hasJournal } from "../compat/issued-journal.js";
 
 /**
  * Opens the database of certificates, after replacing it if it is damaged or has disappeared.
@@ -38,14 +38,12 @@ export async function openOrReplaceStore(root: string, log: Logger): Promise<Iss
 }
 
 /**
- * Returns whether this validator once recorded certificates, but now has neither the database nor the journal that
- * versions before 0.3.0 used. An empty database beside a journal is no loss: a full disk can interrupt the migration,
- * which is then repeated.
+ * Returns whether this validator once recorded certificates, but now has neither the database nor a journal to migrate.
+ * An empty database beside a journal is no loss: a full disk can interrupt the migration, which is then repeated.
  */
 function isGone(root: string, folder: string): boolean {
   const hadRecords = [join(root, "inherited"), `${folder}.new`, `${folder}.damaged`].some(existsSync);
-  const hasJournal = existsSync(folder) && readdirSync(folder).some((name) => name.endsWith(".journal"));
-  return hadRecords && !hasJournal && !hasContent(join(folder, "issued.sqlite"));
+  return hadRecords && !hasJournal(folder) && !hasContent(join(folder, "issued.sqlite"));
 }
 
 /** Returns the opened store, or a description of its damage. */

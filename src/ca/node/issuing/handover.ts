@@ -13,7 +13,7 @@ import { Pace, ownTurn } from "../../../base/runtime/pace.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { type Quorum, quorumOf } from "../../../base/statements/quorum.js";
 import { type Peers, type SigningStatus, officeName, seatOf } from "../../../committee/node/published.js";
-import { isChainWhole } from "../../core/compat/issued-serials.js";
+import { isChainWhole } from "../../core/claims.js";
 import {
   END_OF_INDEXES,
   type Entry,
@@ -235,7 +235,7 @@ export class Handover {
 
   /**
    * Merges the members' reports for one page, and stores the result.
-   * @param outdated the number of members that run a version before 0.3.0, which report no details of certificates
+   * @param outdated the number of members without `certificate-record`, which report no details of certificates
    */
   async #store(table: Table, reports: readonly Report[], { t, f }: Quorum, outdated: number): Promise<void> {
     const isOutdated = outdated > f;

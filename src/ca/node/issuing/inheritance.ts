@@ -15,9 +15,11 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { type SigningStatus, officeName } from "../../../committee/node/published.js";
 import type { DeviceSerial } from "../../core/issuance-rules.js";
-import { MAXIMUM_SERIALS, decodeSerialsRequest, encodeSerialsAnswer } from "../../core/compat/issued-serials.js";
-import { END_OF_INDEXES, type Entry, claimEntry, claimOf } from "../../record/entries.js";
+import { decodeSerialsRequest } from "../../core/compat/issued-serials.js";
+import { END_OF_INDEXES } from "../../record/entries.js";
 import { type HandoverRequest, type RecordPage, decodeHandoverRequest, encodeRecordPage } from "../../record/pages.js";
+import { stateAfterJournal } from "../compat/issued-journal.js";
+import { SerialReaders } from "../compat/serial-readers.js";
 import { removeReports } from "../compat/serial-report.js";
 import { Handover, type HandoverOptions, firstPeriodAt } from "./handover.js";
 import type { IssuedStore } from "./issued-store.js";
@@ -68,24 +70,9 @@ interface Pending {
   handover?: Handover;
 }
 
-/**
- * The progress of a reader that runs a version before 0.3.0. It pages by offset, so this member remembers the last
- * entry that it sent.
- */
-interface Reading {
-  readonly ceremony: number;
-  readonly offset: number;
-  readonly last: Entry;
-  readonly known: string | null;
-}
-
-/** Limit for the readers whose progress is remembered. The oldest is dropped first. */
-const MAXIMUM_READINGS = 64;
-
 export class Inheritance {
   readonly #options: InheritanceOptions;
-  /** The progress of each reader, by account. */
-  readonly #readings = new BoundedMap<string, Reading>(MAXIMUM_READINGS);
+  readonly #readers: SerialReaders;
   #pending: Pending | undefined;
   #term = new AbortController();
   #rebuilding: Rebuilding | undefined;
@@ -98,6 +85,7 @@ export class Inheritance {
 
   constructor(options: InheritanceOptions) {
     this.#options = options;
+    this.#readers = new SerialReaders(options.issued);
   }
 
   /**
@@ -116,10 +104,8 @@ export class Inheritance {
     const periodSeconds = Number(parameters.certificatePeriodSeconds);
     this.#firstPeriod = firstPeriodAt(time, periodSeconds);
     if (issued.state.known === undefined) {
-      // A data folder written before 0.3.0 has the serials of only the last two periods, so the record of certificates
-      // begins there.
-      const begins = Math.max(0, firstPeriodAt(seconds(clock), periodSeconds) - 1) * periodSeconds;
-      await issued.remember(done === undefined ? { known: null } : { known: done, begins });
+      const period = firstPeriodAt(seconds(clock), periodSeconds);
+      await issued.remember(done === undefined ? { known: null } : stateAfterJournal(done, period, periodSeconds));
     }
     if (issued.state.isLost && issued.state.lostPeriod === undefined) {
       // Use the later of the local time and the ledger's time, since the ledger node may be behind.
@@ -257,25 +243,13 @@ export class Inheritance {
   }
 
   /**
-   * Answers a validator of a version before 0.3.0, which reads all claims that it can need in one report.
-   * @throws the errors of `answerRange`; SwarmkeepError `report-over` for a page that does not follow the reader's last
-   *   one
+   * Answers a validator without `certificate-record`.
+   * @throws the errors of `answerRange` and `SerialReaders.page`
    */
   answer(body: Uint8Array, reader: string): Uint8Array {
-    const { ceremony, offset } = decodeSerialsRequest(body);
-    this.#expectLeft(ceremony);
-    const reading =
-      offset === 0 ? { ceremony, offset, last: "", known: this.#known ?? null } : this.#readings.get(reader);
-    if (reading?.ceremony !== ceremony || reading.offset !== offset) throw reportOver(offset);
-    const entries = this.#options.issued.after(reading.last, MAXIMUM_SERIALS, this.#firstPeriod);
-    const next = entries.length < MAXIMUM_SERIALS ? null : offset + entries.length;
-    const records = entries.map(claimOf);
-    const last = records.at(-1);
-    this.#readings.delete(reader);
-    // The last entry is encoded anew, because a substring would keep the text of the whole page in memory.
-    if (next !== null && last !== undefined)
-      this.#readings.set(reader, { ...reading, offset: next, last: claimEntry(last) });
-    return encodeSerialsAnswer({ records, next, known: reading.known });
+    const request = decodeSerialsRequest(body);
+    this.#expectLeft(request.ceremony);
+    return this.#readers.page(reader, request, this.#known ?? null, this.#firstPeriod);
   }
 
   /**
@@ -298,7 +272,7 @@ export class Inheritance {
   }
 
   close(): void {
-    this.#readings.clear();
+    this.#readers.clear();
     this.#term.abort(new Error("another committee took office, or the validator stops"));
     this.#pending?.stop.abort(new Error("another committee took office, or the validator stops"));
     this.#pending = undefined;
@@ -365,15 +339,6 @@ export class Inheritance {
     await writeAtomically(this.#options.path, `${officeName(office)}\n`);
     this.#known = officeName(office);
   }
-}
-
-function reportOver(offset: number): SwarmkeepError {
-  return new SwarmkeepError(`no open report continues at record ${offset}`, {
-    kind: "refused",
-    code: "report-over",
-    advice: "Read the report again from its beginning.",
-    details: { offset },
-  });
 }
 
 function notWhole(): SwarmkeepError {

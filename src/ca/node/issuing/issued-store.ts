@@ -12,19 +12,10 @@ import { failpoint } from "../../../base/runtime/failpoint.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { certificateSerial } from "../../core/certificate.js";
 import { type DeviceSerial, firstKeptPeriod } from "../../core/issuance-rules.js";
-import {
-  type Entry,
-  byDevice,
-  bytesOf,
-  certificateEntry,
-  claimOf,
-  digits,
-  hexOf,
-  serialOf,
-} from "../../record/entries.js";
+import { type Entry, byDevice, bytesOf, claimOf, digits, hexOf } from "../../record/entries.js";
 import type { DeviceRange } from "../../record/pages.js";
+import { addBareSerials } from "../compat/bare-serials.js";
 import { type CertificateFacts, CertificateLog, entryOfFacts } from "../record/certificate-log.js";
 import { ALL_DEVICES, EntryTable, type Filter, type Slice, given, inSlices, keyOf } from "../record/entry-table.js";
 import { RefusalLog } from "../record/refusal-log.js";
@@ -62,7 +53,7 @@ export interface IssuedState {
   /** When old certificates and refusals were last deleted, in seconds since 1970. */
   readonly swept: number;
   readonly recentFrom: number;
-  /** Whether there are claims of a version before 0.3.0 whose serials are not yet among the certificates. */
+  /** Whether there are migrated claims whose serials are not yet among the certificates. */
   readonly lacksSerials: boolean;
   /**
    * The last term of office for which this validator has copied all earlier certificates; undefined before its first
@@ -147,7 +138,10 @@ export class IssuedStore {
     this.refusals = new RefusalLog(store);
   }
 
-  /** Opens the records in a folder, and migrates the journal of a version before 0.3.0. @throws SwarmkeepError naming the damaged file */
+  /**
+   * Opens the records in a folder, and migrates its journal if it has one.
+   * @throws SwarmkeepError naming the damaged file
+   */
   static open(folder: string): Promise<IssuedStore> {
     const path = join(folder, "issued.sqlite");
     return migrateJournal(
@@ -326,7 +320,7 @@ export class IssuedStore {
   }
 
   /**
-   * Runs due maintenance: adds the serials of versions before 0.3.0 to the record, and deletes expired rows. Concurrent
+   * Runs due maintenance: adds the serials of migrated claims to the record, and deletes expired rows. Concurrent
    * calls share one run.
    */
   tidy(now: number, rules: SerialRules): Promise<void> {
@@ -354,19 +348,12 @@ export class IssuedStore {
     await this.remember({ swept: now });
   }
 
-  /** Adds the serials of claims that a version before 0.3.0 made to the certificates, without details. @param claims ascending */
+  /** Adds the serials of claims without details to the certificates. @param claims ascending */
   async listSerials(claims: readonly Entry[], { meshId, periodSeconds }: SerialRules): Promise<void> {
     const list = (own: readonly Entry[]): void => {
       const records = own.map(claimOf).filter(({ index }) => index < MEMBER_SERIALS);
-      const listed = new Set(records[0] && this.certificates.ofDevice(records[0].index).map(serialOf));
-      const entries = records.flatMap(({ index, period, k }) => {
-        const serial = hexOf(certificateSerial({ meshId, index, period, k: k % X509_BIT }));
-        const times = { notBefore: period * periodSeconds, expires: (period + 1) * periodSeconds };
-        return listed.has(serial)
-          ? []
-          : certificateEntry({ index, ...times, serial, key: digits(0, 32), way: "unknown" });
-      });
-      this.certificates.add(entries);
+      const serials = records.map((one) => ({ ...one, k: one.k % X509_BIT }));
+      addBareSerials(this.certificates, serials, meshId, periodSeconds);
     };
     await Promise.all(byDevice(claims).map((own) => this.store.write(() => list(own))));
   }

@@ -27,7 +27,7 @@ import {
   type RootHistoryFields,
   crossFor,
 } from "../../core/roots/root-history.js";
-import { authorityToSign, permittedHosts } from "../../core/x509/x509-authority.js";
+import { permittedHosts } from "../../core/x509/x509-authority.js";
 import { singleFile } from "../replication/record-files.js";
 import { RecordStore } from "../replication/record-store.js";
 import type { KnownAuthority } from "./authority.js";
@@ -107,15 +107,6 @@ export class RootStore {
   async take(generation: number, signature: Uint8Array): Promise<void> {
     const body = this.#wanted(generation);
     if (body !== undefined) await this.store.put([encodeRootHistory(body, signature)]);
-  }
-
-  /**
-   * Returns the TBSCertificate of the mesh certificate for agents before 0.4.0, if the first root key is replaced: they
-   * accept only the one that matches that key's cross-certificate.
-   */
-  firstAuthority(generation: number): Uint8Array | undefined {
-    const cross = this.onLedger.replaced.length === 0 ? undefined : this.certifiedBy(this.first).get(generation);
-    return cross && authorityToSign(cross.encoded);
   }
 
   #wanted(generation: number): Uint8Array | undefined {

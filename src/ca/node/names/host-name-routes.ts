@@ -1,6 +1,6 @@
 /**
- * Routes on which registrars send rules on host names and pages of values to validators, and on which registrars and
- * validators of Swarmkeep 0.3.0 read them (docs/protocol/est.md, sections 5 and 6).
+ * Routes on which registrars send rules on host names and pages of values to validators, and on which these are read
+ * (docs/protocol/est.md, sections 5 and 6).
  */
 import { encodeCbor } from "../../../base/encoding/cbor.js";
 import { HttpError } from "../../../base/net/error-body.js";
@@ -15,6 +15,7 @@ import {
   SERIALS,
 } from "../../core/names/device-page.js";
 import type { CalledRoute } from "../../../committee/node/published.js";
+import { serialsListing } from "../compat/record-listings.js";
 import type { RuleStore } from "./rule-store.js";
 
 export interface HostNameRouteOptions {
@@ -58,19 +59,6 @@ export function hostNameRoutes({ book, pages, limited }: HostNameRouteOptions): 
         return { body: encodeCbor(null) };
       },
     })),
-    {
-      method: "GET",
-      path: `${CA_PATH.serials}/:page`,
-      handle: ({ parameters: { page = "" } }) => {
-        const found = pages.get(SERIALS)?.find(Number(page));
-        if (found !== undefined) return { body: found.encoded };
-        throw new HttpError(`this validator has no serial numbers of page ${page.slice(0, 20)}`, {
-          status: 404,
-          kind: "usage",
-          code: "no-serials",
-          advice: "The fleet's registrar registers them with `swarmkeep fleet serials`.",
-        });
-      },
-    },
+    serialsListing(pages.get(SERIALS)),
   ];
 }

@@ -21,6 +21,7 @@ import {
 } from "../../../committee/core/member-messages.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { firstAuthorityOf } from "../compat/first-root.js";
 import { knownAuthority, neededAuthority } from "../issuing/authority.js";
 import {
   type FrostSigning,
@@ -99,7 +100,8 @@ export class FrostObjects {
       ...list(FROST_KIND.deltaCrl),
       [FROST_KIND.authority]: ({ number }) => ({ message: this.#authority(number) }),
       [FROST_KIND.rootHistory]: () => ofRoot(options.roots?.toSign(options.committee.generation)),
-      [FROST_KIND.firstAuthority]: () => ofRoot(options.roots?.firstAuthority(options.committee.generation)),
+      [FROST_KIND.firstAuthority]: () =>
+        ofRoot(options.roots && firstAuthorityOf(options.roots, options.committee.generation)),
     };
   }
 
@@ -234,7 +236,7 @@ export class FrostObjects {
     const { generation } = committee;
     if (roots === undefined) return;
     const hasFirst = (): boolean => {
-      const wanted = roots.firstAuthority(generation);
+      const wanted = firstAuthorityOf(roots, generation);
       return wanted === undefined || this.#has("firstAuthority", wanted);
     };
     const hasHistory = (): boolean => roots.isSigned(generation);

@@ -15,10 +15,9 @@ import {
   decodeRevokedCertificate,
   decodeRevokedCertificates,
   encodeRevokedCertificate,
-  encodeRevokedCertificates,
   revocationToSign,
-  revokedDigest,
 } from "../../core/revoked-certificates.js";
+import { revokedListing } from "../compat/record-listings.js";
 import { listFile } from "../replication/record-files.js";
 import { type RecordKind, RecordStore, isDamaged, lowestFirst } from "../replication/record-store.js";
 
@@ -43,8 +42,8 @@ export const serialName = (serial: Uint8Array): string => bytesToHex(serial).rep
 export class RevokedStore {
   readonly store: RecordStore<RevokedCertificate>;
   readonly #options: RevokedStoreOptions;
-  /** Derived values, computed on demand and cleared on each change. */
-  #cached: { sorted?: RevokedCertificate[]; digest?: string; encoded?: Uint8Array } = {};
+  /** Computed on demand, and cleared on each change. */
+  #cached: RevokedCertificate[] | undefined;
 
   private constructor(options: RevokedStoreOptions) {
     this.#options = options;
@@ -59,7 +58,7 @@ export class RevokedStore {
       withRoom: (records) => records.slice(0, Math.max(0, MAXIMUM_REVOKED - this.store.size)),
     };
     this.store = new RecordStore(kind, listFile(options.path, MAXIMUM_REVOKED_LENGTH));
-    this.store.onChange(() => (this.#cached = {}));
+    this.store.onChange(() => (this.#cached = undefined));
   }
 
   /** Loads the revoked certificates from disk. @throws SwarmkeepError `revoked-file-damaged` */
@@ -131,25 +130,17 @@ export class RevokedStore {
   }
 
   #sorted(): RevokedCertificate[] {
-    return (this.#cached.sorted ??= this.store
+    return (this.#cached ??= this.store
       .all()
       .sort((a, b) => (a.key < b.key ? -1 : 1))
       .map(({ record }) => record));
   }
 
-  /** The routes that list and accept revoked certificates. Only validators of Swarmkeep 0.3.0 use the listing. */
+  /** The routes that list and accept revoked certificates. */
   get routes(): CalledRoute[] {
     const path = CA_PATH.revokedCertificates;
     return [
-      {
-        method: "GET",
-        path,
-        handle: ({ query }) => {
-          const digest = (this.#cached.digest ??= bytesToHex(revokedDigest(this.#sorted())));
-          const encoded = (this.#cached.encoded ??= encodeRevokedCertificates(this.#sorted()));
-          return { body: query.get("unless") === digest ? encodeRevokedCertificates([]) : encoded };
-        },
-      },
+      revokedListing(() => this.#sorted()),
       {
         method: "POST",
         path,

@@ -4,8 +4,8 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
+import type { IssuedRecord } from "../../../../src/ca/core/claims.js";
 import {
-  type IssuedRecord,
   MAXIMUM_SERIALS,
   decodeSerialsAnswer,
   decodeSerialsRequest,
