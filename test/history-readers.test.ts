@@ -17,7 +17,7 @@ const READERS: Readonly<Record<string, string>> = {
   "ledger/endpoint.ts": "those of its caller",
   "ledger/late-records.ts": "the newest 8,192",
   "ledger/mesh-history.ts": "those of its caller",
-  "ledger/moves/root-signature.ts": "the genesis of a successor before release 4; else `confirmedAnchors`",
+  "ledger/compat/submitted-genesis.ts": "the genesis of a successor before release 4; else `confirmedAnchors`",
   "ledger/node-history.ts": "samples",
   "ledger/source.ts": "those of its caller",
   "ledger/state-follower.ts": "since a snapshot; all if there is none",

@@ -6,7 +6,7 @@
 import { EventFragment, FunctionFragment, type Interface, type ParamType, type Result } from "ethers";
 
 import { type AnyContractName, INTERFACES, type MeshAddresses } from "../ledger/contracts.js";
-import type { Release } from "../ledger/compat/release.js";
+import { FIRST_RELEASE, type Release } from "../ledger/compat/release.js";
 import { type CallReader, type LogReader, type Shown, callReader, logReader, argumentName } from "./abi.js";
 import type { Args, Json } from "./json.js";
 
@@ -80,7 +80,7 @@ export class Decoder {
       Object.entries(at).map(([name, address]) => ({
         key: address.toLowerCase(),
         name: name as AnyContractName,
-        release: releases[at.anchor] ?? 1,
+        release: releases[at.anchor] ?? FIRST_RELEASE,
       })),
     );
     this.#names = new Map(all.map(({ key, name }) => [key, name]));
@@ -88,7 +88,7 @@ export class Decoder {
   }
 
   releaseAt(address: string): Release {
-    return this.#releases.get(address.toLowerCase()) ?? 1;
+    return this.#releases.get(address.toLowerCase()) ?? FIRST_RELEASE;
   }
 
   /** Addresses of all current and former contracts of the mesh. */

@@ -31,7 +31,10 @@ export interface Report {
   readonly isRegistered?: true;
   /** Whether the validator has only just started waiting for a handover, which does not warrant an alert. */
   readonly isPassing?: boolean;
-  /** The state that the validator reports. Versions before 0.4.0 report only `refusal` and `withoutShare`. */
+  /**
+   * The state that the validator reports. One without the capability `condition` reports only `refusal` and
+   * `withoutShare`.
+   */
   readonly condition?: Condition | undefined;
   /** The reason that the validator gives for not signing. */
   readonly refusal?: string | undefined;

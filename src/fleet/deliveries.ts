@@ -13,7 +13,7 @@ import type { MeshLedger } from "../committee/client/ledger.js";
 import type { Validators } from "../ca/client/swarm-signature.js";
 import { retry } from "../base/runtime/retry.js";
 
-const TIMEOUT_MILLISECONDS = { member: 20_000, candidate: 5_000 } as const;
+const TIMEOUT_MILLISECONDS = 20_000;
 /** Maximum number of committee changes across which one upload is retried. */
 const MAXIMUM_CHANGES = 3;
 
@@ -28,7 +28,7 @@ export interface Delivery {
   readonly error: unknown;
 }
 
-interface Message {
+export interface Message {
   readonly method: "POST";
   readonly path: string;
   readonly body: Uint8Array;
@@ -68,7 +68,7 @@ export async function deliver(
         what,
       );
     }
-    await Promise.all(unasked.map((one) => note(one, postTo(ledger, one, message, TIMEOUT_MILLISECONDS.member))));
+    await Promise.all(unasked.map((one) => note(one, postTo(ledger, one, message, TIMEOUT_MILLISECONDS))));
   }
 }
 
@@ -100,30 +100,7 @@ function expectQuorum(given: readonly Delivery[], t: number, what: string): read
   );
 }
 
-/**
- * Posts `body` to the candidates outside the committee. Only Swarmkeep 0.3.0 and earlier need this, because they do not
- * fetch the previous committee's records when they take office.
- * @param given the result of `deliver`
- */
-export async function deliverToCandidates(
-  ledger: MeshLedger,
-  given: readonly Delivery[],
-  path: string,
-  body: Uint8Array,
-): Promise<void> {
-  const members = new Set(given.map(({ account }) => account));
-  const others = (await ledger.contracts.registry.candidates()).filter(
-    (account) => !members.has(account.toLowerCase()),
-  );
-  const message: Message = { method: "POST", path, body };
-  async function postIfEligible(account: string): Promise<void> {
-    if ((await ledger.contracts.registry.eligibleAmong([account])) === 0n) return;
-    await postTo(ledger, account, message, TIMEOUT_MILLISECONDS.candidate);
-  }
-  await Promise.allSettled(others.map(postIfEligible));
-}
-
-async function postTo(
+export async function postTo(
   { contracts }: MeshLedger,
   account: string,
   message: Message,

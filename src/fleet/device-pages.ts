@@ -12,12 +12,12 @@ import {
   PAGES_AT_ONCE,
   PAGE_DEVICES,
   type PageKind,
-  SERIALS,
   encodeDevicePage,
   encodePageValues,
   pageOf,
 } from "../ca/core/names/device-page.js";
-import { deliverPatiently, deliverToCandidates } from "./deliveries.js";
+import { deliverPagesToCandidates } from "./compat/candidate-deliveries.js";
+import { deliverPatiently } from "./deliveries.js";
 import type { RegistrarFolder } from "./registrar-folder.js";
 import { signByAccount } from "./registrar.js";
 import { storeSerials, storedSerials } from "./serial-file.js";
@@ -60,8 +60,7 @@ export async function givePages(
     for (const page of pages.slice(first, first + PAGES_AT_ONCE)) part.push(await signed(page));
     const body = encodeCbor(part);
     const given = await deliverPatiently(ledger, validators, kind.path, body, kind.what);
-    // Only candidates on Swarmkeep 0.3.0 need their own copy, and that version supports only serial numbers.
-    if (kind === SERIALS) await deliverToCandidates(ledger, given, kind.path, body);
+    await deliverPagesToCandidates(ledger, given, kind, body);
     for (const { account, error } of given) if (error !== undefined) missed.add(account);
   }
   return [...missed];

@@ -19,7 +19,8 @@ import {
   encodeFleetIssuer,
   fleetIssuerDigest,
 } from "../ca/core/issuer/fleet-issuer.js";
-import { type Delivery, deliver, deliverToCandidates } from "./deliveries.js";
+import { deliverToCandidates } from "./compat/candidate-deliveries.js";
+import { type Delivery, deliver } from "./deliveries.js";
 import { policyOf } from "./fleet-policy.js";
 
 /**

@@ -67,7 +67,7 @@ export interface RecordAnswer<Item> {
   readonly items: readonly Item[];
   /** The members that did not answer, at most f. If f are missing, one more that lies could hide a certificate. */
   readonly missing: readonly MissingMember[];
-  /** Time since which certificates have been recorded: 0 unless the mesh was founded with a version before 0.3.0. */
+  /** Time since which certificates have been recorded: 0 unless the mesh was founded without `certificate-record`. */
   readonly begins: number;
 }
 

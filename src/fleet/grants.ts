@@ -4,6 +4,7 @@
  */
 import { ZeroAddress } from "ethers";
 
+import { expectRemedies } from "../committee/client/compat/older-contracts.js";
 import { INTERFACES } from "../ledger/contracts.js";
 import type { Fleet, Grant, Projection } from "../ledger/projection.js";
 import { GRANT_COUNTING, RELEASES } from "../ledger/compat/release.js";
@@ -13,7 +14,7 @@ import { parseCount } from "../base/runtime/option-values.js";
 import { DEADLINES, renewalSeconds } from "../base/statements/deadlines.js";
 import { scopeContains } from "../base/statements/scope.js";
 import { when } from "../base/statements/time.js";
-import { type MeshLedger, blockTime, expectRemedies, assertNotMoving } from "../committee/client/ledger.js";
+import { type MeshLedger, blockTime, assertNotMoving } from "../committee/client/ledger.js";
 import { grantsOf, readMeshState } from "../committee/client/mesh-state.js";
 import { nameSpaceOfScope } from "../ca/core/names/name-grants.js";
 

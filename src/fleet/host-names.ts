@@ -16,7 +16,8 @@ import {
 } from "../ca/core/names/host-name-rule.js";
 import { type HostNames, REFUSED } from "../ca/core/names/host-names.js";
 import { statementDigest } from "../base/statements/eip712.js";
-import { type Delivery, deliver, deliverToCandidates } from "./deliveries.js";
+import { deliverToCandidates } from "./compat/candidate-deliveries.js";
+import { type Delivery, deliver } from "./deliveries.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { signByAccount } from "./registrar.js";
 import type { Validators } from "../ca/client/swarm-signature.js";

@@ -1,7 +1,8 @@
 /** Merges several members' records of certificates into the certificates and refused requests that a registrar sees. */
-import { type Entry, type Way, certificateOf, isMark, refusalOf, serialOf, withoutWay } from "../ca/record/entries.js";
+import { type Entry, type Way, certificateOf, isMark, refusalOf, withoutWay } from "../ca/record/entries.js";
 import { type Report, confirmedCertificates, countsOf, witnessesOf } from "../ca/record/merging.js";
 import { agreedByMoreThan } from "../base/statements/quorum.js";
+import { bareSerialCounts, bySerialAlone } from "./compat/bare-serials.js";
 
 export interface IssuedCertificate {
   /** The device's index. An ACME server certificate is attributed to the device of its credential. */
@@ -15,8 +16,8 @@ export interface IssuedCertificate {
   /** Undefined if `way` is `unknown`. */
   readonly expires: number | undefined;
   /**
-   * The enrolment protocol; `unknown` if members older than 0.3.0 signed the certificate. A single member's report
-   * suffices to show `coap` instead of `est`.
+   * The enrolment protocol; `unknown` if members without `certificate-record` signed the certificate. A single member's
+   * report suffices to show `coap` instead of `est`.
    */
   readonly way: Exclude<Way, "twin">;
   /** Whether any member reports a P-256 twin of the certificate. */
@@ -55,12 +56,7 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
   const counts = countsOf(reports);
   const entries = confirmedCertificates(counts, f);
   const vouching = witnessesOf(reports);
-  // Signers that ran a version before 0.3.0 have only the serial.
-  const bare = countsOf(
-    reports.map((one) => ({
-      entries: [...new Set(one.entries.filter((entry) => entry.endsWith("00")).map(serialOf))],
-    })),
-  );
+  const bare = bareSerialCounts(reports);
   const marks = new Set(entries.filter(isMark));
   const certificates = entries
     .filter((entry) => !marks.has(entry))
@@ -80,31 +76,15 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
     });
   // A committee that is upgraded one member at a time has details at some signers, and only the serial at others.
   const detailed = new Set(certificates.flatMap(({ way, serial }) => (way === "unknown" ? [] : serial)));
-  const all = [...certificates.filter(({ way }) => way !== "unknown"), ...bySerialAlone(reports, detailed, f)];
+  const all = [
+    ...certificates.filter(({ way }) => way !== "unknown"),
+    ...bySerialAlone(reports, detailed, f).map(({ entry, witnesses }) => withoutDetails(entry, witnesses)),
+  ];
   return all.sort((a, b) => a.index - b.index || a.notBefore - b.notBefore || (a.serial < b.serial ? -1 : 1));
 }
 
 function withoutDetails(entry: Entry, witnesses: number): IssuedCertificate {
   return { ...certificateOf(entry), key: undefined, expires: undefined, way: "unknown", hasTwin: false, witnesses };
-}
-
-/** Returns the serials outside `detailed` that more than f members report, at least one of them without details. */
-function bySerialAlone(reports: readonly Report[], detailed: ReadonlySet<string>, f: number): IssuedCertificate[] {
-  const serials = new Map<string, Map<string, Entry>>();
-  for (const { name, entries } of reports) {
-    for (const entry of entries) {
-      if (isMark(entry) || detailed.has(serialOf(entry))) continue;
-      const key = entry.slice(0, 12) + serialOf(entry);
-      const members = serials.get(key) ?? new Map<string, Entry>();
-      if (!members.has(name)) serials.set(key, members.set(name, entry));
-    }
-  }
-  return [...serials.values()].flatMap((members) => {
-    const entries = [...members.values()].sort().reverse();
-    // Skip the f latest times, which dishonest members could have inflated.
-    const entry = entries[f];
-    return entry && entries.some((one) => one.endsWith("00")) ? withoutDetails(entry, members.size) : [];
-  });
 }
 
 /** Seconds within which members' refusals for one reason confirm each other. */

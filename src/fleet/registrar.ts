@@ -178,8 +178,8 @@ export interface Upload {
 }
 
 /**
- * Sends a batch's channel keys to the members that miss them, and to all members older than 0.4.0. The batch must have
- * been marked with `release`, which allows this account to send them.
+ * Sends a batch's channel keys to the members that miss them, and to all members without `key-counts`. The batch must
+ * have been marked with `release`, which allows this account to send them.
  */
 export async function uploadChannelKeys(
   ledger: MeshLedger,

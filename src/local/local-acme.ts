@@ -158,7 +158,7 @@ export async function credentialDeadline({ workspace }: LocalMesh): Promise<Dead
 const CREDENTIAL = v.looseObject({
   ...v.each(["keyId", "hmacKey", "scope"], v.string()),
   expiry: v.safeInteger,
-  /** The generation of the group keys for which the credential was made. Swarmkeep 0.3.0 did not store it. */
+  /** The generation of the group keys for which the credential was made. A credential without it is replaced. */
   generation: v.optional(v.number()),
 });
 type StoredCredential = v.InferOutput<typeof CREDENTIAL>;

@@ -7,6 +7,7 @@ import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import { pause } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { lockHolder } from "../base/runtime/lock.js";
+import { isOfOlderHolder } from "./compat/ready-file.js";
 
 const FILE = "ready.txt";
 const MAXIMUM_BYTES = 256;
@@ -37,8 +38,8 @@ export async function awaitReady(folder: string): Promise<string> {
     const content = await readIfPresent(join(folder, FILE), MAXIMUM_BYTES);
     const [pid, explorer, number] = new TextDecoder().decode(content).trim().split(" ");
     // Check that the current lock holder wrote the file, since a killed process leaves it behind. Compare the lock's
-    // number, because process ids repeat in containers. Swarmkeep up to 0.3.0 wrote only the process id.
-    const isCurrent = number === undefined ? Number(pid) === holder?.pid : Number(number) === holder?.number;
+    // number, because process ids repeat in containers.
+    const isCurrent = number === undefined ? isOfOlderHolder(pid, holder) : Number(number) === holder?.number;
     if (isCurrent && explorer !== undefined) return explorer;
     absent = holder === undefined ? absent + POLL_MILLISECONDS : 0;
   }

@@ -27,19 +27,6 @@ export const LOCAL_CONTEXT = "local";
 /** Role of the folder of `swarmkeep up`. */
 export const OWN_MESH = "own-mesh";
 
-/** For compatibility, folders, contexts and JSON store the founder's role as `operator`. */
-const FOUNDER = { shown: "founder", stored: "operator" } as const;
-
-/** Returns the role that a value of `--role` means. */
-export function storedRole(name: string): string {
-  return name === FOUNDER.shown ? FOUNDER.stored : name;
-}
-
-/** Returns the name of a role for messages. */
-export function shownRole(role: string): string {
-  return role === FOUNDER.stored ? FOUNDER.shown : role;
-}
-
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,47}$/;
 const MAXIMUM_BYTES = 1 << 16;
 

@@ -72,7 +72,7 @@ export function announces(name: AnnouncedCapability, query: { has(name: string):
   return query.has(ANNOUNCED[name].parameter.replace(/=.*/, ""));
 }
 
-/** Returns the words for the programs that lack a capability, such as "before 0.4.0". */
-export function versionsWithout(name: keyof typeof CAPABILITIES): string {
-  return `before ${CAPABILITIES[name].since}`;
+/** Returns the number of the first version that has a capability, for a message. */
+export function firstVersionWith(name: keyof typeof CAPABILITIES): string {
+  return CAPABILITIES[name].since;
 }

@@ -5,8 +5,8 @@
  * the lock by creating the next number, which only one process can do, and then checking that no higher one exists; so two
  * processes that find the same stale claim cannot both take it.
  *
- * A claim names a kernel lock, `lock.RANDOM.live`, and is stale once that is free. It also identifies its process: Swarmkeep
- * up to 0.3.0 reads and writes only that part, and some file systems have no kernel locks.
+ * A claim names a kernel lock, `lock.RANDOM.live`, and is stale once that is free. It also identifies its process: some
+ * file systems have no kernel locks, and older programs read and write only that part.
  */
 import { randomBytes } from "node:crypto";
 import { link, readFile, readdir, rm, writeFile } from "node:fs/promises";

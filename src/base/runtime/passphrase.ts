@@ -8,9 +8,9 @@ import { dirname, join, resolve } from "node:path";
 
 import { decodeText } from "../statements/text.js";
 import { shellWord } from "../statements/shell.js";
-import { readIfPresent, readLimited } from "./atomic-file.js";
+import { readLimited } from "./atomic-file.js";
+import { formerReading, isSealedUnder } from "./compat/former-passphrase.js";
 import { SwarmkeepError, fileError } from "./errors.js";
-import { openSealer } from "./sealed-file.js";
 
 export const PASSPHRASE_VARIABLE = "SWARMKEEP_PASSPHRASE";
 export const PASSPHRASE_FILE_VARIABLE = "SWARMKEEP_PASSPHRASE_FILE";
@@ -111,7 +111,7 @@ export async function givenPassphrase(sources: PassphraseSources = {}): Promise<
   return {
     async for(folder) {
       const isCertain = former === meant && !meant.includes(GARBLED);
-      if (folder !== undefined && !isCertain && (await isSealedUnder(folder, former, meant))) return former;
+      if (folder !== undefined && !isCertain && (await isSealedUnder(folder, SEALS, former, meant))) return former;
       return usable(PASSPHRASE, meant);
     },
   };
@@ -185,10 +185,7 @@ async function readSecret(
   const file = given ?? (environment[fileVariable] || undefined);
   if (file !== undefined) {
     const content = await secretFile(file, code, environment["CREDENTIALS_DIRECTORY"]);
-    const former = Buffer.from(content)
-      .toString("utf8")
-      .replace(/\r?\n$/, "");
-    return { meant: meant(decodeText(content)), former };
+    return { meant: meant(decodeText(content)), former: formerReading(content) };
   }
   const text = environment[variable];
   if (text !== undefined) return { meant: meant(text), former: text };
@@ -217,27 +214,6 @@ function usable({ name, code }: Secret, secret: string): string {
     });
   }
   return secret;
-}
-
-/**
- * Whether the folder was sealed with the unnormalised passphrase `former`, rather than a different normalised form
- * `meant`.
- */
-async function isSealedUnder(folder: string, former: string, meant: string): Promise<boolean> {
-  for (const path of SEALS.map((name) => join(folder, name))) {
-    if ((await readIfPresent(path)) === undefined) continue;
-    const opens = async (passphrase: string): Promise<boolean> => {
-      try {
-        (await openSealer(path, passphrase)).wipe();
-        return true;
-      } catch (error) {
-        if (error instanceof SwarmkeepError && error.code === "wrong-passphrase") return false;
-        throw error;
-      }
-    };
-    return (former === meant || !(await opens(meant))) && (await opens(former));
-  }
-  return false;
 }
 
 /** @param credentials folder of systemd's LoadCredential */

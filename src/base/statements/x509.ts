@@ -13,7 +13,7 @@ export const X509_OID = {
   /** In the cross-certificate: the DNS names that every validator's certificate has. */
   sharedNames: "1.2.840.113556.1.8000.2554.21307.44912.3311.19745.40871.5382916.9471203",
   /**
-   * In the cross-certificate: tells members to build CRLs in the format of Swarmkeep 0.4.0 instead of that of 0.3.0.
+   * In the cross-certificate: tells members to build CRLs in the second format (`ca/core/x509/list-format.ts`).
    */
   secondListFormat: "1.2.840.113556.1.8000.2554.30871.9254.51406.17993.41620.7265113.11840637",
   /** In a device's certificate: generation, index, class and scope. */

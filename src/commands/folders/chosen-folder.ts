@@ -3,7 +3,8 @@ import { type Command, Option } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { CommandContext } from "../../terminal/command.js";
-import { OWN_MESH, storedRole } from "../../terminal/contexts.js";
+import { storedRole } from "../../terminal/compat/founder-role.js";
+import { OWN_MESH } from "../../terminal/contexts.js";
 
 const ROLES = [
   "founder",

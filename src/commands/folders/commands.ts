@@ -9,7 +9,7 @@ import { roleOfFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { PASSPHRASE_VARIABLE, givenPassphrase, readPassphrase } from "../../base/runtime/passphrase.js";
 import { action, parseHex } from "../../terminal/command.js";
-import { shownRole } from "../../terminal/contexts.js";
+import { shownRole } from "../../terminal/compat/founder-role.js";
 import { typedPassphrase } from "../../terminal/typed-passphrase.js";
 import type { Manifest } from "./archive.js";
 import { backUp } from "./backup.js";

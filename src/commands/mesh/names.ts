@@ -1,6 +1,7 @@
 /** `swarmkeep mesh names ...` and `mesh update-profile`: the names that the issuers may certify, and their encoding. */
 import type { Command } from "commander";
 
+import { firstVersionWith } from "../../base/compat/peer.js";
 import { checkedNameSpace } from "../../base/encoding/x509/name-spaces.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action } from "../../terminal/command.js";
@@ -15,7 +16,9 @@ const NAMES = "DNS domains such as example.com, IP addresses, or ranges such as 
 export function registerNames(mesh: Command): void {
   mesh
     .command("update-profile")
-    .description("certify both issuers again in the current X.509 profile, for a mesh founded before Swarmkeep 0.4.0")
+    .description(
+      `certify both issuers again in the current X.509 profile, for a mesh founded before Swarmkeep ${firstVersionWith("second-list-format")}`,
+    )
     .option("--force", "ignore validators that do not answer, and those without a seat")
     .action(
       action((context, { force }: Pick<NameChange, "force">) => change(context, { updatesProfile: true, force })),

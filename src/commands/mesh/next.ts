@@ -15,7 +15,6 @@ import { INITIAL_GRANT_FILE } from "../../fleet/registrar-folder.js";
 import { CHAIN_FILE } from "../../chain/chain-file.js";
 import { hasNode } from "../../chain/node-folder.js";
 import { type CommandContext, action } from "../../terminal/command.js";
-import { shownRole } from "../../terminal/contexts.js";
 import { MEMBER_FILE, SETTINGS_FILE, readSettings } from "../../daemon/settings.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
 import { readFounders } from "../../operator/mesh/founders.js";
@@ -27,6 +26,7 @@ import {
 } from "../../operator/mesh/founding-steps.js";
 import { parseMember } from "../../operator/mesh/genesis.js";
 import { meshStatus } from "../../operator/mesh/mesh-status.js";
+import { shownRole } from "../../terminal/compat/founder-role.js";
 
 /** How many of the newest grants are searched for the registrar's grant. */
 const MOST_GRANTS = 256n;

@@ -3,8 +3,9 @@
  */
 import type { Command } from "commander";
 
+import { namingNotes } from "../../committee/client/compat/older-contracts.js";
 import { parseMember } from "../../operator/mesh/genesis.js";
-import { namingNotes, withSender, withLedger } from "../../committee/client/ledger.js";
+import { withSender, withLedger } from "../../committee/client/ledger.js";
 import { continueRecovery, requestRecovery } from "../../operator/mesh/recovery.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { text, withOperator } from "../shared/sessions.js";

@@ -13,6 +13,7 @@ import { parseDuration } from "../../base/runtime/option-values.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
+import { EARLIER_AGENTS } from "../../operator/compat/warnings.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { type CustodyOptions, custodyLocations } from "../shared/custody.js";
 import {
@@ -264,12 +265,6 @@ async function spareKey(context: CommandContext, work: RootWork, path: string): 
   const opened = await openOperatorFolder(path, await context.passphrase(work.operator.folder.path));
   return importSpare(work, opened).finally(() => opened.close());
 }
-
-const EARLIER_AGENTS = [
-  "Agents before 0.4.0 know only the first root key. Update them first unless you accept these limits:",
-  "  A later re-key ends their TLS under the Ed25519 issuer, and a later recovery cuts them off.",
-  "  Their P-256 certificates end within 90 days with --stolen, or unless the first key is a sealed file in this folder.",
-];
 
 function replace(context: CommandContext, options: RootOptions): Promise<void> {
   const overlap = options.stolen === true ? 0 : parseDuration(options.overlap, "--overlap");

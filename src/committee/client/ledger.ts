@@ -14,7 +14,6 @@ import {
 } from "../../ledger/contracts.js";
 import type { Endpoint } from "../../ledger/endpoint.js";
 import { LedgerError } from "../../ledger/errors.js";
-import { falseNaming } from "../../ledger/compat/false-naming.js";
 import { newestState, storedAddresses } from "../../ledger/moves/stored-state.js";
 import { checkSuccessor } from "../../ledger/moves/successor-check.js";
 import { type Places, placesOf } from "../../ledger/places.js";
@@ -177,28 +176,6 @@ export async function abandonedLedger(ledger: MeshLedger, anchor: string): Promi
 }
 
 /**
- * Refuses to deploy an add-on (companion) contract while an anchor older than release 4 names an invalid successor. The
- * new contract's constructor would follow that successor.
- * @throws SwarmkeepError `false-successor`
- */
-export async function expectNoFalseSuccessor(ledger: MeshLedger): Promise<void> {
-  const { anchor, obstacle } = ledger.places.next ?? {};
-  if (obstacle === undefined || obstacle.kind === "ended" || RELEASES[await ledger.release()].guardsMoves) return;
-  throw new SwarmkeepError(`a new contract could follow the named successor ${anchor}, but ${obstacle.reason}`, {
-    kind: "refused",
-    code: "false-successor",
-    advice: "Withdraw the designation of that successor with `swarmkeep mesh migrate --abandon` first.",
-    details: { anchor },
-  });
-}
-
-/** Returns warning lines if an invalid successor is named, since replacing the group keys does not undo the naming. */
-export async function namingNotes({ places, endpoint }: MeshLedger): Promise<string[]> {
-  const found = await falseNaming(places, endpoint.provider);
-  return found === undefined ? [] : [`Warning: ${found.message}.`, found.advice];
-}
-
-/**
  * Refuses ledger writes during a move, because new records might not be copied to the successor.
  * @throws SwarmkeepError `mesh-moving`
  */
@@ -211,28 +188,6 @@ export function assertNotMoving({ places }: Pick<MeshLedger, "places">): void {
     advice:
       "Try again after the move; `swarmkeep mesh status` shows its state. If it stalls, the founder completes or abandons it with `swarmkeep mesh migrate`.",
     details: { anchor },
-  });
-}
-
-/**
- * Checks that the mesh's contract release supports the feature `needed`.
- * @param action completes "contracts cannot" in the error message
- * @param meanwhile a sentence that describes the alternative on older contracts
- * @throws SwarmkeepError `contracts-too-old`
- */
-export async function expectRemedies(
-  ledger: MeshLedger,
-  action: string,
-  meanwhile: string,
-  needed: "hasRemedies" | "changesRoot" = "hasRemedies",
-): Promise<void> {
-  const release = await ledger.release();
-  if (RELEASES[release][needed]) return;
-  throw new SwarmkeepError(`the mesh has contracts of release ${release}, which cannot ${action}`, {
-    kind: "refused",
-    code: "contracts-too-old",
-    advice: `Its founder moves it to the current contracts with \`swarmkeep mesh migrate\`. ${meanwhile}`,
-    details: { release },
   });
 }
 

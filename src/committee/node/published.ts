@@ -3,6 +3,7 @@
  * test/architecture.test.ts), so anything not exported here is private.
  */
 export { Turns } from "./chain/turns.js";
+export { canonicalSignature } from "./compat/stored-signature.js";
 export type { MeshContext } from "./mesh-context.js";
 export type { DaemonHost, DaemonModule, MemberHost, ValidatorHost, ValidatorModule } from "./module.js";
 export {
@@ -21,13 +22,7 @@ export { guardedRoutes } from "./network/access.js";
 export { listedOn } from "./network/route-table.js";
 export { standingOf } from "./network/standing.js";
 export { pollMembers } from "./network/polling.js";
-export {
-  type SignerCheck,
-  canonicalSignature,
-  expectOfRegistrar,
-  recover,
-  signerCheck,
-} from "./network/registrar-message.js";
+export { type SignerCheck, expectOfRegistrar, recover, signerCheck } from "./network/registrar-message.js";
 export { type Committee, officeName, seatOf } from "./office/committee.js";
 export { type CommitteeTrust, committeeTrust, successionsOf } from "./office/generations.js";
 export { notInOffice } from "./office/not-in-office.js";

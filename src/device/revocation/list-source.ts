@@ -35,7 +35,7 @@ export function listQuestion(path: string, known: Uint8Array | undefined, verify
     if (known === undefined) return verified(await get(path));
     const parts = splitList(known);
     const answer = await get(`${path}?${SINCE}=${listName(parts, nativeSha256)}`);
-    // Validators before 0.4.0 and static mirrors ignore `since`, and send the whole CRL in DER.
+    // Static mirrors and older validators ignore `since`, and send the whole CRL in DER.
     if (answer[0] === DER.sequence) return verified(answer);
     if (answer.length === 0) return verified(known);
     return verified(applyListChanges(parts.entries, answer) ?? (await get(path)));

@@ -1,13 +1,11 @@
 /** One round of delivery: asks each member which channel keys it has, and sends those that it lacks. */
-import { fromHex0x } from "../../base/encoding/hex.js";
 import { type Account, signAsAccount } from "../../ledger/account.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { encodePreSharedKeys, keysHashOf } from "../../ca/core/messages.js";
 import { CA_PATH } from "../../ca/core/paths.js";
-import { release } from "./keyed-batch.js";
+import { type OutdatedSupply, recipientOf, releaseEarlier } from "../compat/key-delivery.js";
 import { type KeySecrets, memberKeys } from "./member-keys.js";
 import { type Holding, type Survey, missingOf, surveyKeys } from "./survey.js";
-import { agreedByMoreThan } from "../../base/statements/quorum.js";
 
 /** Validity of a signed list of channel keys. */
 const LIFETIME_SECONDS = 600;
@@ -24,19 +22,13 @@ const LONGEST_REST = 10;
 /** Backoff state, by member and batch, for keys that the member still reports missing after an attempt to send them. */
 export type Attempts = Map<string, { readonly count: number; rest: number; readonly error: unknown }>;
 
-export interface Round extends KeySecrets, Pick<Survey, "batches" | "members" | "signal"> {
+export interface Round extends KeySecrets, Pick<Survey, "batches" | "members" | "signal">, OutdatedSupply {
   readonly wallet: Account;
   /** Domain separator of the fleet registry. */
   readonly separator: Uint8Array;
   /** Number of members that may lie. */
   readonly f: number;
   readonly nowSeconds: () => number;
-  /**
-   * Whether to send keys to members older than Swarmkeep 0.4.0. The old message format names no recipient. A dishonest
-   * member could thus claim to be outdated, and forward the message that it gets to members that really are, which
-   * overwrites their keys. Only a user's command sets this, never a daemon.
-   */
-  readonly suppliesOutdated?: boolean;
   /** Backoff state, which the caller reuses across rounds. */
   readonly attempts?: Attempts;
 }
@@ -53,7 +45,7 @@ export async function deliverKeys(round: Round): Promise<Delivered[]> {
   const { attempts = new Map() as Attempts } = round;
   const survey = (): Promise<Holding[]> => surveyKeys({ ...round, registrar: round.wallet.address });
   let holdings = await survey();
-  if (await releaseEarlier(holdings, round)) holdings = await survey();
+  if (await releaseEarlier(holdings, round.f, round.wallet.address)) holdings = await survey();
 
   const lacking = holdings.filter((one) => missingOf(one) > 0);
   const names = new Set(lacking.map(nameOf));
@@ -83,21 +75,6 @@ export async function deliverKeys(round: Round): Promise<Delivered[]> {
   return holdings.map((one) => results.get(one) ?? { ...one, error: one.error ?? attempts.get(nameOf(one))?.error });
 }
 
-/**
- * Marks a batch as released, which allows this account to send its keys, if more than f members already store them.
- * That shows that this account sent them with a version before 0.4.0, which wrote no such mark.
- * @returns whether any batch was marked
- */
-async function releaseEarlier(holdings: readonly Holding[], { f, wallet }: Round): Promise<boolean> {
-  const witnesses = holdings.filter((one) => !one.isReleased && missingOf(one) === 0);
-  const sent = agreedByMoreThan(
-    f,
-    witnesses.map(({ keyed }) => keyed),
-  );
-  for (const { batch } of sent) await release(batch, wallet.address);
-  return sent.length > 0;
-}
-
 /** Sends a batch's keys in one message: the limit on generated keys per batch is below the limit per message. */
 async function send(holding: Holding, round: Round): Promise<Delivered> {
   const { keyed, member, held = 0, isOutdated } = holding;
@@ -110,7 +87,7 @@ async function send(holding: Holding, round: Round): Promise<Delivered> {
     .toSorted((a, b) => a.index - b.index);
   try {
     if (keys.length <= (isOutdated ? 0 : held)) return { ...holding, error };
-    const recipient = isOutdated ? undefined : fromHex0x(member.account);
+    const recipient = recipientOf(holding);
     const expiry = round.nowSeconds() + LIFETIME_SECONDS;
     const values = { fleetId, keysHash: keysHashOf({ keys, recipient }), expiry };
     const signature = await signAsAccount(round.wallet, statementDigest(round.separator, "PreSharedKeys", values));

@@ -11,6 +11,11 @@ export type Release = 1 | 2 | 3 | 4;
 /** Release of the contracts that this program deploys. */
 export const NEWEST_RELEASE: Release = 4;
 
+/** Release of an anchor that reports none. */
+export const FIRST_RELEASE: Release = 1;
+
+export const isDowngrade = (from: Release, to: Release): boolean => to < from;
+
 export interface ReleaseRules {
   /** The statement that changes the size of committees. */
   readonly resize: "Resize" | "CommitteeResize";
@@ -24,6 +29,8 @@ export interface ReleaseRules {
   readonly copiesLateRecords: boolean;
   /** Whether grants can be cancelled, fleets transferred and validators removed. */
   readonly hasRemedies: boolean;
+  /** Whether the anchor names the one that it follows, so that a mesh can move to it. */
+  readonly hasPredecessor: boolean;
   /** Whether the committee can replace a successor that it has already named. */
   readonly namesAgain: boolean;
   /**
@@ -51,6 +58,7 @@ const FIRST: ReleaseRules = {
   rekey: "Rekey",
   copiesLateRecords: false,
   hasRemedies: false,
+  hasPredecessor: false,
   namesAgain: false,
   guardsMoves: false,
   changesRoot: false,
@@ -60,6 +68,7 @@ const SECOND: ReleaseRules = {
   ...FIRST,
   resize: "CommitteeResize",
   rekey: "RekeyAfter",
+  hasPredecessor: true,
   namesAgain: true,
   charge: chargeWords,
 };

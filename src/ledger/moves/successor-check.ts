@@ -6,18 +6,12 @@ import { AbiCoder, type Provider, dataSlice, getAddress, keccak256 } from "ether
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { USUAL_RANGE } from "../block-ranges.js";
+import { submittedGenesis } from "../compat/submitted-genesis.js";
 import { CONTRACT_NAMES, type MeshAddresses } from "../contracts.js";
-import { RELEASES, type Release, releaseOf } from "../compat/release.js";
+import { RELEASES, type Release, isDowngrade, releaseOf } from "../compat/release.js";
 import { ANCHOR_SLOTS } from "../storage-layout.js";
 import { type CodeAt, knownCode } from "./known-code.js";
-import {
-  type MeshAtNode,
-  askAnchor,
-  isSignedBy,
-  rootKeyOf,
-  storedGenesis,
-  submittedGenesis,
-} from "./root-signature.js";
+import { type MeshAtNode, askAnchor, isSignedBy, rootKeyOf, storedGenesis } from "./root-signature.js";
 
 export interface GenuineSuccessor {
   readonly kind: "genuine";
@@ -128,7 +122,7 @@ async function examineCode(mesh: MeshAtNode, former: string, next: MeshAddresses
   if (!(await follows(provider, next.anchor, release, former))) {
     return { kind: "false", reason: `it was not deployed to follow the trust anchor ${former}` };
   }
-  if (release < (await releaseOf(former, provider))) {
+  if (isDowngrade(await releaseOf(former, provider), release)) {
     return { kind: "false", reason: `its release ${release} is older than that of the mesh` };
   }
   const names = CONTRACT_NAMES.filter((name) => name !== "anchor");
@@ -165,7 +159,9 @@ async function hasSignedSuccessor(rootKey: Uint8Array, mesh: MeshAtNode, anchor:
 }
 
 async function follows(provider: Provider, anchor: string, release: Release, former: string): Promise<boolean> {
-  return release > 1 && BigInt(await askAnchor(provider, anchor, "predecessor")) === BigInt(former);
+  return (
+    RELEASES[release].hasPredecessor && BigInt(await askAnchor(provider, anchor, "predecessor")) === BigInt(former)
+  );
 }
 
 function contractsHashOf({ registry, ceremony, groupKeys, fleets, revocations, rotation }: MeshAddresses): string {

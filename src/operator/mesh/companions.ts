@@ -4,9 +4,10 @@
  */
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
 import { KeyDirectory__factory } from "../../../typechain-types/factories/KeyDirectory__factory.js";
+import { expectNoFalseSuccessor } from "../../committee/client/compat/older-contracts.js";
 import type { TransactionSender } from "../../ledger/sender.js";
 import { type CompanionAddresses, type CompanionName, writeMeshFile } from "../../base/runtime/mesh-file.js";
-import { expectNoFalseSuccessor, withLedger, withSender } from "../../committee/client/ledger.js";
+import { withLedger, withSender } from "../../committee/client/ledger.js";
 import type { OperatorFolder } from "./operator-folder.js";
 
 const DEPLOYMENTS = {

@@ -1,12 +1,13 @@
 /** The current root, as commands read it from the ledger. */
 import { toHex0x } from "../../base/encoding/hex.js";
 import type { X509Certificate } from "../../base/encoding/x509/x509.js";
+import { expectRemedies } from "../../committee/client/compat/older-contracts.js";
 import { RELEASES } from "../../ledger/compat/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";
 import { type LedgerRoots, rootsOf } from "../../ca/client/roots/ledger-roots.js";
 import { hasSameKey } from "../../ca/core/roots/root-steps.js";
-import { type MeshLedger, expectRemedies } from "../../committee/client/ledger.js";
+import type { MeshLedger } from "../../committee/client/ledger.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
 import type { RootAuthority } from "./root-ca.js";
 import { when } from "../../base/statements/time.js";

@@ -5,13 +5,11 @@ import { fromHex0x } from "../../base/encoding/hex.js";
 import { createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { pause } from "../../base/runtime/clock.js";
-import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { quorumOf } from "../../base/statements/quorum.js";
 import type { Status } from "../../committee/core/api.js";
 import {
   type Condition,
   REPORT_PATH,
-  SIGNS,
   type StatusReport,
   conditionOf,
   decodeStatusReport,
@@ -19,12 +17,12 @@ import {
   isWell,
 } from "../../committee/core/condition.js";
 import { reportedVersion } from "../../committee/core/compat/member-version.js";
+import { inferredCondition } from "../compat/inferred-condition.js";
+import type { Term } from "./term.js";
 
 const TIMEOUT_MILLISECONDS = 10_000;
 /** Maximum number of validators that are asked, those in office first: an open mesh may have thousands. */
 const MOST_ASKED = 64;
-/** Scheduled heads that a validator may miss on a chain whose blocks are final at once. */
-const MISSED_HEADS = 4;
 
 const SETTLING = { milliseconds: 5_000, interval: 500 } as const;
 
@@ -79,17 +77,6 @@ async function replyOf({ endpoint, tlsPin }: Registration): Promise<Reply> {
   }
 }
 
-/** The committee in office at the newest block. */
-export interface Term {
-  readonly generation: number;
-  readonly epoch: number;
-  /** The members' accounts in seat order, with the zero address for an empty seat. */
-  readonly committee: readonly string[];
-  readonly headSeconds: number;
-  readonly headLifetimeSeconds: number;
-  readonly finalityBlocks: number;
-}
-
 export interface Presence {
   readonly answers: boolean;
   /** Why the validator is unreachable, or is reachable but cannot sign. */
@@ -103,34 +90,14 @@ export interface Signing {
   readonly needed: number;
 }
 
-/**
- * Returns whether a validator's view of the ledger is stale. Validators stop signing once their final block is older
- * than a head's lifetime (`ledger-watch.ts`). With one-block finality, a lag of a few heads is already a fault, because
- * slow finality cannot explain it.
- */
-function isBehind({ time, blockTime }: Status, { headSeconds, headLifetimeSeconds, finalityBlocks }: Term): boolean {
-  const stalledAfter = finalityBlocks === 1 ? MISSED_HEADS * headSeconds : Infinity;
-  return time - blockTime > Math.min(headLifetimeSeconds, stalledAfter) + CLOCK_SKEW_SECONDS;
-}
-
-/**
- * Returns the condition that a validator reports. Versions before 0.4.0 report none, so it is inferred from the status.
- */
+/** Returns the condition that a validator reports, or else the one that its status suggests. */
 export function conditionBy(reply: Reply, term: Term, hasSeat: boolean): Condition {
   if ("failure" in reply) return conditionOf("network", reply.failure);
   if (reply.condition !== undefined) {
     const { isAble: _, ...condition } = reply.condition;
     return condition;
   }
-  if (isBehind(reply, term)) {
-    const age =
-      reply.blockTime === 0 ? "it has not read the ledger" : `its ledger is ${reply.time - reply.blockTime} s old`;
-    return conditionOf("ledger", age);
-  }
-  if (reply.seat !== 0) return SIGNS;
-  return hasSeat && reply.generation === term.generation && reply.epoch === term.epoch
-    ? conditionOf("share", "it has no share of the group keys")
-    : conditionOf("no-seat", "it has no seat in the committee");
+  return inferredCondition(reply, term, hasSeat);
 }
 
 export function presenceOf(account: string, reply: Reply, term: Term): Presence {

@@ -2,7 +2,7 @@
  * Changes the permitted name spaces and the profile in the issuing CAs' certificates (docs/protocol/certificates.md,
  * section 2.4).
  */
-import { covers, isHostName, rangeOf } from "../../base/encoding/x509/name-spaces.js";
+import { covers, isHostName } from "../../base/encoding/x509/name-spaces.js";
 import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { meshDomain, meshLabel } from "../../base/encoding/x509/x509-names.js";
 import { MAXIMUM_NAME_SPACES, MAXIMUM_SHARED_NAMES } from "../../base/encoding/x509/x509-own-names.js";
@@ -13,14 +13,17 @@ import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
+import {
+  expectRangesRead,
+  expectSecondListFormat,
+  expectSharedNames,
+  hasCurrentProfile,
+} from "../compat/name-support.js";
 import { type CertifiedContent, postCertificate } from "../mesh/certification.js";
 import { permittedHosts } from "../../ca/core/x509/x509-authority.js";
-import type { DocumentHolder } from "../issuer/document-holders.js";
 import { type ChainChange, IssuerOperator } from "../issuer/issuer-operator.js";
 import { type OperatedMesh, operatedMesh } from "../issuer/operated-mesh.js";
 import type { RootOwner } from "../issuer/second-root.js";
-import { expectUpdated } from "../compat/validator-versions.js";
-import { announcesSecondListFormat } from "../../ca/core/x509/list-format.js";
 
 export interface NameChange {
   /** Canonical name spaces (`checkedNameSpace`). */
@@ -28,7 +31,7 @@ export interface NameChange {
   readonly withdraw?: readonly string[];
   /** DNS names that every validator's certificate gets, in place of the present ones. */
   readonly shared?: readonly string[] | undefined;
-  /** Also replaces the name constraints and the format of revocation lists that versions before 0.4.0 have chosen. */
+  /** Also replaces the name constraints and the format of revocation lists with the current ones. */
   readonly updatesProfile?: boolean;
   /**
    * Permits an IP range or shared name even if some validators are unreachable, and so may be too old to support it.
@@ -67,35 +70,14 @@ export async function changeOwnNames(
   expectPermittedBy(decodeX509Certificate(mesh.rootCertificate, "root"), "root CA", [...added, ...newlyShared]);
   if (second !== undefined) expectPermittedBy(second, "P-256 root", [...added, ...newlyShared]);
   await expectRangesRead(mesh.holders, added, change.force === true);
-  if (newlyShared.length > 0) {
-    const problem = "older versions cannot sign validator certificates with a shared name";
-    await expectUpdated(mesh.holders, "own-names", change.force === true, problem);
-  }
+  if (newlyShared.length > 0) await expectSharedNames(mesh.holders, change.force === true);
   const secondListFormat = change.updatesProfile === true && !(await hasCurrentProfile(mesh));
-  if (secondListFormat) {
-    // With `force`, ask only members: any account that stakes can be a candidate, and must not be able to block the
-    // update.
-    const asked = mesh.holders.filter(({ isInOffice }) => isInOffice || change.force !== true);
-    await expectUpdated(
-      asked,
-      "second-list-format",
-      change.force === true,
-      "older versions build revocation lists in a different format",
-    );
-  }
+  if (secondListFormat) await expectSecondListFormat(mesh.holders, change.force === true);
   const isSame = !secondListFormat && permitted.join() === before.join() && shared.join() === sharedBefore.join();
   const receipt = isSame
     ? undefined
     : await certifyNames(ledger, keeper, sender, mesh, { names: permitted, shared, secondListFormat });
   return { permitted, shared, receipt, p256: second && (await issuer.constrain()) };
-}
-
-/**
- * Returns whether the newest cross-certificate has the profile of version 0.4.0. It checks only the announcement of the
- * second CRL format, since every version that announces it also writes the new name constraints.
- */
-async function hasCurrentProfile(mesh: OperatedMesh): Promise<boolean> {
-  return (await mesh.crossCertificates(mesh.generation)).slice(-1).some(announcesSecondListFormat);
 }
 
 /**
@@ -162,21 +144,4 @@ function expectPermittedBy(root: X509Certificate, which: string, spaces: readonl
     advice:
       "Permit a subdomain or subrange that the constraints allow. Only the owner of that root can change its constraints.",
   });
-}
-
-/**
- * Checks that validators support IP ranges. Older versions reject a cross-certificate with a range, and stop issuing.
- */
-export async function expectRangesRead(
-  holders: readonly DocumentHolder[],
-  spaces: readonly string[],
-  isForced: boolean,
-): Promise<void> {
-  const range = spaces.find((space) => {
-    const found = rangeOf(space);
-    return found !== undefined && found.bits < 8 * found.base.length;
-  });
-  if (range === undefined) return;
-  const problem = `older versions stop issuing under a range such as ${range}`;
-  await expectUpdated(holders, "own-names", isForced, problem, ", or permit single addresses");
 }

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { type Addressable, JsonRpcProvider, concat, getBytes, toBeHex } from "ethers";
 
+import { expectNoFalseSuccessor } from "../../../src/committee/client/compat/older-contracts.js";
 import { MeshHistory } from "../../../src/ledger/mesh-history.js";
 import { Projection } from "../../../src/ledger/projection.js";
 import { encodeSnapshot, writeSnapshotFile } from "../../../src/ledger/snapshot.js";
@@ -15,12 +16,7 @@ import { addressesAt } from "../../../src/ledger/contracts.js";
 import { LedgerSource } from "../../../src/ledger/source.js";
 import type { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { formatMeshFile, parseMeshFile } from "../../../src/base/runtime/mesh-file.js";
-import {
-  abandonedLedger,
-  expectNoFalseSuccessor,
-  assertNotMoving,
-  withLedger,
-} from "../../../src/committee/client/ledger.js";
+import { abandonedLedger, assertNotMoving, withLedger } from "../../../src/committee/client/ledger.js";
 import { NO_SUCCESSOR, SUCCESSOR } from "../../../src/operator/proposals/kinds/successor.js";
 import { openMeshSource } from "../../../src/committee/node/chain/mesh-source.js";
 import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";

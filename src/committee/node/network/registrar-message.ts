@@ -6,9 +6,10 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { Signature, recoverAddress } from "ethers";
 
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
-import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
+import { toHex0x } from "../../../base/encoding/hex.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
+import { canonicalSignature } from "../compat/stored-signature.js";
 
 /** A message about some devices of one fleet, signed as an EIP-712 digest. */
 export interface RegistrarMessage {
@@ -63,18 +64,6 @@ export function signerCheck({ fleetId, digest, signature }: Omit<RegistrarMessag
     // Nothing is issued in a fleet that this validator has not read yet, so its messages need not be dropped.
     return registrar === undefined || registrar === (signer ??= recover(digest, canonicalSignature(kept)));
   };
-}
-
-/**
- * Returns a stored signature in the encoding that `recover` accepts. Validators before Swarmkeep 0.4.0 stored messages with
- * any v that ethers can read. Bytes that are not a signature are returned unchanged.
- */
-export function canonicalSignature(signature: Uint8Array): Uint8Array {
-  try {
-    return fromHex0x(Signature.from(toHex0x(signature)).serialized);
-  } catch {
-    return signature;
-  }
 }
 
 /**

@@ -10,13 +10,12 @@ import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { NONCE_LENGTH, type ShownLease } from "../../core/instance-lease.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { currentLeaseFields } from "../compat/lease-file.js";
 
 /** Maximum number of members whose leases are stored. The least recently updated lease is evicted first. */
 const KEPT = 256;
 /** Number of committee terms that are stored as disputed. */
 const DISPUTED = 8;
-/** Number of fields in a file of Swarmkeep 0.1.0. */
-const OLDER_LENGTH = 3;
 const LIMITS: CborLimits = { maximumLength: 262_144, maximumDepth: 4 };
 
 export interface KnownLease extends ShownLease {
@@ -30,7 +29,7 @@ interface StoredLease extends KnownLease {
 }
 
 interface Stored {
-  /** Whether this process was silenced by another one, and has not signed since. Missing in older files. */
+  /** Whether this process was silenced by another one, and has not signed since. */
   readonly isSilenced: boolean;
   readonly number: number;
   readonly disputed: readonly string[];
@@ -83,8 +82,7 @@ export class LeaseStore {
     if (content === undefined) return store;
     try {
       const value = decodeCbor(content, "presences", LIMITS);
-      const fields = Array.isArray(value) && value.length === OLDER_LENGTH ? [false, ...value] : value;
-      const { isSilenced, number, disputed, known } = readStored(fields, "presences");
+      const { isSilenced, number, disputed, known } = readStored(currentLeaseFields(value), "presences");
       store.#isSilenced = isSilenced;
       store.#number = number;
       store.#disputed = disputed;

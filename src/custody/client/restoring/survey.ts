@@ -1,7 +1,7 @@
 /** Asks custodians and the ledger which keys this client owns. Does not modify the folder's keys. */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-import { lacks, versionsWithout } from "../../../base/compat/peer.js";
+import { lacks, firstVersionWith } from "../../../base/compat/peer.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { anchorId } from "../../core/audit-anchor.js";
@@ -90,7 +90,7 @@ async function reportOf({ custodians }: Access, target: Target): Promise<Report>
     return { target, held, problem: undefined };
   } catch (error) {
     const problem = lacks("held-keys", error)
-      ? `it is not a custodian, or runs a version ${versionsWithout("held-keys")}`
+      ? `it is not a custodian, or runs a version before ${firstVersionWith("held-keys")}`
       : (error as Error).message;
     return { target, held: new Map(), problem };
   }

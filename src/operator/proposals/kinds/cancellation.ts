@@ -16,7 +16,7 @@ export type CancellationProposal = Proposal<"RecoveryCancellation", Cancellation
 const MAXIMUM_NUMBER = 2 ** 32;
 
 export const CANCELLATION = new ProposalKind<"RecoveryCancellation", CancellationFields, object>({
-  // Kept for compatibility: these proposal files have had this name since 0.1.0.
+  // Stored proposal files have this name, so it differs from the command's.
   name: "objection",
   statements: ["RecoveryCancellation"],
   whileMoving: true,

@@ -1,10 +1,11 @@
 /** Cancellations of grants: a registrar whose key is lost or stolen loses its grants, its names and its fleets. */
 import { ZeroAddress } from "ethers";
 
+import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
 import { parseAddress } from "../../../ledger/address.js";
 import { when } from "../../../base/statements/time.js";
 import { MAXIMUM_NUMBERS, grantsAndFleets, noGrant, numbersOf, grantInForce } from "../../../fleet/grants.js";
-import { type MeshLedger, expectRemedies } from "../../../committee/client/ledger.js";
+import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { LIFETIME, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
 
 interface CancellationFields {

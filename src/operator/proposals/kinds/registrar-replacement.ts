@@ -7,21 +7,17 @@ import { randomBytes } from "node:crypto";
 import { ZeroAddress } from "ethers";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
+import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
 import { parseAddress } from "../../../ledger/address.js";
 import type { Grant } from "../../../ledger/projection.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
+import { EARLIER_TRANSFERS } from "../../compat/warnings.js";
 import { meshNames } from "../../names/mesh-names.js";
 import { MAXIMUM_NUMBERS, grantsAndFleets, noGrant, numbersOf } from "../../../fleet/grants.js";
 import { expectGrantable, nameSpaceOfScope } from "../../../ca/core/names/name-grants.js";
 import { ANY_GRANT } from "../../../committee/core/open-transfer.js";
-import {
-  type MeshLedger,
-  blockTime,
-  expectRemedies,
-  assertNotMoving,
-  withLedger,
-} from "../../../committee/client/ledger.js";
+import { type MeshLedger, blockTime, assertNotMoving, withLedger } from "../../../committee/client/ledger.js";
 import { ProposalFields, type ProposalDomain, badStatement } from "../proposal-fields.js";
 import { type AnyProposalKind, LIFETIME, type Submitted, expiryOf, optionMissing, outdated } from "../proposal-kind.js";
 import { GRANT_CANCELLATION } from "./grant-cancellation.js";
@@ -241,8 +237,7 @@ async function whenFinal(transfer: () => Promise<Submitted>): Promise<Submitted>
     throw new SwarmkeepError(`the grants are replaced, but the fleets are not transferred yet: ${cause.message}`, {
       kind: "network",
       code: "transfer-pending",
-      advice:
-        "Repeat this command when the new grants are final; it needs no new approvals. Validators before 0.4.0 need `swarmkeep mesh transfer` instead.",
+      advice: `Repeat this command when the new grants are final; it needs no new approvals. ${EARLIER_TRANSFERS}`,
       cause,
     });
   }

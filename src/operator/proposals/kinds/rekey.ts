@@ -1,7 +1,8 @@
 /** Re-keys: the committee generates new group keys. */
+import { namingNotes } from "../../../committee/client/compat/older-contracts.js";
 import { RELEASES } from "../../../ledger/compat/release.js";
 import { when } from "../../../base/statements/time.js";
-import { type MeshLedger, namingNotes } from "../../../committee/client/ledger.js";
+import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, outdated } from "../proposal-kind.js";
 
 interface RekeyFields {

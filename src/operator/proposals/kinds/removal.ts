@@ -1,10 +1,11 @@
 /** Removals: a validator that lost its keys is no longer drawn, and another one takes its operator's name. */
 import { ZeroAddress } from "ethers";
 
+import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
 import { parseAddress } from "../../../ledger/address.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { when } from "../../../base/statements/time.js";
-import { type MeshLedger, expectRemedies } from "../../../committee/client/ledger.js";
+import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { parseMember } from "../../mesh/genesis.js";
 import { expectAdmissible, hasPermanentSeat, seatNotes } from "../../validators/seats.js";
 import { LIFETIME, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";

@@ -8,7 +8,8 @@ import { checkedNameSpace, covers } from "../../../../src/base/encoding/x509/nam
 import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { endpointHosts } from "../../../../src/base/net/endpoint.js";
 import { isScope } from "../../../../src/base/statements/scope.js";
-import { changedNameSpaces, expectRangesRead } from "../../../../src/operator/names/permitting.js";
+import { expectRangesRead } from "../../../../src/operator/compat/name-support.js";
+import { changedNameSpaces } from "../../../../src/operator/names/permitting.js";
 import { mergeSerials, readSerialTable } from "../../../../src/fleet/serial-numbers.js";
 import { expectOwnNames, isDevicePattern, ownNamesOf } from "../../../../src/ca/core/names/device-names.js";
 import {

@@ -2,8 +2,9 @@
 import { expect } from "chai";
 import { N, Wallet, concat, getBytes, id, toBeHex } from "ethers";
 
+import { canonicalSignature } from "../../../../src/committee/node/compat/stored-signature.js";
 import type { Projection } from "../../../../src/ledger/projection.js";
-import { canonicalSignature, recover, signerCheck } from "../../../../src/committee/node/network/registrar-message.js";
+import { recover, signerCheck } from "../../../../src/committee/node/network/registrar-message.js";
 
 describe("signatures of registrars", () => {
   const registrar = new Wallet(id("registrar"));

@@ -1,0 +1,14 @@
+/** The former name of the founder's role. */
+
+/** For compatibility, folders, contexts and JSON store the founder's role as `operator`. */
+const FOUNDER = { shown: "founder", stored: "operator" } as const;
+
+/** Returns the role that a value of `--role` means. */
+export function storedRole(name: string): string {
+  return name === FOUNDER.shown ? FOUNDER.stored : name;
+}
+
+/** Returns the name of a role for messages. */
+export function shownRole(role: string): string {
+  return role === FOUNDER.stored ? FOUNDER.shown : role;
+}
