@@ -11,5 +11,5 @@ export const EARLIER_AGENTS = [
 export const EARLIER_DEVICE_MESSAGES =
   "warning      it can stop contracts that were built with `DeviceMessages` of version 0.3.0";
 
-/** For a replacement of a registrar whose fleets were not transferred. */
-export const EARLIER_TRANSFERS = "Validators before 0.4.0 need `swarmkeep mesh transfer` instead.";
+/** The first version whose validators transfer fleets with the approvals of a registrar's replacement. */
+export const TRANSFERS_SINCE = "0.4.0";
