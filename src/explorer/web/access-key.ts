@@ -9,10 +9,10 @@ let key: string | null = null;
  * Moves the access key from the URL to the browser's storage, so that copied links and the history do not contain it.
  */
 export function takeKey(): void {
-  const [, given] = /^#key=([\w-]{1,64})$/.exec(location.hash) ?? [];
+  const [, rest = "", given] = /^(?:#|(#.*)&)key=([\w-]{1,64})$/.exec(location.hash) ?? [];
   if (given === undefined) return;
   key = given;
-  history.replaceState(history.state, "", `${location.pathname}${location.search}`);
+  history.replaceState(history.state, "", `${location.pathname}${location.search}${rest}`);
   try {
     localStorage.setItem(NAME, given);
   } catch {

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { useRef, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 
 import { useData } from "../../web/data.js";
 import { capital, count } from "../../web/format.js";
@@ -54,6 +54,18 @@ function Judging(): JSX.Element {
       show({ problem: error instanceof Error ? error.message : String(error) });
     }
   };
+  // A link can carry the object in its fragment, which browsers do not send to servers.
+  useEffect(() => {
+    const takeLinked = (): void => {
+      const linked = /^#verify=([^&]+)/.exec(location.hash)?.[1]?.slice(0, 2 * MAXIMUM_INPUT);
+      if (linked === undefined) return;
+      setText(linked);
+      void check(() => Promise.resolve(hexOf(linked)));
+    };
+    takeLinked();
+    addEventListener("hashchange", takeLinked);
+    return () => removeEventListener("hashchange", takeLinked);
+  }, []);
   const take = (file: File | undefined): void => {
     if (file === undefined) return;
     setText("");

@@ -60,6 +60,7 @@ function All(): JSX.Element {
 
 function One({ epoch }: { epoch: string }): JSX.Element {
   const detail = useData<EpochDetail>(`/epochs/${epoch}`);
+  const previous = useData<EpochDetail>(Number(epoch) > 1 ? `/epochs/${Number(epoch) - 1}` : undefined).value?.office;
   return (
     <>
       <Title kind="Epoch">{epoch}</Title>
@@ -73,7 +74,10 @@ function One({ epoch }: { epoch: string }): JSX.Element {
                 <Facts
                   list={[
                     ["Selected by", capital(office.how)],
-                    ["Keys", `generation ${office.generation}`],
+                    [
+                      "Keys",
+                      `generation ${office.generation}${previous?.generation === office.generation ? ", unchanged" : ""}`,
+                    ],
                     [
                       "Ceremony",
                       <Link kind="ceremony" value={office.ceremony} label={`Ceremony ${office.ceremony}`} />,
@@ -87,6 +91,8 @@ function One({ epoch }: { epoch: string }): JSX.Element {
                         </span>
                       )),
                     ],
+                    previous !== undefined && ["Joined", <Others of={office.committee} than={previous.committee} />],
+                    previous !== undefined && ["Left", <Others of={previous.committee} than={office.committee} />],
                     [
                       "In office since",
                       <>
@@ -118,6 +124,21 @@ function One({ epoch }: { epoch: string }): JSX.Element {
           </>
         )}
       </Loaded>
+    </>
+  );
+}
+
+/** Lists the members of one committee that another one lacks. An empty seat has the address zero. */
+function Others({ of, than }: { of: readonly string[]; than: readonly string[] }): JSX.Element {
+  const others = of.filter((account) => BigInt(account) !== 0n && !than.includes(account));
+  if (others.length === 0) return <span class="quiet">nobody</span>;
+  return (
+    <>
+      {others.map((account) => (
+        <span key={account} class="block">
+          <Link kind="validator" value={account} label={account} />
+        </span>
+      ))}
     </>
   );
 }

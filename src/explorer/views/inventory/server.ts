@@ -51,7 +51,8 @@ async function answered<T>({ registrar }: ViewContext, work: (answers: FleetAnsw
     status: 403,
     kind: "refused",
     code: "explorer-key-missing",
-    advice: "Open the address of the inventory that the explorer printed at its last start.",
+    advice:
+      "Open a link with #key= that the explorer, `swarmkeep up` or a Hardhat script has printed since the last start.",
   });
 }
 
