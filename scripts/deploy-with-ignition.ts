@@ -15,11 +15,14 @@ await runLocalMesh({
   rpc: await networkConfig.url.getUrl(),
   folder: ".swarmkeep.hardhat",
   context: "hardhat",
+  spares: 1, // four seats, drawn from five validators
+  epochSeconds: 60,
   // Each mesh has its own nonce, and so its own journal in deploy/deployments.
   deployModule: (parameters) => {
     const deploymentId = `mesh-${parameters.nonce.slice(2, 10)}`;
     console.log(`  For the addresses: npx hardhat ignition status ${deploymentId}`);
     return ignition.deploy(Mesh, { parameters: { Mesh: parameters }, deploymentId });
   },
-  onReady: ({ explorer }) => console.log(`\nexplorer  ${explorer}\n\nThe mesh runs until Ctrl-C.`),
+  onReady: ({ link }) =>
+    console.log(`\nexplorer  ${link("/")} (keep this link private)\n\nThe mesh runs until Ctrl-C.`),
 }).catch(exitWithError);

@@ -1,4 +1,4 @@
-// Deploys the contracts to a development node, and runs four validators and the explorer until Ctrl-C:
+// Deploys the contracts to a development node, and runs five validators and the explorer until Ctrl-C:
 //   npx hardhat run scripts/deploy.ts --network localhost
 import { network } from "hardhat";
 import { exitWithError, runLocalMesh } from "swarmkeep/local";
@@ -13,11 +13,16 @@ await runLocalMesh({
   rpc: await networkConfig.url.getUrl(),
   folder: ".swarmkeep.hardhat",
   context: "hardhat",
-  onReady({ anchor, explorer, statusCommand }) {
-    console.log(`\nexplorer      ${explorer}`);
-    console.log(`trust anchor  ${explorer}/address/${anchor}`);
+  spares: 1, // four seats, drawn from five validators
+  epochSeconds: 60,
+  onReady({ anchor, link, statusCommand }) {
+    console.log(`\nexplorer      ${link("/")}`);
+    console.log(`inventory     ${link("/inventory")}`);
+    console.log(`trust anchor  ${link(`/address/${anchor}`)}`);
+    console.log("Keep the links private: their key opens the inventory of your devices.");
     console.log("\nThe mesh runs until Ctrl-C. In another terminal:\n");
     console.log("  npx hardhat run scripts/device-agent.ts --network localhost");
+    console.log("  npx hardhat run scripts/rotation.ts --network localhost");
     console.log(`  ${statusCommand}`);
   },
 }).catch(exitWithError);

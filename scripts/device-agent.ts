@@ -6,7 +6,7 @@ import { network } from "hardhat";
 import { addressesOf, blsPublicKey, contractsAt } from "swarmkeep/contracts";
 import { openDevice } from "swarmkeep/device";
 import { exitWithError, openLocalMesh } from "swarmkeep/local";
-import { certificateToSign, nobleBls } from "swarmkeep/verify";
+import { certificateToSign, encodeCertificate, nobleBls } from "swarmkeep/verify";
 
 const { ethers, networkConfig } = await network.create();
 if (networkConfig.type !== "http") {
@@ -18,21 +18,26 @@ async function main(): Promise<void> {
   const mesh = await openLocalMesh(".swarmkeep.hardhat");
   const addresses = await addressesOf(mesh.anchor, ethers.provider);
   const { groupKeys, shards, revocations } = contractsAt(addresses, ethers.provider); // typed by TypeChain
-  const show = (step: string, path: string): void => console.log(`${step}\n   ${mesh.explorer}${path}`);
+  const show = (step: string, path: string): void => console.log(`${step}\n   ${mesh.link(path)}`);
 
   // The owner registers the device on the chain. The device needs no account: it asks the validators for a certificate.
   const { index, fleet, folder, passphrase } = await mesh.registerDevice();
   const { agent } = await openDevice(folder, passphrase);
   try {
-    const { algorithm, payload, signature, scope } = await agent.enrol();
-    show(`1. Device ${index} is enrolled, with a certificate for ${scope}.`, `/devices/${index}`);
+    const { algorithm, payload, signature, scope, serial } = await agent.enrol();
+    const serialText = Buffer.from(serial).toString("hex");
+    show(`1. Device ${index} is enrolled, with the certificate ${serialText} for ${scope}.`, `/devices/${index}`);
 
     // The validators' partial signatures combine into one ordinary BLS signature.
     const committeeKey = blsPublicKey(await groupKeys.blsKey());
     assert(agent.trust !== undefined);
     assert(nobleBls.verify(committeeKey, certificateToSign(algorithm, agent.trust.externalAad, payload), signature));
     const keyText = ethers.hexlify(committeeKey).slice(0, 10);
-    show(`2. The committee's BLS signature matches the key in GroupKeys, ${keyText}...`, "/certificates");
+    const encoded = Buffer.from(encodeCertificate(algorithm, payload, signature)).toString("base64url");
+    show(
+      `2. The committee's BLS signature matches the key in GroupKeys, ${keyText}...`,
+      `/certificates#verify=${encoded}`,
+    );
 
     // The agent checks each shard against a Merkle root, which has to be the one on the chain. `key` is erased afterwards.
     await mesh.generateShards(fleet);

@@ -5,6 +5,7 @@ import { httpRequest } from "../base/net/http-request.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { Progress } from "../terminal/progress.js";
 import { type ExplorerProcess, startDaemon } from "./daemon-process.js";
+import type { ExplorerAddress } from "./explorer-links.js";
 import { type Running, until } from "./local-mesh.js";
 import type { Workspace } from "./workspace.js";
 
@@ -47,8 +48,15 @@ export async function startExplorerProcess(
     const explorer = { ...daemon, url };
     running.explorer = explorer;
     await until(running, "the explorer shows the mesh", 60, () => isLive(url));
-    return { detail: `shows the mesh in a browser: ${url}`, value: explorer };
+    // The inventory needs a link with the access key, which belongs in the final report and not in a line of progress.
+    const shown = registrarData === undefined ? `in a browser: ${url}` : "and the registrar's devices in a browser";
+    return { detail: `shows the mesh ${shown}`, value: explorer };
   });
+}
+
+/** Returns the address that the running explorer has reported. */
+export function explorerAddress({ explorer }: Running): ExplorerAddress {
+  return { url: String(explorer?.url), key: String(explorer?.ready["inventoryUrl"]).split("#key=")[1] };
 }
 
 async function isLive(url: string): Promise<boolean> {

@@ -5,7 +5,9 @@ import { join, resolve } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
+import { makeFolder } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
+import { waitForLock } from "../base/runtime/lock.js";
 import { readMeshFile } from "../base/runtime/mesh-file.js";
 import type { RevocationReasonName } from "../base/statements/revocation-reason.js";
 import { shellWord } from "../base/statements/shell.js";
@@ -16,18 +18,29 @@ import { register as shardCommands } from "../commands/shards/index.js";
 import { type CommandContext, contextOf, perform, renderError } from "../terminal/command.js";
 import { withLedger } from "../committee/client/ledger.js";
 import type { DeployModule } from "../committee/client/module-deployer.js";
+import { type ExplorerAddress, linkTo } from "./explorer-links.js";
+import { explorerAddress } from "./explorer-process.js";
 import { nothingRunning, untilRead } from "./local-mesh.js";
 import { deliveryOf, provisionOne } from "./new-device.js";
+import { awaitCommitteeAfter } from "./next-committee.js";
 import { programWords } from "./program-words.js";
 import { awaitReady } from "./ready-file.js";
 import { up } from "./up.js";
 import { PASSPHRASE_FILE } from "./workspace.js";
+
+/** How long a script waits while another one registers a device. */
+const LOCKED_MILLISECONDS = 120_000;
 
 export interface LocalMeshAddresses {
   /** Address of the contract TrustAnchor, from which `addressesOf` finds the others. */
   readonly anchor: string;
   /** URL of the explorer, without a final slash. */
   readonly explorer: string;
+  /**
+   * Returns the URL of a page of the explorer, such as `/devices/0`. Keep it private: it has the access key for the
+   * registrar's inventory and certificates, which is valid until the mesh stops.
+   */
+  readonly link: (path: string) => string;
 }
 
 export interface StartedMesh extends LocalMeshAddresses {
@@ -42,8 +55,12 @@ export interface RunLocalMeshOptions {
   readonly rpc?: string;
   /** Name by which commands select this mesh with `--context`; `local` by default. */
   readonly context?: string;
-  /** 4 to 32; 4 by default. */
+  /** Members of the committee: 4 to 32; 4 by default. */
   readonly validators?: number;
+  /** Further validators, which a rotation can draw: 0 to 8; 0 by default. A mesh that exists keeps its number. */
+  readonly spares?: number;
+  /** Seconds until a committee is replaced, at least 60; never by default. A mesh that exists keeps its setting. */
+  readonly epochSeconds?: number;
   /** Deploys the Ignition module in place of the built-in deployment. Not called for a mesh that exists. */
   readonly deployModule?: DeployModule;
   /** Called when devices can enrol. */
@@ -60,8 +77,8 @@ export interface RegisteredDevice {
 }
 
 /**
- * A running local mesh. The methods act as its registrar, the owner of the devices. Each resolves when the validators
- * have read its transaction.
+ * A running local mesh. Methods that send a transaction act as its registrar, the owner of the devices, and resolve
+ * when the validators have read it.
  */
 export interface OpenMesh extends LocalMeshAddresses {
   /** Creates a device with a new key, and registers it as a fleet of its own. */
@@ -70,6 +87,11 @@ export interface OpenMesh extends LocalMeshAddresses {
   generateShards(fleet: number): Promise<void>;
   /** Revokes a device for good. @returns the hash of the transaction; undefined if the device was already revoked */
   revoke(index: number, reason?: RevocationReasonName): Promise<string | undefined>;
+  /**
+   * Waits until a committee of a later epoch is in office. The draw may give it the same members.
+   * @throws SwarmkeepError `no-rotation`, `mesh-not-running`, `too-slow`
+   */
+  awaitCommitteeAfter(epoch: bigint): Promise<void>;
 }
 
 /**
@@ -81,16 +103,20 @@ export interface OpenMesh extends LocalMeshAddresses {
  * ```
  */
 export async function runLocalMesh(options: RunLocalMeshOptions): Promise<void> {
-  const { folder, rpc, context, validators, deployModule, onReady } = options;
+  const { folder, rpc, context, validators, spares, epochSeconds, deployModule, onReady } = options;
   await up(
     contextOf({ data: folder, ...(context !== undefined && { context }) }),
     { ...(rpc !== undefined && { rpc }), ...(validators !== undefined && { validators: String(validators) }) },
     {
+      ifNew: {
+        ...(spares !== undefined && { spares: String(spares) }),
+        ...(epochSeconds !== undefined && { rotate: String(epochSeconds) }),
+      },
       deployModule,
       report({ mesh, running, workspace }, name) {
         const meshFile = shellWord(workspace.folder.file("operator", "mesh.json"));
         const statusCommand = `${programWords()} mesh status ${name ? `--context ${name}` : `--mesh ${meshFile}`}`;
-        onReady?.({ anchor: mesh.anchor, explorer: String(running.explorer?.url), statusCommand });
+        onReady?.({ ...addressesOf(mesh.anchor, explorerAddress(running)), statusCommand });
       },
     },
   );
@@ -111,6 +137,8 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
   const root = resolve(folder);
   const explorer = await awaitReady(root);
   const mesh = await readMeshFile(join(root, "operator", "mesh.json"));
+  // A mesh takes some seconds to notice that its node has stopped.
+  await withLedger(mesh, ({ endpoint }) => endpoint.newestBlock());
   const commandsOn = (data: string): CommandContext =>
     contextOf({ data, passphraseFile: join(root, PASSPHRASE_FILE), json: true });
   const registrar = commandsOn(join(root, "registrar"));
@@ -120,12 +148,16 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
     return result;
   };
   return {
-    anchor: mesh.anchor,
-    explorer,
+    ...addressesOf(mesh.anchor, explorer),
     async registerDevice() {
       const name = `script-${bytesToHex(randomBytes(6))}`;
-      await provisionOne(registrar, name);
-      const { base, fleet } = await transact(fleetCommands, ["register", name, "--rebase"]);
+      // Scripts take turns: a device's shard root depends on the index that was free when it was provisioned.
+      const turns = join(root, "registering");
+      await makeFolder(turns);
+      const lock = await waitForLock(turns, LOCKED_MILLISECONDS);
+      const { base, fleet } = await provisionOne(registrar, name)
+        .then(() => transact(fleetCommands, ["register", name, "--rebase"]))
+        .finally(() => lock.release());
       const path = join(root, "devices", name);
       const device = commandsOn(path);
       await perform(device, deviceCommands, ["init", await deliveryOf(registrar, name)]);
@@ -138,7 +170,12 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
       const words = [`--device=index:${index}`, `--reason=${reason}`, "--yes"];
       return (await transact(revokeCommand, words))["transaction"] as string | undefined;
     },
+    awaitCommitteeAfter: (epoch) => withLedger(mesh, (ledger) => awaitCommitteeAfter(ledger, root, epoch)),
   };
+}
+
+function addressesOf(anchor: string, explorer: ExplorerAddress): LocalMeshAddresses {
+  return { anchor, explorer: explorer.url, link: (path) => linkTo(explorer, path) };
 }
 
 /**

@@ -45,7 +45,7 @@ import { awaitLostRevocations, expectFinalBlocks } from "./lost-blocks.js";
 import { obstacleAt } from "./obstacle.js";
 import { initialiseAll, validatorFolder, validatorName, validatorsElsewhere } from "./validator-folders.js";
 import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
-import type { Workspace } from "./workspace.js";
+import { type Workspace, seatsOf } from "./workspace.js";
 
 const ETHER = 10n ** 18n;
 /** Parameters with a committee term that is short enough to show two handovers. */
@@ -176,7 +176,7 @@ export async function bringUp(
       : await createOperatorFolder(path, workspace.passphrase, {
           rootName: "Local root CA",
           rootLifetime,
-          parameters: { ...LOCAL_PARAMETERS, ...parameters, committeeSize: workspace.validatorPorts.length },
+          parameters: { ...LOCAL_PARAMETERS, ...parameters, committeeSize: seatsOf(workspace) },
           now: Math.floor(Date.now() / 1000),
           cost: LIGHT_KDF,
         });
@@ -187,7 +187,7 @@ export async function bringUp(
   });
 
   if (toleratesFaults && (await readIfPresent(operator.folder.file("mesh.json"))) !== undefined)
-    running.absences = new Absences(quorumOf(workspace.validatorPorts.length).f, progress.say);
+    running.absences = new Absences(quorumOf(seatsOf(workspace)).f, progress.say);
   const elsewhere = await validatorsElsewhere(workspace);
   const members = await initialiseAll(
     workspace,

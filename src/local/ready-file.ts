@@ -8,6 +8,7 @@ import { pause } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { lockHolder } from "../base/runtime/lock.js";
 import { isOfOlderHolder } from "./compat/ready-file.js";
+import type { ExplorerAddress } from "./explorer-links.js";
 
 const FILE = "ready.txt";
 const MAXIMUM_BYTES = 256;
@@ -19,12 +20,13 @@ const POLL_MILLISECONDS = 250;
 const ABSENT_MILLISECONDS = 3_000;
 
 /**
- * Writes the file that announces a running mesh and its explorer's address.
+ * Writes the file that announces a running mesh and its explorer's address. Only the folder's owner can read the
+ * access key in it, like the registrar's passphrase beside it.
  * @returns a function that withdraws the announcement
  */
-export async function announceReady(folder: string, explorer: string): Promise<() => Promise<void>> {
+export async function announceReady(folder: string, { url, key = "" }: ExplorerAddress): Promise<() => Promise<void>> {
   const path = join(folder, FILE);
-  await writeAtomically(path, `${process.pid} ${explorer} ${(await lockHolder(folder))?.number}\n`);
+  await writeAtomically(path, `${process.pid} ${url} ${(await lockHolder(folder))?.number} ${key}\n`);
   return () => rm(path, { force: true });
 }
 
@@ -32,15 +34,15 @@ export async function announceReady(folder: string, explorer: string): Promise<(
  * Returns the explorer's address. Waits for a mesh that is starting, whose steps have their own time limits.
  * @throws SwarmkeepError `mesh-not-running`
  */
-export async function awaitReady(folder: string): Promise<string> {
+export async function awaitReady(folder: string): Promise<ExplorerAddress> {
   for (let absent = 0; absent < ABSENT_MILLISECONDS; await pause(POLL_MILLISECONDS)) {
     const holder = existsSync(folder) ? await lockHolder(folder) : undefined;
     const content = await readIfPresent(join(folder, FILE), MAXIMUM_BYTES);
-    const [pid, explorer, number] = new TextDecoder().decode(content).trim().split(" ");
+    const [pid, url, number, key] = new TextDecoder().decode(content).trim().split(" ");
     // Check that the current lock holder wrote the file, since a killed process leaves it behind. Compare the lock's
     // number, because process ids repeat in containers.
     const isCurrent = number === undefined ? isOfOlderHolder(pid, holder) : Number(number) === holder?.number;
-    if (isCurrent && explorer !== undefined) return explorer;
+    if (isCurrent && url !== undefined) return { url, key };
     absent = holder === undefined ? absent + POLL_MILLISECONDS : 0;
   }
   throw new SwarmkeepError(`no local mesh is running in ${folder}`, {

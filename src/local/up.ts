@@ -11,7 +11,7 @@ import { LOCAL_CONTEXT, OWN_MESH, checkedContextName } from "../terminal/context
 import { progressOf } from "../terminal/progress.js";
 import type { DeployModule } from "../committee/client/module-deployer.js";
 import { checkedNodeUrl } from "./development-node.js";
-import { startExplorerProcess } from "./explorer-process.js";
+import { explorerAddress, startExplorerProcess } from "./explorer-process.js";
 import { checkedNameSpace, rangeOf } from "../base/encoding/x509/name-spaces.js";
 import { type AcmeSettings, parseAcmeSettings } from "../acme/node/settings.js";
 import { firstDeviceSteps } from "./first-device.js";
@@ -30,13 +30,15 @@ import { grantRegistrar, keepChannelKeys } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
 import { expectAllHere, reportSpread } from "./spread-mesh.js";
 import { reportReady } from "./up-report.js";
-import { type Workspace, openWorkspace } from "./workspace.js";
+import { type Workspace, openWorkspace, seatsOf } from "./workspace.js";
 import { ROOT_LIFETIME, rootLifetimeOf } from "../commands/mesh/root.js";
 import { checkedCommonNameSpace } from "../ca/core/names/common-name.js";
 
 const DEFAULTS = { validators: 4, scopes: ["grp:local"] } as const;
 /** Maximum number of scopes in a grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol). */
 const MAXIMUM_SCOPES = 8;
+/** Each spare validator is another process on this machine. */
+const MAXIMUM_SPARES = 8;
 /** Lower ports are reserved for system services. */
 const LOWEST_PORT = 1_024;
 const HIGHEST_PORT = 65_000;
@@ -56,6 +58,7 @@ type ChainProgram = (typeof CHAIN_PROGRAMS)[number];
 
 interface UpOptions {
   readonly validators?: string;
+  readonly spares?: string;
   readonly port?: string;
   readonly scope?: readonly string[];
   readonly commonName?: readonly string[];
@@ -74,6 +77,7 @@ interface UpOptions {
 /** Settings of the first start, which the mesh keeps; undefined if not given. */
 interface GivenSettings {
   readonly validators: number | undefined;
+  readonly spares: number | undefined;
   readonly port: number | undefined;
   readonly scopes: readonly string[] | undefined;
   readonly node: ChainProgram | undefined;
@@ -83,6 +87,8 @@ interface GivenSettings {
 
 /** Steps that a script takes over from the command. */
 interface ScriptSteps {
+  /** Options that apply only to a new mesh. A mesh that was created with others continues. */
+  readonly ifNew?: Pick<UpOptions, "spares" | "rotate">;
   readonly deployModule?: DeployModule | undefined;
   readonly report?: (local: LocalMesh, contextName: string | undefined) => void;
 }
@@ -93,6 +99,7 @@ export function register(group: Command): void {
       "run your own mesh on this machine until Ctrl-C: a chain, a root CA, validators, a registrar and the explorer; the next start continues it. It has no sample devices: for a demonstration, use `swarmkeep start`",
     )
     .option("--validators <number>", `members of the committee (default: ${DEFAULTS.validators})`)
+    .option("--spares <number>", "further validators, which a rotation can draw into the committee (default: 0)")
     .option("--port <number>", "port of the chain on 127.0.0.1; validators use the following ones (default: free ones)")
     .option(
       "--scope <scope...>",
@@ -133,6 +140,7 @@ export function register(group: Command): void {
 
 export async function up(context: CommandContext, options: UpOptions, script: ScriptSteps = {}): Promise<void> {
   const given = givenSettings(options);
+  const ifNew = givenSettings({ ...script.ifNew, ...options });
   const rootLifetime = rootLifetimeOf(options.rootLifetime, "--root-lifetime");
   const domains = [...(options.domain ?? []).map(checkedNameSpace), ...(options.acme ? [LOCALHOST] : [])];
   const commonNames = (options.commonName ?? []).map(checkedCommonNameSpace);
@@ -145,16 +153,22 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
     persist: true,
     fresh: options.fresh === true,
     validators: given.validators ?? DEFAULTS.validators,
+    spares: ifNew.spares,
     port: given.port,
     scopes: given.scopes ?? DEFAULTS.scopes,
     node: given.node === "geth" ? given.node : undefined,
     rpc: given.rpc,
-    epochSeconds: given.epochSeconds,
+    epochSeconds: ifNew.epochSeconds,
   });
   await expectAsKept(workspace, given);
   const { folder, validatorPorts, continues, setAside, scopes = DEFAULTS.scopes } = workspace;
   progress.say(`Swarmkeep: a mesh of ${validatorPorts.length} validators on this machine, in ${folder.path}`);
   if (continues) progress.say("Continuing the mesh of the last start.");
+  const difference = differenceOf(workspace, ifNew);
+  if (difference !== undefined) {
+    const remedy = workspace.rpc === undefined ? "choose another folder" : "restart the node";
+    progress.say(`It was created ${difference.how}, and keeps its settings. For a new mesh, ${remedy}.`);
+  }
   if (workspace.nodeWasReset) progress.say("The node was restarted without its chain, so this is a new mesh.");
   if (setAside !== undefined) progress.say(`The earlier data is in ${setAside}.`);
   progress.say("");
@@ -219,7 +233,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
     },
     async begun(local) {
       holdEpoch(local.running, false);
-      local.running.closers.push(await announceReady(folder.path, String(local.running.explorer?.url)));
+      local.running.closers.push(await announceReady(folder.path, explorerAddress(local.running)));
       if (script.report !== undefined) script.report(local, contextName);
       else if (local.elsewhere.length > 0) reportSpread(context, local);
       else reportReady(context, local, next, custody, acme, contextName);
@@ -242,7 +256,7 @@ function acmeSettingsOf({ acmeNetwork = [], acmeResolver }: UpOptions, domains: 
   return settings;
 }
 
-function givenSettings({ validators, port, scope, node, rpc, rotate }: UpOptions): GivenSettings {
+function givenSettings({ validators, spares, port, scope, node, rpc, rotate }: UpOptions): GivenSettings {
   const count = validators && parseCount(validators, "--validators", MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE);
   if (scope !== undefined && scope.length > MAXIMUM_SCOPES) {
     throw new SwarmkeepError(`--scope accepts up to ${MAXIMUM_SCOPES} scopes, not ${scope.length}`, {
@@ -253,6 +267,7 @@ function givenSettings({ validators, port, scope, node, rpc, rotate }: UpOptions
   }
   return {
     validators: count || undefined,
+    spares: spares === undefined ? undefined : parseCount(spares, "--spares", MAXIMUM_SPARES),
     port: port === undefined ? undefined : parseCount(port, "--port", HIGHEST_PORT, LOWEST_PORT),
     scopes: scope?.map(checkedScope),
     node,
@@ -261,14 +276,19 @@ function givenSettings({ validators, port, scope, node, rpc, rotate }: UpOptions
   };
 }
 
-/**
- * Checks that the given options match the settings with which the mesh was created.
- * @throws SwarmkeepError `mesh-differs` if the settings differ from those of the existing mesh
- */
-async function expectAsKept({ folder, chainPort, ...kept }: Workspace, given: GivenSettings): Promise<void> {
+interface Difference {
+  readonly option: string;
+  readonly found: string | number | undefined;
+  readonly wanted: string | number | undefined;
+  /** Completes the sentence "the mesh was created ...". */
+  readonly how: string;
+}
+
+/** Returns the first given option that differs from the settings with which the mesh was created. */
+function differenceOf(kept: Workspace, given: GivenSettings): Difference | undefined {
   const settings = [
-    ["--validators", kept.validatorPorts.length, given.validators],
-    ["--port", chainPort, given.port],
+    ["--validators", seatsOf(kept), given.validators],
+    ["--port", kept.chainPort, given.port],
     ["--scope", kept.scopes?.join(" "), given.scopes?.join(" ")],
     ["--node", kept.node ?? (kept.rpc === undefined ? "anvil" : undefined), given.node],
     ["--rpc", kept.rpc?.url, given.rpc],
@@ -277,12 +297,22 @@ async function expectAsKept({ folder, chainPort, ...kept }: Workspace, given: Gi
       kept.epochSeconds === undefined ? "never" : `${kept.epochSeconds}s`,
       given.epochSeconds && `${given.epochSeconds}s`,
     ],
+    ["--spares", kept.spares ?? 0, given.spares],
   ] as const;
   const differing = settings.find(([, found, wanted]) => wanted !== undefined && wanted !== found);
-  if (differing === undefined) return;
-  await folder.close();
+  if (differing === undefined) return undefined;
   const [option, found, wanted] = differing;
   const how = found === undefined ? `without ${option}` : `with ${option} ${found}, not ${wanted}`;
+  return { option, found, wanted, how };
+}
+
+/** @throws SwarmkeepError `mesh-differs` if the given options differ from the settings of the existing mesh */
+async function expectAsKept(workspace: Workspace, given: GivenSettings): Promise<void> {
+  const difference = differenceOf(workspace, given);
+  if (difference === undefined) return;
+  const { folder } = workspace;
+  await folder.close();
+  const { option, found, wanted, how } = difference;
   throw new SwarmkeepError(`the mesh in ${folder.path} was created ${how}`, {
     kind: "usage",
     code: "mesh-differs",

@@ -13,7 +13,7 @@ import { type GenesisMember, parseMember } from "../operator/mesh/genesis.js";
 import type { CustodySettings } from "../custody/node/settings.js";
 import { type ValidatorSettings, initialiseValidator, readSettings, writeMemberFile } from "../daemon/settings.js";
 import type { Absences } from "./absences.js";
-import type { Workspace } from "./workspace.js";
+import { type Workspace, seatsOf } from "./workspace.js";
 
 /** Location of the demonstration's validators. */
 export const SCOPE = "geo:u33";
@@ -77,8 +77,9 @@ export async function initialiseAll(
         await opened?.close();
       }
     }
-    const { n, t, f } = quorumOf(workspace.validatorPorts.length);
-    return { detail: `keys for ${n}; ${t} are needed for a signature, ${f} may be faulty`, value: members };
+    const { n, t, f } = quorumOf(seatsOf(workspace));
+    const further = workspace.spares ? ` and ${workspace.spares} spare` : "";
+    return { detail: `keys for ${n}${further}; ${t} are needed for a signature, ${f} may be faulty`, value: members };
   });
 }
 

@@ -25,6 +25,8 @@ export interface Workspace {
   readonly chainPort: number;
   readonly gatewayPort: number;
   readonly validatorPorts: readonly number[];
+  /** How many of the validators have no seat in a committee, if any. */
+  readonly spares?: number | undefined;
   /** Scopes for which registrars may certify devices, if they were chosen. */
   readonly scopes?: readonly string[] | undefined;
   /** Set if an installed program runs the chain, instead of the embedded one. */
@@ -44,7 +46,7 @@ export interface Workspace {
 
 type State = Pick<
   Workspace,
-  "persist" | "chainPort" | "gatewayPort" | "validatorPorts" | "scopes" | "node" | "rpc" | "epochSeconds"
+  "persist" | "chainPort" | "gatewayPort" | "validatorPorts" | "spares" | "scopes" | "node" | "rpc" | "epochSeconds"
 >;
 
 export interface WorkspaceOptions {
@@ -52,8 +54,10 @@ export interface WorkspaceOptions {
   readonly role: string;
   readonly persist: boolean;
   readonly fresh: boolean;
-  /** The number of validators. This and the following settings apply only to a new mesh. */
+  /** The number of seats. This and the following settings apply only to a new mesh. */
   readonly validators: number;
+  /** The number of further validators. */
+  readonly spares?: number | undefined;
   /**
    * Port of the chain. The gateway and the validators get the following port numbers. By default free ports are chosen.
    */
@@ -63,6 +67,11 @@ export interface WorkspaceOptions {
   /** Address of a development node. */
   readonly rpc?: string | undefined;
   readonly epochSeconds?: number | undefined;
+}
+
+/** Returns the number of seats with which the mesh was founded. */
+export function seatsOf({ validatorPorts, spares = 0 }: Pick<Workspace, "validatorPorts" | "spares">): number {
+  return validatorPorts.length - spares;
 }
 
 /** Opens the folder, or moves an earlier one aside and creates a new one. */
@@ -105,17 +114,17 @@ export async function openWorkspace(path: string, options: WorkspaceOptions): Pr
 }
 
 async function firstState(options: WorkspaceOptions): Promise<State> {
-  const { persist, scopes, node, epochSeconds } = options;
+  const { persist, spares, scopes, node, epochSeconds } = options;
   const rpc = options.rpc === undefined ? undefined : await markNode(options.rpc);
   // Check for anvil before saving the choice of node, so that the user can choose another node without --fresh.
   if (persist && rpc === undefined && node === undefined) await expectAnvil();
   const [chainPort = 0, gatewayPort = 0, ...validatorPorts] = await portsFor(options);
-  return { persist, chainPort, gatewayPort, validatorPorts, scopes, node, rpc, epochSeconds };
+  return { persist, chainPort, gatewayPort, validatorPorts, spares, scopes, node, rpc, epochSeconds };
 }
 
 /** Returns ports for the chain, a gateway, and each validator. @throws SwarmkeepError `port-taken` */
-async function portsFor({ validators, port }: WorkspaceOptions): Promise<number[]> {
-  const count = validators + 2;
+async function portsFor({ validators, spares = 0, port }: WorkspaceOptions): Promise<number[]> {
+  const count = validators + spares + 2;
   if (port === undefined) return freePorts(count);
   const ports = Array.from({ length: count }, (_, i) => port + i);
   if (await areFree(ports)) return ports;
@@ -141,6 +150,7 @@ const STATE = v.object({
   chainPort: v.safeInteger,
   gatewayPort: v.safeInteger,
   validatorPorts: v.array(v.safeInteger),
+  spares: v.optional(v.safeInteger),
   scopes: v.optional(v.array(v.text("a scope", isScope))),
   node: v.optional(v.literal("geth")),
   rpc: v.optional(

@@ -24,11 +24,13 @@ describe("swarmkeep up --rpc", () => {
   it("founds a mesh, continues it, and replaces a list of an hour as soon as a device is revoked", async () => {
     const folder = join(await scratchFolder(), "mesh");
     await up(["--rpc", chain.url, "--data", folder]);
-    const device = await (await openLocalMesh(folder)).registerDevice();
+    const mesh = await openLocalMesh(folder);
+    const device = await mesh.registerDevice();
+    expect(await codeOf(mesh.awaitCommitteeAfter(1n))).to.equal("no-rotation");
     await stopEveryUp();
     expect(await chain.rpc("hardhat_getAutomine")).to.equal(true);
     expect(await codeOf(openLocalMesh(folder))).to.equal("mesh-not-running");
-    for (const other of [`--rpc=${chain.url}/other`, "--node=anvil"]) {
+    for (const other of [`--rpc=${chain.url}/other`, "--node=anvil", "--spares=1"]) {
       expect((await command(["up", other, "--data", folder]).ended).stderr).to.contain("(mesh-differs)");
     }
 
