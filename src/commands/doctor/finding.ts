@@ -12,6 +12,7 @@ export type Check =
   | "node"
   | "history"
   | "successor"
+  | "upgrade"
   | "clock"
   | "balance"
   | "registration"

@@ -29,6 +29,7 @@ import { conditionFinding } from "./condition-finding.js";
 import type { Examined } from "./folder-checks.js";
 import { checkBudgets } from "./grant-budgets.js";
 import { SYNCHRONISE, checkBundle, clockFinding, reportsOf } from "./swarm-checks.js";
+import { checkUpgrades } from "./upgrade-checks.js";
 
 /** A node is considered behind if its newest block is older than this (ten Ethereum slots). */
 const STALE_SECONDS = 120;
@@ -56,6 +57,9 @@ export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]):
       const status = await meshStatus(ledger);
       ofMesh.push(...(await checkSwarm(ledger, status)));
       ofMesh.push(...(await attempt("deadline", () => checkDeadlines(ledger, folders))));
+      // Only the founder can act on these warnings, which would fail `--strict` for all other roles.
+      if (folders.some(({ role }) => role === "operator"))
+        ofMesh.push(...(await attempt("upgrade", () => checkUpgrades(ledger))));
       for (const folder of folders) byFolder.set(folder, await checkMember(folder, ledger, status));
     });
   } catch (error) {

@@ -12,6 +12,7 @@ import { freePorts } from "../../../src/base/net/free-ports.js";
 import { ageFinding, standingOf } from "../../../src/commands/doctor/ledger-checks.js";
 import { healthFindings } from "../../../src/commands/doctor/role-checks.js";
 import { clockFinding } from "../../../src/commands/doctor/swarm-checks.js";
+import { contractsFinding, profileFinding } from "../../../src/commands/doctor/upgrade-checks.js";
 import { createKey } from "../../../src/custody/client/custody-keys.js";
 import { type TestChain, startChain } from "../../ledger/support/chain.js";
 import { closedLater, removeScratchFolders, scratchFolder, scratchJournal } from "../../base/runtime/scratch.js";
@@ -34,6 +35,21 @@ const told = (findings: readonly Finding[], check: Finding["check"]): string =>
   findings
     .flatMap((one) => (one.check === check ? `${one.level}: ${one.message} (${one.code ?? one.remedy})` : []))
     .join("\n");
+
+describe("the upgrades that swarmkeep doctor advises", () => {
+  it("warns that old contracts cannot replace the root", () => {
+    for (const release of [1, 2, 3] as const) {
+      expect(told([contractsFinding(release)], "upgrade")).to.match(
+        new RegExp(`^warning: .* release ${release}, which cannot renew or replace the root.*swarmkeep mesh migrate`),
+      );
+    }
+  });
+
+  it("warns only of an old X.509 profile", () => {
+    expect(told([profileFinding(false)], "upgrade")).to.match(/^warning: .*swarmkeep mesh update-profile/);
+    expect(profileFinding(true).level).to.equal("ok");
+  });
+});
 
 describe("swarmkeep doctor", () => {
   after(removeScratchFolders);
@@ -204,6 +220,17 @@ describe("swarmkeep doctor", () => {
       expect(await balance(0n)).to.match(/^problem: .* 0 days .*Send ether/);
       const { members } = await json<{ members: object[] }>(["mesh", "status", "--mesh", mesh]);
       expect(members[0]).to.include({ account, balance: "0", fundsDaysLeft: 0 });
+    });
+
+    it("advises no upgrade for a new mesh whose group keys are not certified yet", async () => {
+      expect(told(await doctor(join(top, "operator")), "upgrade")).to.match(/^ok: .* release \d+, the newest .*$/);
+    });
+
+    it("checks for upgrades only in the founder's folder", async () => {
+      const findings = await doctor(join(top, "v1"), "--mesh", mesh);
+      expect(findings.map(({ check }) => check))
+        .to.include("signing")
+        .and.not.include("upgrade");
     });
 
     it("checks each node, and that the chain has the folder's last final block", async () => {
