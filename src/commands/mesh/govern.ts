@@ -2,9 +2,6 @@
  * `swarmkeep mesh grant | admit | ...`, one command for each kind of proposal, which the swarm signs only if the validators' operators
  * approve it. Each creates a proposal, or with --statement collects the signature and submits it.
  */
-import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
-
 import type { Command } from "commander";
 
 import { withLedger, withSender } from "../../committee/client/ledger.js";
@@ -18,6 +15,7 @@ import { shellWord } from "../../base/statements/shell.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { text, withOperator, withValidators } from "../shared/sessions.js";
 import { YES, confirmPermanent } from "../shared/terminal.js";
+import { approvalHint } from "./approval-hint.js";
 
 export function registerGovernance(group: Command): void {
   for (const kind of PROPOSAL_KINDS.filter(({ command }) => command.isCustom !== true)) {
@@ -86,22 +84,11 @@ export async function propose(
       proposed.description,
       ...notes,
       "This is a proposal: nothing has changed yet.",
-      `written to ${out}. To approve it, each operator runs: swarmkeep validator approve --statement ${shellWord(out)}`,
-      ...localApproval(context.dataFolder(OPERATOR_ROLE), out),
+      ...approvalHint(context.dataFolder(OPERATOR_ROLE), out, kind.needsLedger(proposal)),
       `then: ${context.next(`mesh ${kind.command.name} --statement ${shellWord(out)}`)}`,
       ...(isReplaced
         ? ["it replaces an earlier proposal: operators who approved that one have to approve this one too"]
         : []),
     ].join("\n"),
   );
-}
-
-/** Returns the hint for a founder's folder within a mesh of `swarmkeep up`, whose user operates all validators. */
-function localApproval(founder: string, statement: string): string[] {
-  const mesh = resolve(founder, "..");
-  if (!existsSync(join(mesh, "start.json"))) return [];
-  return [
-    "on this machine, run it for a quorum of validators (N = 1, 2 and 3 if there are four):",
-    `  swarmkeep validator approve --statement ${shellWord(statement)} --data ${shellWord(join(mesh, "validators", "N"))} --passphrase-file ${shellWord(join(mesh, "passphrase"))} --yes`,
-  ];
 }

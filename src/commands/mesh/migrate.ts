@@ -6,6 +6,7 @@ import { parseParameters } from "../../committee/client/parameters.js";
 import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { text, withOperator } from "../shared/sessions.js";
+import { approvalHint } from "./approval-hint.js";
 
 interface MigrateOptions {
   readonly parameters?: string;
@@ -39,17 +40,27 @@ async function migrate(context: CommandContext, options: MigrateOptions): Promis
   const confirmations = parseCount(options.confirmations, "--confirmations", 1_000);
   await withOperator(context, async (operator) => {
     const say = (line: string): void => void process.stderr.write(`${line}\n`);
+    const onProposal = (): void => say(describeProposal(operator.folder.path, out));
+    const common = { proposalPath: out, onProposal, waitSeconds, say };
     if (options.abandon === true) {
-      const abandoned = await abandonMove(operator, { proposalPath: out, waitSeconds, say });
+      const abandoned = await abandonMove(operator, common);
       const stake = `validators get it back by \`validator exit\` and \`withdraw\` with --abandoned ${abandoned}`;
       return context.print(
         { abandoned },
         `abandoned    the move to the trust anchor ${abandoned}\nstake        ${stake}`,
       );
     }
-    const moved = await migrateMesh(operator, { parameters, proposalPath: out, waitSeconds, confirmations, say });
+    const moved = await migrateMesh(operator, { ...common, parameters, confirmations });
     context.print({ ...moved }, describe(moved));
   });
+}
+
+function describeProposal(founder: string, statement: string): string {
+  const lines = [
+    ...approvalHint(founder, statement, true),
+    "This command waits for the approvals: use another terminal, or interrupt it and run it again afterwards.",
+  ];
+  return `proposal     ${lines.join("\n             ")}`;
 }
 
 function describe({ from, to, changed, devices, fleets, grants, epoch, unregistered, late }: Migrated): string {

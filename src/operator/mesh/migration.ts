@@ -43,6 +43,8 @@ export interface MigrationOptions {
   readonly parameters?: { readonly values: MeshParameters; readonly path: string } | undefined;
   /** File of the proposal for the validators' operators. */
   readonly proposalPath: string;
+  /** Called when that file is written, before the wait for approvals. */
+  readonly onProposal?: () => void;
   /** Maximum time for each wait. */
   readonly waitSeconds: number;
   readonly confirmations?: number | undefined;
@@ -183,10 +185,7 @@ async function untilApproved(
   submit: (validators: Validators) => Promise<unknown>,
   expectPossible?: () => Promise<void>,
 ): Promise<void> {
-  const { say, proposalPath } = options;
-  say(
-    `proposal     ${proposalPath}: the validators' operators approve it with \`swarmkeep validator approve --mesh mesh.json --statement <file> --yes\``,
-  );
+  options.onProposal?.();
   await until("enough validators' operators have approved the successor", options, async () => {
     await expectPossible?.();
     try {

@@ -172,7 +172,8 @@ function noOperator(path: string): SwarmkeepError {
   return new SwarmkeepError(`there is no root CA and no founder's account in ${path}`, {
     kind: "usage",
     code: "no-operator",
-    advice: "Run `swarmkeep mesh init` first, or select its folder with --data.",
+    advice:
+      "Select the founder's folder with --data, or the mesh of `swarmkeep up` with --context local. To found a new mesh, run `swarmkeep mesh init`.",
     details: { path },
   });
 }

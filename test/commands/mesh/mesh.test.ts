@@ -254,6 +254,14 @@ describe("mesh deploy, certify and grant", () => {
     }
   });
 
+  it("advises selecting an existing mesh before founding a new one", async () => {
+    const outcome = await swarmkeepInProcess(["mesh", "migrate", "--data", folder]);
+    expectSentence(outcome, "usage", "no-operator");
+    expect(outcome.stderr).to.match(
+      /--data.*`swarmkeep up` with --context local.*new mesh, run `swarmkeep mesh init`/s,
+    );
+  });
+
   it("refuses a malformed proposal", async () => {
     const path = join(folder, "grant.json");
     await writeFile(path, "{");
