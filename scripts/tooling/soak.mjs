@@ -2,22 +2,28 @@
  * `npm run soak -- --epochs 50 [--seed 7]`: rotations while members are killed.
  * `npm run soak -- --load 600`: rotations while all cores are busy for 600 s, and afterwards.
  * `npm run soak -- --faults 100 [--seed 7]`: the fault campaign on a consortium's ledger (test/e2e/campaign).
+ * `npm run soak -- --upgrade 0.3.0`: a mixed committee with the program of that version (test/e2e/upgrade.test.ts).
+ *   `guide` follows the upgrade guide on a stored mesh of `up`, and `all` runs every released version and the guide.
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
-import { spawn } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
+
+import { canShiftClock } from "./test-clock.mjs";
 
 /** The disks of a campaign's sites are in memory, and its certificates last a day. */
 const MOST_FAULTS = 500;
 
 const number = { type: "string" };
-const { values } = parseArgs({ options: { epochs: number, seed: number, load: number, faults: number } });
+const options = { epochs: number, seed: number, load: number, faults: number, upgrade: { type: "string" } };
+const { upgrade, ...values } = parseArgs({ options }).values;
 for (const [name, value] of Object.entries(values)) {
   if (/^[1-9][0-9]{0,5}$/.test(value)) continue;
   refuse(`--${name} must be a whole number from 1 to 999999, not ${JSON.stringify(value)}`);
 }
-if (values.faults === undefined) rotations();
+if (upgrade !== undefined) await upgrades(upgrade);
+else if (values.faults === undefined) rotations();
 else await campaign(Number(values.faults), Number(values.seed ?? 1));
 
 function refuse(problem) {
@@ -41,15 +47,37 @@ async function campaign(faults, seed) {
   process.exitCode = report.violations.length === 0 ? 0 : 1;
 }
 
+async function upgrades(wanted) {
+  const [other] = Object.keys(values);
+  if (other !== undefined) refuse(`--upgrade excludes --${other}`);
+  await import("./typescript.mjs");
+  const { RELEASED_VERSIONS, isInHistory } = await import("../../test/e2e/released-program.ts");
+  const choices = [...RELEASED_VERSIONS.map(({ version }) => version), "guide", "all"];
+  if (!choices.includes(wanted))
+    refuse(`--upgrade must be one of ${choices.join(", ")}, not ${JSON.stringify(wanted)}`);
+  const isWanted = (name) => wanted === name || wanted === "all";
+  const chosen = RELEASED_VERSIONS.filter(({ version }) => isWanted(version));
+  const absent = chosen.find((released) => !isInHistory(released));
+  if (absent !== undefined)
+    refuse(`this checkout's history lacks Swarmkeep ${absent.version}: run git fetch --unshallow`);
+  if (isWanted("guide") && !canShiftClock()) refuse("the guide's stored mesh needs its own clock: install libfaketime");
+  for (const { version } of chosen) runTests("test/e2e/upgrade.test.ts", { SWARMKEEP_SOAK_UPGRADE: version });
+  if (isWanted("guide")) runTests("test/e2e/upgrade-guide.soak.ts");
+}
+
 function rotations() {
-  const environment = {
+  runTests("test/e2e/soak.test.ts", {
     SWARMKEEP_SOAK_EPOCHS: values.epochs ?? (values.load === undefined ? "2" : "0"),
     ...(values.load === undefined ? {} : { SWARMKEEP_SOAK_LOAD: values.load }),
     ...(values.seed === undefined ? {} : { SWARMKEEP_SOAK_SEED: values.seed }),
-  };
-  const child = spawn(process.execPath, ["scripts/tooling/mocha.mjs", "test/e2e/soak.test.ts"], {
+  });
+}
+
+/** A failure sets the exit code, and later files still run. */
+function runTests(file, environment = {}) {
+  const { status } = spawnSync(process.execPath, ["scripts/tooling/mocha.mjs", file], {
     stdio: "inherit",
     env: { ...process.env, ...environment },
   });
-  child.once("exit", (code) => process.exit(code ?? 1));
+  if (status !== 0) process.exitCode = status ?? 1;
 }

@@ -87,7 +87,7 @@ export class StoredMesh {
 
   /** Runs a system program at the mesh's time. */
   tool(...words: readonly string[]): Promise<Ran> {
-    return run("env", [...Object.entries(this.#clockVariables).map((entry) => entry.join("=")), ...words]);
+    return run("env", [...Object.entries(this.clockVariables).map((entry) => entry.join("=")), ...words]);
   }
 
   /** The registry contains its validators' endpoints, so it can only run at its own ports. */
@@ -109,7 +109,7 @@ export class StoredMesh {
   /** Starts the mesh like a user, and repeats this if the machine was too busy for the demonstration. */
   async start(): Promise<Ended> {
     for (let attempt = 1; ; attempt++) {
-      const ended = await command(["start", "--persist", "--once", "--data", this.folder], this.#clockVariables).ended;
+      const ended = await command(["start", "--persist", "--once", "--data", this.folder], this.clockVariables).ended;
       if (attempt === ATTEMPTS || !ended.stderr.includes("(too-slow)")) return ended;
     }
   }
@@ -187,12 +187,13 @@ export class StoredMesh {
     return { ...systemClock, now: () => this.now() };
   }
 
-  get #clockVariables(): Record<string, string> {
+  /** Variables that give a process the mesh's time. */
+  get clockVariables(): Record<string, string> {
     return shiftedClock(this.#ahead / 1_000);
   }
 
   get #environment(): Record<string, string> {
-    return { ...this.#clockVariables, SWARMKEEP_PASSPHRASE: this.#passphrase };
+    return { ...this.clockVariables, SWARMKEEP_PASSPHRASE: this.#passphrase };
   }
 
   #words(role: string, words: readonly string[]): string[] {

@@ -139,7 +139,7 @@ export class EstDevices {
     for (const position of positions) codes[position] = await this.code(position);
     const enrolments = positions.map(async (position) => {
       const answer = await persistently(async (attempt) => {
-        // The release uses a code up with the first request.
+        // 0.2.0 uses a code up with the first request.
         const code = attempt === 1 ? codes[position] : await this.code(position);
         return this.#post(member, "simpleenroll", position, "-u", `${this.index(position)}:${code}`);
       });

@@ -1,6 +1,7 @@
 /**
- * Scenario: the program of Swarmkeep 0.2.0 founds a mesh, whose members are then upgraded one at a time. Three of the four
- * sign, so with two of each version every signature needs both.
+ * Scenario: the program of a released version founds a mesh, whose members are then upgraded one at a time. Three of the
+ * four sign, so with two of each version every signature needs both. It starts from the newest released version, or from
+ * that of `npm run soak -- --upgrade VERSION`.
  */
 import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
@@ -21,7 +22,7 @@ import { OfflineVerifier, clientOf, untilRead } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { succeed } from "./processes.js";
-import { isReleaseInHistory, releasedProgram } from "./released-program.js";
+import { isInHistory, releasedProgram, releasedVersion } from "./released-program.js";
 import {
   type AgentDevice,
   type Devices,
@@ -34,6 +35,7 @@ import {
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 
+const OLD = releasedVersion(process.env["SWARMKEEP_SOAK_UPGRADE"]);
 const MEMBERS = 4;
 const ROUNDS = 6;
 /** EST devices that come to one member at once. */
@@ -53,7 +55,7 @@ function scenario(): void {
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    const release = await releasedProgram();
+    const release = await releasedProgram(OLD);
     mesh = await ScenarioMesh.found({ validators: MEMBERS, parameters: ON_DEMAND, release });
     // The later registrations wait until the members have this one too.
     fleets.push(await releasedDevices(mesh, ROUNDS));
@@ -118,7 +120,7 @@ function scenario(): void {
     const [lone = 0] = await est.enrol(last, 1);
     const [moved = 0, ...staying] = (earlierByEst = await est.enrol(first, CROWD));
     for (const position of [lone, ...earlierByEst]) await expectEstLeaf(position);
-    // Within the same second, the release renews with the same serial and times, which is the same certificate.
+    // Within the same second, 0.2.0 renews with the same serial and times, which is the same certificate.
     const second = Math.floor(Date.now() / 1000);
     await eventually("the next second has begun", async () => Date.now() >= 1000 * (second + 1) || undefined);
     await Promise.all([lone, ...staying].map((position) => expectEstRenewed(first, position)));
@@ -153,7 +155,7 @@ function scenario(): void {
     const lines = (await succeed(words)).toLowerCase().split("\n");
     for (const { place } of mesh.validators) {
       const line = lines.find((one) => one.startsWith("validator") && one.includes(place.account.toLowerCase()));
-      expect(line).to.contain(` version ${place.number <= upgraded ? packageVersion() : "<=0.3.0"} `);
+      expect(line).to.contain(` version ${place.number <= upgraded ? packageVersion() : OLD.shownAs} `);
     }
   }
 
@@ -163,9 +165,9 @@ function scenario(): void {
     return decodeCrl(body).entries.map(({ serial }) => Buffer.from(serial).toString("hex"));
   }
 
-  it("serves both agents and EST with four members of the release", expectServed);
-  it("does so with one new member", () => upgrade(1));
-  it("does so with two new members", () => upgrade(2));
+  it("serves both agents and EST with four old members", expectServed);
+  it("serves both agents and EST with one new member", () => upgrade(1));
+  it("serves both agents and EST with two new members", () => upgrade(2));
 
   it("revokes devices of each kind with two members of each version", async () => {
     const agents = [...renewed];
@@ -202,12 +204,12 @@ function scenario(): void {
     await expectServed();
   });
 
-  it("serves all with three new members", () => upgrade(3));
-  it("serves all with four new members", () => upgrade(4));
+  it("serves both agents and EST with three new members", () => upgrade(3));
+  it("serves both agents and EST with four new members", () => upgrade(4));
 }
 
-describe("a mesh of Swarmkeep 0.2.0 that is upgraded one member at a time", function () {
+describe(`a mesh of Swarmkeep ${OLD.version} that is upgraded one member at a time`, function () {
   this.timeout(1_200_000);
-  if (isReleaseInHistory()) withTool("curl", "upgrades", () => withTool("openssl", "upgrades", scenario));
-  else it.skip(`this checkout's history lacks Swarmkeep 0.2.0: run git fetch --unshallow`);
+  if (isInHistory(OLD)) withTool("curl", "upgrades", () => withTool("openssl", "upgrades", scenario));
+  else it.skip(`this checkout's history lacks Swarmkeep ${OLD.version}: run git fetch --unshallow`);
 });

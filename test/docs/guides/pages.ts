@@ -14,3 +14,6 @@ export const ON_FOUNDED_MESH = [
   "docs/operate/upgrade.md",
   "docs/operate/recover.md",
 ] as const;
+
+/** This section needs a mesh of an older version, and is followed by test/e2e/upgrade-guide.soak.ts instead. */
+export const ON_STORED_UP = { page: "docs/operate/upgrade.md", section: "The mesh of `up`" } as const;

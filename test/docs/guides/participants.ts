@@ -14,6 +14,7 @@ import { program } from "../../e2e/program.js";
 import { finalisePromptly } from "../../e2e/prompt-finality.js";
 import { PASSPHRASE } from "../../e2e/waiting.js";
 import { type ByHand, follow } from "./follow.js";
+import { ON_STORED_UP } from "./pages.js";
 import { stepsOf } from "./steps.js";
 import { Terminal } from "./terminal.js";
 
@@ -46,19 +47,24 @@ export async function accountOf(participant: Participant, role: string): Promise
   return `0x${address.replace(/^0x/, "")}`;
 }
 
-/** Starts an empty chain, and opens the terminals with the variables that the guide for founding names. */
-export async function openParticipants(): Promise<Participants> {
-  const [work, programs] = [await scratchFolder(), await scratchFolder()];
+/** Returns a search path in which `swarmkeep` is the built program. */
+export async function pathWithProgram(): Promise<string> {
+  const programs = await scratchFolder();
   const words = [process.execPath, program()].map(shellWord).join(" ");
   await writeFile(join(programs, "swarmkeep"), `#!/bin/sh\nexec ${words} "$@"\n`, { mode: 0o755 });
+  return [programs, process.env["PATH"]].join(delimiter);
+}
+
+/** Starts an empty chain, and opens the terminals with the variables that the guide for founding names. */
+export async function openParticipants(): Promise<Participants> {
+  const [work, chain, PATH] = [await scratchFolder(), await scratchFolder(), await pathWithProgram()];
   const [port = 0, ...ports] = await freePorts(5);
-  const node: LocalNode = await startLocalNode({ ...CHAIN, port, stateFile: join(programs, "chain.json") });
+  const node: LocalNode = await startLocalNode({ ...CHAIN, port, stateFile: join(chain, "chain.json") });
   watchPid(node.pid);
   const stopFinalising = await finalisePromptly(node);
 
   async function participant(variables: Record<string, string>): Promise<Participant> {
     const HOME = await scratchFolder();
-    const PATH = [programs, process.env["PATH"]].join(delimiter);
     const terminal = new Terminal(work, { HOME, PATH, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...variables });
     return { terminal, file: (...names) => join(HOME, ".swarmkeep", ...names) };
   }
@@ -82,7 +88,12 @@ export async function openParticipants(): Promise<Participants> {
       const endpoint = new Endpoint({ url: node.url, chainId: LOCAL_CHAIN_ID });
       await fundFromNode(endpoint, [account], 100n * 10n ** 18n).finally(() => endpoint.close());
     },
-    follow: (page, byHand) => follow(stepsOf(page), readers, byHand),
+    follow(page, byHand) {
+      const steps = stepsOf(page).filter(
+        ({ section }) => page !== ON_STORED_UP.page || section !== ON_STORED_UP.section,
+      );
+      return follow(steps, readers, byHand);
+    },
     async close() {
       await Promise.all(
         [founder, ...validators].map(({ terminal }) => terminal.stopJobs().finally(() => terminal.close())),
