@@ -111,6 +111,8 @@ describe("holds of the AttestationLog", () => {
     const indexes = [0, 255, ...Array.from({ length: 700 }, () => below(5 * 256))];
     const table = new DeadlineTable().after(indexes.map((index) => beat(index, 1, now - 500 + below(1_000))));
     await logDeadlines(mesh, log, table);
+    // A deadline that passed between the estimate and the block would need more gas.
+    await time.setNextBlockTimestamp((await time.latest()) + 1);
     await enforce(mesh, log, table);
     for (const word of table.words) expect(await log.held(word.word)).to.equal(passedIn(word, await time.latest()));
   });

@@ -311,6 +311,8 @@ describe("equivocation", () => {
   it("refuses evidence for a future tick or epoch", async () => {
     const mesh = await loadFixture(registered);
     const tick = (await currentTick(mesh)) + 2n;
+    // Otherwise the real clock could reach that tick.
+    await time.setNextBlockTimestamp((await time.latest()) + 1);
     for (const number of [tick, 2n ** 64n - 1n]) {
       await expect(
         mesh.registry.reportEquivocation(await report(mesh, KIND.drlHead, head(number, 1n), head(number, 2n))),
