@@ -49,7 +49,7 @@ describe("the agent of a device", () => {
     const paths = [...seen].map((file) => file.slice(source.length + 1));
     expect(paths).to.include("device/agent.ts");
     const foreign =
-      /^(cli|commands|terminal|fleet|operator|daemon|demo|explorer|local|custody)\/|^\w+\/(ledger|node|store)\/|\/registrar\//;
+      /^(cli|commands|terminal|fleet|operator|daemon|demo|explorer|local|custody|ledger)\/|^\w+\/(ledger|node|store)\/|\/registrar\//;
     expect(paths.filter((path) => foreign.test(path))).to.deep.equal([]);
   });
 });

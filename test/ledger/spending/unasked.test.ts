@@ -41,7 +41,7 @@ describe("the transactions that daemons send automatically", () => {
 
   it("declares exactly the contract calls that the validator's code encodes", () => {
     const encoders = sources.filter(
-      ({ name, text }) => /^(daemon|\w+\/(node|ledger))\//.test(name) && text.includes("encodeFunctionData"),
+      ({ name, text }) => /^(daemon|ledger|\w+\/(node|ledger))\//.test(name) && text.includes("encodeFunctionData"),
     );
     const encoded = new Set<string>();
     for (const contract of Object.values(CALLED_CONTRACTS)) {
