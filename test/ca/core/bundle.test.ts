@@ -7,7 +7,7 @@ import { p256 } from "@noble/curves/nist.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
-import { type BundlePins, encodeBundle, verifyBundle } from "../../../src/ca/core/bundle.js";
+import { type BundlePins, decodeBundle, encodeBundle, verifyBundle } from "../../../src/ca/core/bundle.js";
 import {
   type CommitteeList,
   committeeListPayload,
@@ -268,5 +268,25 @@ describe("trust bundle", () => {
 
   it("is refused with a committee list that the swarm did not sign", () => {
     expectRefusal(() => verifyBundle(bundle([cross], signedList({}, seed("x"))), pins, checks), "bad-signature");
+  });
+
+  const brief = { notBefore: NOW, notAfter: NOW + 100 };
+  for (const [name, ofRoot, ofCross] of [
+    ["root", brief, validity],
+    ["cross-certificate", validity, brief],
+  ] as const) {
+    it(`refuses a bundle of which only the ${name} is outside its validity`, async () => {
+      const own = await makeRoot(rootHolder, ofRoot);
+      const crossCertificates = [await makeCrossCertificate(own, {}, ofCross)];
+      const encoded = encodeBundle({ root: own, crossCertificates, committeeList: undefined });
+      const at = (now: number) => () => verifyBundle(encoded, { rootFingerprint: sha256(own), now }, checks);
+      for (const now of [NOW - 60, NOW + 100]) expect(at(now)).not.to.throw();
+      expectRefusal(at(NOW - 61), "not-yet-valid");
+      expectRefusal(at(NOW + 101), "expired");
+    });
+  }
+
+  it("omits the root history when it decodes a bundle that has none", () => {
+    expect(decodeBundle(bundle())).not.to.have.property("rootHistory");
   });
 });

@@ -6,6 +6,7 @@ import {
   checkNotRevoked,
   decodeDrlProof,
   decodeSignedDrlHead,
+  drlHeadToSign,
   drlPosition,
   encodeDrlProof,
   encodeSignedDrlHead,
@@ -15,7 +16,9 @@ import {
 import { DrlTree, drlDepth, drlLeaf, drlNode } from "../../../src/ca/core/drl-tree.js";
 import { HeadMemory, type HeadMark } from "../../../src/ca/core/head-memory.js";
 import { nobleBls } from "../../../src/base/crypto/bls.js";
-import { COSE_ALG } from "../../../src/base/statements/cose.js";
+import { encodeCbor } from "../../../src/base/encoding/cbor.js";
+import { bytesToSign } from "../../../src/base/encoding/cose.js";
+import { COSE_ALG, COSE_TYP } from "../../../src/base/statements/cose.js";
 import { NOW, checks, drlTree, expectRefusal, hex, listProof, seed, trust } from "./fixtures.js";
 
 /** Computes the root by its definition, without the optimisations of the tree. */
@@ -77,6 +80,12 @@ describe("tree of the revocation list", () => {
 });
 
 describe("proof of non-revocation", () => {
+  it("refuses a correct path to the padding after the list's last word", () => {
+    const proof = decodeDrlProof(listProof({ devices: 1_024, index: 768, head: { words: 3 } }));
+    expect(proof.head.root).to.deep.equal(drlTree(768, [3]).root());
+    expectRefusal(() => checkNotRevoked(proof, 768), "not-listed");
+  });
+
   it("fits a signed revocation proof into 520 bytes for 131,072 devices and 620 for 1,048,576", () => {
     expect(listProof({ devices: 131_072 }).length).to.be.at.most(520);
     expect(listProof({ devices: 1_048_576 }).length).to.be.at.most(620);
@@ -218,5 +227,12 @@ describe("head of the revocation list", () => {
     }
     expect(calls).to.equal(1);
     expect(drlPosition(600)).to.deep.equal({ position: 2, bit: 88 });
+  });
+
+  it("signs a revocation head as a typed COSE object with the Ed25519 key", () => {
+    const head = { number: 1, root: seed("root"), words: 2, issued: 3, expires: 4, blockNumber: 5 };
+    const kind = { typ: COSE_TYP.drlHead, algorithm: COSE_ALG.eddsa };
+    const expected = bytesToSign(kind, trust.externalAad, encodeCbor(Object.values(head)));
+    expect(drlHeadToSign(COSE_ALG.eddsa, head, trust)).to.deep.equal(expected);
   });
 });

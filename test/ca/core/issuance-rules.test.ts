@@ -70,6 +70,11 @@ for (const form of FORMS) {
       expect(await form.renew({ notBefore: NOW - 4_000, expires: NOW - 600 })).to.equal("grace-over");
     });
 
+    it("reports a hold instead of a revocation if a device only lacks an attestation", async () => {
+      const ledger = { ...ledgerWith(), isRevoked: () => true, isUnattested: () => true };
+      expect(await form.renew({}, ledger)).to.equal("on-hold");
+    });
+
     const lapsed = { notBefore: NOW - 90_000, expires: NOW - 86_400 };
 
     it("renews after the grace period until the registrar's permission ends", async () => {
@@ -103,10 +108,11 @@ describe("a certificate request with an attestation record", () => {
   async function enrol(
     changes: Partial<AttestationRecord>,
     ledger = ledgerWith({}, undefined, policy),
+    joinMethod: typeof enrolRequest.joinMethod = JOIN_METHOD.attestation,
   ): Promise<string> {
     const payload = attestationPayload({ ...good, ...changes });
     const record = encodeAttestationRecord(payload, groupSign(COSE_ALG.bls, attestationToSign(externalAad, payload)));
-    const request = { ...enrolRequest, joinMethod: JOIN_METHOD.attestation, attestation: record };
+    const request = { ...enrolRequest, joinMethod, attestation: record };
     const encoded = await signRequest(request, own, externalAad);
     return codeOf(() => judgeIssuance(encoded, { ...trust, meshId }, ledger, channel, NOW, checks));
   }
@@ -134,5 +140,10 @@ describe("a certificate request with an attestation record", () => {
     // A policy for machines adds to the fleet's demands.
     const preSharedKey = ledgerWith({ joinMethods: JOIN_METHOD.preSharedKey }, undefined, policy);
     expect(await enrol({}, preSharedKey)).to.equal("join-method");
+  });
+
+  it("ignores a record's verdict if the fleet has no appraisal policy", async () => {
+    const failed = { reason: ATTESTATION_REASON.measurement, detail: "pcr4" };
+    expect(await enrol(failed, ledgerWith(), JOIN_METHOD.identityKey)).to.equal("done");
   });
 });

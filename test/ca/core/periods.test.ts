@@ -4,10 +4,11 @@ import fc from "fast-check";
 
 import { certificateSerial } from "../../../src/ca/core/certificate.js";
 import { crlEntries, isX509Offered, keepsSerials, serialsPerDevice } from "../../../src/ca/core/crl.js";
-import { currentPeriod } from "../../../src/ca/core/issuance-rules.js";
+import { CURRENT_PERIOD, checkPolicy, currentPeriod, issuanceContext } from "../../../src/ca/core/issuance-rules.js";
 import { periodAt, spanOf, tiersOf } from "../../../src/ca/core/periods.js";
+import { codeOfCall } from "../../errors.js";
 import { NOW, hex, meshId } from "./fixtures.js";
-import { FORMS, INDEX, PERIOD, type RequestForm, ledgerWith } from "./issuance-fixture.js";
+import { FORMS, INDEX, PERIOD, type RequestForm, enrolRequest, ledgerWith } from "./issuance-fixture.js";
 
 const DAY = 86_400;
 const YEAR = { maximumLifetime: 365 * DAY, quota: 4 };
@@ -72,5 +73,40 @@ describe("long periods", () => {
     }
     expect(await forAnHour.enrol({}, ledger)).to.equal("done");
     expect(await forAnHour.enrol({ period }, ledger)).to.equal("wrong-period");
+  });
+});
+
+describe("the period of a certificate for a year", () => {
+  const ledger = { ...ledgerWith(YEAR), secondListFormat: true };
+  const check =
+    (changes: object, on = ledger) =>
+    () => {
+      const request = { ...enrolRequest, expires: NOW + YEAR.maximumLifetime, isX509: true, ...changes };
+      checkPolicy(issuanceContext(request, on, NOW));
+    };
+
+  it("stays ordinary if only the compact form is requested", () => {
+    expect(codeOfCall(check({ isX509: false }))).to.equal("done");
+    expect(codeOfCall(check({}))).to.equal("wrong-period");
+  });
+
+  it("stays ordinary for a fleet that gets no X.509 certificates", () => {
+    const crowded = { ...ledgerWith({ ...YEAR, quota: 200 }), secondListFormat: true };
+    expect(currentPeriod(crowded, INDEX).period).to.equal(periodAt(crowded.blockTime, crowded));
+    expect(codeOfCall(check({}, crowded))).to.equal("x509-not-offered");
+  });
+
+  it("stays ordinary for an unknown device", () => {
+    expect(currentPeriod(ledger, 1).period).to.equal(periodAt(ledger.blockTime, ledger));
+  });
+
+  it("names the next shorter lifetime when its quota is used up", () => {
+    expect(check({ period: currentPeriod(ledger, INDEX).period, k: YEAR.quota }))
+      .to.throw()
+      .with.nested.property("details.shorterLifetime", YEAR.maximumLifetime / 8);
+  });
+
+  it("defaults to the device's current long period", () => {
+    expect(codeOfCall(check({ period: CURRENT_PERIOD }))).to.equal("done");
   });
 });

@@ -18,6 +18,7 @@ import type { RefusalCode } from "../../../src/base/encoding/refusal.js";
 import { type CborValue, decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { signObject } from "../../../src/base/encoding/cose.js";
 import { COSE_ALG, COSE_TYP, JOIN_METHOD, KEY_TYPE } from "../../../src/base/statements/cose.js";
+import { errorOf } from "../../errors.js";
 import { makeCsr } from "./x509/csr-fixture.js";
 import {
   type Holder,
@@ -84,6 +85,11 @@ async function expectRefused(
 }
 
 describe("issuance request", () => {
+  it("names the key that should have signed a request", async () => {
+    expect((await errorOf(check(enrol, fresh))).message).to.contain("manifest key");
+    expect((await errorOf(check(renew, fresh))).message).to.contain("renewed certificate's key");
+  });
+
   for (const request of [enrol, renew]) {
     it(`derives the certificate for ${request.kind === REQUEST_KIND.enrol ? "enrolment" : "renewal"}`, async () => {
       const { certificate, renewed, signer } = await check(request);

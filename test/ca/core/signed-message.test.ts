@@ -3,11 +3,11 @@ import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 
 import { toBytes } from "../../../src/base/crypto/bytes.js";
-import { encodeSignedObject, signObject } from "../../../src/base/encoding/cose.js";
+import { decodeCoseSign1, encodeCoseSign1, encodeSignedObject, signObject } from "../../../src/base/encoding/cose.js";
 import { isSignedByDevice } from "../../../src/base/encoding/cose-key.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
-import { COSE_ALG, COSE_TYP, HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
+import { COSE_ALG, COSE_HEADER, COSE_TYP, HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
 import { decodeCertificate } from "../../../src/ca/core/certificate.js";
 import type { DrlHead } from "../../../src/ca/core/drl.js";
 import { decodeAnswer, decodePresentation } from "../../../src/ca/core/presentation.js";
@@ -241,5 +241,27 @@ describe("a signed message", () => {
         .to.throw()
         .with.property("code", "bad-time");
     }
+  });
+
+  it("refuses a message without a type as malformed", () => {
+    const decoded = decodeCoseSign1(message, "message");
+    const protectedHeader = new Map([...decoded.protectedHeader].filter(([label]) => label !== COSE_HEADER.typ));
+    expect(verdict(encodeCoseSign1({ ...decoded, protectedHeader }))).to.equal("malformed");
+  });
+
+  it("needs a current time that is at most a minute before the receipt", async () => {
+    expect(verdict(message, { receivedAt: NOW + 60 })).to.equal("accepted");
+    for (const now of [NOW - 61, Infinity]) {
+      expect(await codeOf(() => verify(message, { now, receivedAt: NOW }))).to.equal("bad-time");
+    }
+  });
+
+  it("throws for the caller's invalid grace period instead of refusing the message", async () => {
+    expect(await codeOf(() => verify(message, { graceSeconds: -1 }))).to.equal("bad-grace");
+  });
+
+  it("names the time of receipt if the revocation proof has expired by then", () => {
+    const result = verify(message, { now: NOW + 900 });
+    expect(result).to.have.nested.property("refusal.message").that.contains("before the message's receipt");
   });
 });

@@ -13,6 +13,7 @@ import {
 import type { RefusalCode } from "../../../src/base/encoding/refusal.js";
 import { type VerificationRequest, verifyPresentation } from "../../../src/ca/core/verify.js";
 import { COSE_ALG, COSE_TYP } from "../../../src/base/statements/cose.js";
+import { codeOf } from "../../errors.js";
 import {
   NOW,
   certificateFields,
@@ -190,5 +191,10 @@ describe("presentation", () => {
       const refused: unknown = await present(bad).catch((error: unknown) => error);
       expect(refused).to.have.property("code", "malformed");
     }
+  });
+
+  it("limits the audience of a presentation to 255 bytes", async () => {
+    expect(await codeOf(present({ audience: "a".repeat(255) }))).to.equal("done");
+    expect(await codeOf(present({ audience: "ä".repeat(128) }))).to.equal("malformed");
   });
 });

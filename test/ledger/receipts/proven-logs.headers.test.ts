@@ -118,4 +118,10 @@ describe("a node that fails to return a block's receipts", () => {
     answers.eth_getBlockReceipts = () => Promise.reject(new LedgerError("refused", "away"));
     expect((await failure(read())).code).to.equal("refused");
   });
+
+  it("is not blamed for an error of another class that has the same code", async () => {
+    const { answers, read } = chainOf();
+    answers.eth_getBlockReceipts = () => Promise.reject(Object.assign(new Error("other"), { code: "too-large" }));
+    expect(await codeOf(read())).to.equal("too-large");
+  });
 });

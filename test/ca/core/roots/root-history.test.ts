@@ -228,4 +228,14 @@ describe("the root's successors", () => {
     await world.replace(await testRoot("third", 40), 0);
     expect(await codeOf(call("GET", CHAIN_FILE_PATH.firstRootCrl))).to.equal("no-root-document");
   });
+
+  it("refuses a history that is signed by a generation without a cross-certificate", async () => {
+    const bundle = await world.forge([step(world.first, second)], second, group(2));
+    expect(codeOfCall(() => verify(bundle))).to.equal("root-forged");
+  });
+
+  it("ignores other keys that a history lists for a certified generation", async () => {
+    const bundle = await world.forge([step(world.first, second)], second, group(1), [group(1)], [group(1, "thief")]);
+    expect(verify(bundle).generations.map(({ keys }) => keys)).to.deep.equal([group(1).keys]);
+  });
 });

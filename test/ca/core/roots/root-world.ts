@@ -130,12 +130,18 @@ export async function rootWorld() {
       return world.certify();
     },
     /** Returns a bundle that the ledger does not have, in which `last` certifies `groups`. */
-    async forge(steps: RootHistoryFields["steps"], last: TestRoot, signer = group(1), groups = [group(1)]) {
+    async forge(
+      steps: RootHistoryFields["steps"],
+      last: TestRoot,
+      signer = group(1),
+      groups = [group(1)],
+      earlier: Group[] = [],
+    ) {
       const body = encodeHistoryBody({
         generation: signer.generation,
         sequence: 1_000,
         steps,
-        earlier: [],
+        earlier: earlier.map((one) => ({ generation: one.generation, ...one.keys })),
         overlapUntil: 0,
         formerCross: null,
       });

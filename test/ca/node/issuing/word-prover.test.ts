@@ -11,6 +11,7 @@ import type { VerifiedHeader } from "../../../../src/ledger/state-proof.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { WordProver } from "../../../../src/ca/node/issuing/word-prover.js";
+import { registerFleet } from "../../../ledger/support/events.js";
 
 const LIFETIME = 40;
 const START = 1_900_000_000;
@@ -42,7 +43,7 @@ function world() {
       (error: unknown) => (error instanceof SwarmkeepError ? error.code : String(error)),
     );
   };
-  return { state, proofs, prove, status };
+  return { state, proofs, prove, status, reader };
 }
 
 describe("storage proofs of the revocation list", () => {
@@ -93,5 +94,23 @@ describe("storage proofs of the revocation list", () => {
     expect(await prove(5, 1)).to.equal("proven");
     state.fault = new LedgerError("bad-proof", "wrong");
     expect(await prove(5, 10)).to.equal("bad-proof");
+  });
+
+  it("refuses the devices of a batch until the ledger has proven that batch once", async () => {
+    const { prove, status, reader } = world();
+    const policy = { scopes: ["grp:plant"], maximumLifetime: 3_600, quota: 4, joinMethods: 1, graceSeconds: 0 };
+    registerFleet(status.projection, {
+      fleetId: 1,
+      batch: 0,
+      base: 0,
+      count: 8,
+      manifestRoot: new Uint8Array(32),
+      policy,
+    });
+    let asked = 0;
+    reader.device = async () => (++asked === 1 ? Promise.reject(new LedgerError("bad-proof", "wrong")) : undefined);
+    expect(await prove(5, 1)).to.equal("bad-proof");
+    for (const index of [5, 6, 300]) expect(await prove(index, 1)).to.equal("proven");
+    expect(asked).to.equal(2);
   });
 });
