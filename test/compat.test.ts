@@ -68,7 +68,7 @@ const RULES: readonly Rule[] = [
     name: "direct questions about capabilities",
     remedy: "use supports, announcing or announces",
     patterns: [
-      /\b(get|request|ask)\([^;]*\b(CA_PATH|ATTESTATION_PATH)\.(abilities|revision)\b/,
+      /\b(get|request|ask)\([^;]*\b(CA|ATTESTATION|CAPABILITY)_PATH\.(abilities|list|revision)\b/,
       /\/v1\/(abilities|attestation\/revision)"(?!:)/,
       /query\.(has|get)\("(roots|condition|common-name)"\)|\}[?&](roots|condition|common-name)\b/,
     ],

@@ -1,5 +1,5 @@
 /** Paths of attestation's routes (docs/protocol/http.md, section 1). */
-import { REPORTED_AT } from "../../base/compat/capabilities.js";
+import { CAPABILITY_PATH } from "../../base/compat/capabilities.js";
 
 export const ATTESTATION_PATH = {
   verdict: "/v1/attestation",
@@ -8,7 +8,7 @@ export const ATTESTATION_PATH = {
   /** Returns a fleet's current appraisal policy, given its SHA-256 in hex. */
   appraisalPolicy: "/v1/attestation/policy",
   /** Returns the revision of the appraisal rules that the member implements (`member-revision.ts`). */
-  revision: REPORTED_AT.revision,
+  revision: CAPABILITY_PATH.revision,
   /** Lets a registrar test a policy before setting it (`policy-trial.ts`). */
   trial: "/v1/attestation/trial",
   leaves: "/v1/attestation/leaves",

@@ -11,7 +11,7 @@ interface Row {
 }
 
 /** The routes at which a validator reports capabilities: a list of names, and the revision of its appraisal rules. */
-export const REPORTED_AT = { list: "/v1/abilities", revision: "/v1/attestation/revision" } as const;
+export const CAPABILITY_PATH = { list: "/v1/abilities", revision: "/v1/attestation/revision" } as const;
 
 export interface ReportedRow extends Row {
   /** The lowest revision that implies the capability. Without it, the validator lists the capability's name. */

@@ -12,7 +12,7 @@ import {
   CAPABILITIES,
   NO_ROUTE,
   REPORTED,
-  REPORTED_AT,
+  CAPABILITY_PATH,
   type ReportedCapability,
   type ReportedRow,
   TRIED,
@@ -37,16 +37,16 @@ export async function supports(ask: AskPeer, needs: readonly ReportedCapability[
   const names = needs.filter((name) => revisionFor(name) === undefined);
   const revision = Math.max(0, ...needs.map((name) => revisionFor(name) ?? 0));
   try {
-    const listed = names.length === 0 ? [] : await read(REPORTED_AT.list, "abilities");
+    const listed = names.length === 0 ? [] : await read(CAPABILITY_PATH.list, "abilities");
     if (!Array.isArray(listed) || !names.every((name) => listed.includes(name))) return false;
-    return revision === 0 || uint(0xff)(await read(REPORTED_AT.revision, "revision"), "revision") >= revision;
+    return revision === 0 || uint(0xff)(await read(CAPABILITY_PATH.revision, "revision"), "revision") >= revision;
   } catch (error) {
     if (error instanceof SwarmkeepError && error.code === NO_ROUTE) return false;
     throw error;
   }
 }
 
-/** Returns this program's answer at `REPORTED_AT.list`. */
+/** Returns this program's answer at `CAPABILITY_PATH.list`. */
 export function encodeOwnCapabilities(): Uint8Array {
   return encodeCbor((Object.keys(REPORTED) as ReportedCapability[]).filter((name) => revisionFor(name) === undefined));
 }

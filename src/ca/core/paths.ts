@@ -1,5 +1,5 @@
 /** Paths of the CA's routes (docs/protocol/http.md, section 1). */
-import { REPORTED_AT } from "../../base/compat/capabilities.js";
+import { CAPABILITY_PATH } from "../../base/compat/capabilities.js";
 import { announcing } from "../../base/compat/peer.js";
 
 export const CA_PATH = {
@@ -36,7 +36,7 @@ export const CA_PATH = {
    * Members ask each other for supported features (`abilities`), for used serials (`counters`, `issued-serials.ts`),
    * and whether they have signed a given certificate (`signed`).
    */
-  abilities: REPORTED_AT.list,
+  abilities: CAPABILITY_PATH.list,
   counters: "/v1/counters",
   signed: "/v1/signed",
   /** Revocations of single certificates (`revoked-certificates.ts`). */
