@@ -182,7 +182,7 @@ describe("EST with hostile clients", () => {
     const attributes = [derSequence(derOid(X509_OID.enrolment), der(DER.set, der(DER.octetString, seed("x"))))];
     const broken = { commonName: "x", key: first.key, attributes };
     expect(await said(await makeCertificateRequest(broken, async (message) => first.sign(message)))).to.match(
-      /`swarmkeep device csr`.*14\.2/,
+      /`swarmkeep device csr`.*est\.md, section 2\./,
     );
     expect(world.asked).to.equal(0);
   });
