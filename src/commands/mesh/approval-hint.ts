@@ -19,7 +19,7 @@ export function approvalHint(founder: string, statement: string, needsLedger: bo
   if (!existsSync(join(mesh, "start.json"))) return [general];
   return [
     general,
-    "on this machine, run it for a quorum of validators (N = 1, 2 and 3 if there are four):",
+    "on this machine, run it for each validator (N = 1, 2, ...):",
     `  ${approve(resolve(founder, "mesh.json"))} --data ${shellWord(join(mesh, "validators", "N"))} --passphrase-file ${shellWord(join(mesh, "passphrase"))} --yes`,
   ];
 }
