@@ -40,6 +40,8 @@ async function main(): Promise<void> {
     await mesh.awaitCommitteeAfter(next.epoch);
     next = await groupKeys.office();
     if (without(next.committee, first.committee).length > 0 || validators.length === next.committee.length) break;
+    // Ten such draws are no accident: the spare has stopped, or is jailed.
+    assert(next.epoch - first.epoch < 10n, `No other validator is drawn; see ${mesh.link("/validators")}`);
     console.log(`Epoch ${next.epoch} has the same members, with new shares. Waiting for the next draw ...`);
   }
   const [joined, left] = [without(next.committee, first.committee), without(first.committee, next.committee)];
