@@ -3,7 +3,7 @@ import { expect } from "chai";
 
 import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { createRootCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
-import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
+import { nativeSignatures, rememberingValid } from "../../../../src/base/runtime/device-signatures.js";
 import { type RootHistoryFields, crossFor, expectReached, markOf } from "../../../../src/ca/core/roots/root-history.js";
 import { isRenewal, lastOfEachKey, verifyRootStep } from "../../../../src/ca/core/roots/root-steps.js";
 import { codeOfCall } from "../../../errors.js";
@@ -21,7 +21,12 @@ describe("a step of the root history", () => {
   const verify =
     (certificate: Uint8Array, signature: Uint8Array | null = null) =>
     () =>
-      verifyRootStep({ certificate, signature, isSpare: false }, [decoded(first)], externalAad, nativeSignatures);
+      verifyRootStep(
+        { certificate, signature, isSpare: false },
+        [decoded(first)],
+        externalAad,
+        rememberingValid(nativeSignatures),
+      );
 
   it("counts as a renewal only if the root ends later", () => {
     expect(codeOfCall(verify(renewed.certificate))).to.equal("done");

@@ -18,7 +18,7 @@ describe("a late repeat of a certificate request", () => {
   /** Returns the verdict of a member that has not signed, if `witnesses` of the three others have. */
   function verdict(witnesses: number, period = PERIOD): Promise<string> {
     const post = async (seat: number, _path: string, body: Uint8Array) =>
-      (await signedRoute({ hasSigned: () => seat <= witnesses }).handle({ body } as never)).body;
+      (await signedRoute({ hasSigned: () => seat <= witnesses }).handle({ body } as never, {} as never)).body;
     const members = () => ({ committee: { quorum: { f: 1 } }, peers: { seats: [1, 2, 3], post } }) as never;
     const repeat = { lateness: refused("clock-skew", "the request is late", "Send a new one."), ledger, members };
     return codeOf(

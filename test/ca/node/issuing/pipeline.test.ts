@@ -129,7 +129,7 @@ describe("the issuance pipeline", () => {
 
   it("fails the claim if the store cannot write", async () => {
     issued.claim = reject("disk-full");
-    expect(await codeOf(sign({ singleUse: undefined }))).to.equal("disk-full");
+    expect(await codeOf(sign({ singleUse: undefined as never }))).to.equal("disk-full");
   });
 
   it("fails the claim if the use of the proof cannot be written", async () => {
