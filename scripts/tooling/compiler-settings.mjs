@@ -1,6 +1,13 @@
 // Settings of the Solidity compiler. They are apart from hardhat.config.ts because the committed contracts depend on
 // them, and on nothing else in that file.
+import { homedir } from "node:os";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+
+/** All checkouts of a user share this folder, so that the same sources are compiled once. */
+export const SOLC_CACHE =
+  process.env.SWARMKEEP_SOLC_CACHE ??
+  join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "swarmkeep-tests", "solc");
 
 const solc = (runs) => ({
   version: "0.8.37",

@@ -8,10 +8,9 @@
 //   node scripts/tooling/contracts.mjs --all     compiles everything, contracts of tests too, and updates the generated files
 //   node scripts/tooling/contracts.mjs --check   compiles everything into cache/check, and fails if a generated file differs
 import { spawnSync } from "node:child_process";
-import { homedir } from "node:os";
-import { join } from "node:path";
 
 import { inCheckout, readText, replaceFile } from "./checkout-files.mjs";
+import { SOLC_CACHE } from "./compiler-settings.mjs";
 import { DEPLOYED_SOURCES, areDeployedCurrent, deployedSources } from "./contract-sources.mjs";
 import { hasAllTypes, writeAllTypes, writeDeployedTypes } from "./contract-types.mjs";
 import { ARCHIVE, archivedText, artifactPaths, compiledText, unpackArchive, writeArchive } from "./test-artifacts.mjs";
@@ -42,9 +41,6 @@ const mode = process.argv[2] ?? "";
 /** The path for --check must match scripts/tooling/check.config.ts. */
 const ARTIFACTS = mode === "--check" ? "cache/check/artifacts" : "artifacts";
 
-/** All checkouts of a user share this folder, so that the same sources are compiled once. */
-const SOLC_CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "swarmkeep-tests", "solc");
-
 function artifactOf(name) {
   const file = artifactPaths(ARTIFACTS).find((path) => path.endsWith(`/${name}.sol/${name}.json`));
   const { contractName, sourceName, abi, bytecode, linkReferences } = JSON.parse(readText(file));
@@ -73,7 +69,7 @@ function compile(options, env = {}) {
  * run imports, so a run with fewer files may give other code. Whole runs are cached instead (hardhat/output-cache.ts).
  */
 function compileAll(options) {
-  compile(["--force", ...options], { SWARMKEEP_SOLC_CACHE: process.env.SWARMKEEP_SOLC_CACHE ?? SOLC_CACHE });
+  compile(["--force", ...options], { SWARMKEEP_SOLC_CACHE: SOLC_CACHE });
 }
 
 /** Returns path and text of each generated file that differs from the compiler's output. */

@@ -1,0 +1,25 @@
+/** The sources that `npm run mutate` changes, with their nearest tests. Both are patterns of paths. */
+export const SUBJECTS: Readonly<Record<string, { readonly sources: string[]; readonly tests: string[] }>> = {
+  issuance: {
+    sources: [
+      "src/ca/core/{issuance-rules,request-check}.ts",
+      "src/ca/node/issuing/{pipeline,late-repeats,word-prover}.ts",
+    ],
+    tests: [
+      "test/ca/core/{issuance*,periods,request}.test.ts",
+      "test/ca/node/issuing/{issuing,pipeline,late-repeats,word-prover}.test.ts",
+      "test/est/node/first-boot-codes.test.ts",
+    ],
+  },
+  verifiers: {
+    sources: [
+      "src/ca/core/{certificate,presentation,verify,required-scope,bundle,roots/*}.ts",
+      "src/ca/core/{signed-message,verify-message,drl,head-memory,grace}.ts",
+    ],
+    tests: ["test/ca/core/{certificate,verify,bundle,roots/*,succession,signed-message,drl,head-memory,grace}.test.ts"],
+  },
+  proofs: {
+    sources: ["src/ledger/{state-proof,trie-proof,block-header,receipts/*}.ts"],
+    tests: ["test/ledger/{state-proof*,trie-proof,block-header,revocation-proofs,receipts/*}.test.ts"],
+  },
+};
