@@ -1,5 +1,5 @@
 /**
- * Scenario: a user follows the upgrade guide on a stored mesh of `swarmkeep up`. The move takes minutes, so only
+ * Scenario: a user follows the upgrade guide on a stored mesh of `swarmkeep up`. It takes minutes, so only
  * `npm run soak -- --upgrade guide` runs it.
  */
 import { mkdir, readFile, rename } from "node:fs/promises";

@@ -11,7 +11,7 @@ import {
   withLedger,
   withSender,
 } from "../../committee/client/ledger.js";
-import { type OperatorFolder, openOperatorFolder } from "../../operator/mesh/operator-folder.js";
+import { type OperatorFolder, expectOperatorFolder, openOperatorFolder } from "../../operator/mesh/operator-folder.js";
 import { type RegistrarFolder, openRegistrarFolder, openSharedRegistrar } from "../../fleet/registrar-folder.js";
 import { type Validators, openValidators } from "../../ca/client/swarm-signature.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -51,6 +51,7 @@ export async function withOperator<T>(
   work: (operator: OperatorFolder) => Promise<T>,
 ): Promise<T> {
   const folder = context.dataFolder("operator");
+  await expectOperatorFolder(folder);
   return withCustody(context, async (custody) => {
     const operator = await openOperatorFolder(folder, await context.passphrase(folder), custody);
     try {

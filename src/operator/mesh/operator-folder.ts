@@ -152,7 +152,7 @@ export async function createOperatorFolder(
  * @throws SwarmkeepError `no-operator`, `wrong-passphrase`, `folder-locked`, and data folder errors.
  */
 export async function openOperatorFolder(path: string, passphrase: string, custody?: Custody): Promise<OperatorFolder> {
-  if (!(await hasDataFolder(path))) throw noOperator(path);
+  await expectOperatorFolder(path);
   const folder = await openDataFolder(path, OPERATOR_ROLE);
   try {
     if (!(await hasAccount(folder))) throw noOperator(path);
@@ -161,6 +161,11 @@ export async function openOperatorFolder(path: string, passphrase: string, custo
     await folder.close();
     throw error;
   }
+}
+
+/** Checks that the founder's folder exists, which needs no passphrase. @throws SwarmkeepError `no-operator` */
+export async function expectOperatorFolder(path: string): Promise<void> {
+  if (!(await hasDataFolder(path))) throw noOperator(path);
 }
 
 async function hasAccount(folder: DataFolder): Promise<boolean> {

@@ -254,8 +254,8 @@ describe("mesh deploy, certify and grant", () => {
     }
   });
 
-  it("advises selecting an existing mesh before founding a new one", async () => {
-    const outcome = await swarmkeepInProcess(["mesh", "migrate", "--data", folder]);
+  it("advises selecting an existing mesh, without asking for a passphrase", async () => {
+    const outcome = await swarmkeepInProcess(["mesh", "migrate", "--data", folder], {});
     expectSentence(outcome, "usage", "no-operator");
     expect(outcome.stderr).to.match(
       /--data.*`swarmkeep up` with --context local.*new mesh, run `swarmkeep mesh init`/s,
