@@ -15,7 +15,9 @@ if (networkConfig.type !== "http") {
 }
 
 const short = (values: string[]): string => values.map((hex) => hex.slice(0, 8).toLowerCase()).join(", ") || "nobody";
-const without = (all: string[], others: string[]): string[] => all.filter((one) => !others.includes(one));
+// An empty seat has the address zero.
+const without = (all: string[], others: string[]): string[] =>
+  all.filter((one) => one !== ethers.ZeroAddress && !others.includes(one));
 
 async function main(): Promise<void> {
   const mesh = await openLocalMesh(".swarmkeep.hardhat");
