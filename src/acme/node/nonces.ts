@@ -11,6 +11,7 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { HttpError } from "../../base/net/error-body.js";
+import { hasLink, markAsLinked } from "./compat/unmarked-nonces.js";
 
 /** Maximum number of unused nonces. The oldest is evicted first, and its client then retries with a new nonce. */
 const MAXIMUM_NONCES = 65_536;
@@ -20,12 +21,8 @@ const MAXIMUM_LINKS = 4_096;
 /** Maximum number of rejected changes per address whose links are queued for newNonce requests. */
 const MAXIMUM_WAITING = 32;
 
-/**
- * u64 microseconds since 1970 | mark 2 | link 6 | 8 random bytes. A nonce without the mark has only random bytes after
- * the time.
- */
-const NONCE = { mark: 8, link: 10, random: 16, bytes: 24 } as const;
-const MARK = 0x4c31;
+/** u64 microseconds since 1970 | mark 2 | link 6 | 8 random bytes. */
+const NONCE = { link: 10, random: 16, bytes: 24 } as const;
 
 /** The fields of a nonce that order a request among its account's requests. */
 export interface Stamp {
@@ -38,8 +35,7 @@ export interface Stamp {
 export function stampOf(nonce: unknown): Stamp {
   const bytes = Buffer.from(typeof nonce === "string" ? nonce : "", "base64url");
   if (bytes.length !== NONCE.bytes) return { time: 0, link: undefined };
-  const link =
-    bytes.readUInt16BE(NONCE.mark) === MARK ? bytesToHex(bytes.subarray(NONCE.link, NONCE.random)) : undefined;
+  const link = hasLink(bytes) ? bytesToHex(bytes.subarray(NONCE.link, NONCE.random)) : undefined;
   return { time: Number(bytes.readBigUInt64BE()), link };
 }
 
@@ -79,7 +75,7 @@ export class Nonces {
     this.#time = Math.max(this.#time + 1, Math.floor(this.#nowSeconds() * 1e6));
     const bytes = randomBytes(NONCE.bytes);
     bytes.writeBigUInt64BE(BigInt(this.#time));
-    bytes.writeUInt16BE(MARK, NONCE.mark);
+    markAsLinked(bytes);
     bytes.set(hexToBytes(link), NONCE.link);
     const nonce = bytes.toString("base64url");
     this.#open.set(nonce, true);

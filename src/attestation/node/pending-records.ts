@@ -8,6 +8,7 @@ import { PAGE_RECORDS, type PendingPage } from "../core/attestation-batches.js";
 import { MAXIMUM_BATCH } from "../core/attestation-chain.js";
 import type { Journal } from "../../base/runtime/journal.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
+import { evictedLeaves } from "./compat/evicted-records.js";
 import { type Tenant, TenantCounts, UNKNOWN_TENANT } from "./fair-order.js";
 import { LoggedLeaves } from "./logged-leaves.js";
 import { hashLeaf, leafOf, summaryOf } from "./record-summary.js";
@@ -216,9 +217,8 @@ export class PendingRecords {
   #restore(payload: Uint8Array, sequence: number): void {
     const known = this.#records.get(leafOf(payload));
     if (known === undefined) {
-      // An older journal can exceed the per-device limit. Keep the newest records, as its writer did.
       const ofDevice = this.#ofDevice.get(summaryOf(payload).index) ?? [];
-      if (ofDevice.length >= MAXIMUM_OF_DEVICE) this.#forget(ofDevice[0] as string);
+      for (const leaf of evictedLeaves(ofDevice, MAXIMUM_OF_DEVICE)) this.#forget(leaf);
     }
     (known ?? this.#remember(payload)).sequence = sequence;
   }

@@ -47,6 +47,12 @@ export const TRIED = {
   custody: { since: "0.2.0", what: "the routes of a custodian", refusals: [NO_ROUTE] },
   "acme-records": { since: "0.3.0", what: "stored ACME accounts and certificates", refusals: [NO_ROUTE] },
   "certificate-record": { since: "0.3.0", what: "the record of certificates", refusals: [NO_ROUTE] },
+  // Members of any version refuse such an update if the group key was replaced since the listed one.
+  "directory-gaps": {
+    since: "0.3.0",
+    what: "directory updates that skip versions of a key",
+    refusals: ["malformed", "custody-change", "directory-record"],
+  },
   "ecdsa-keys": { since: "0.3.0", what: "custody keys for ECDSA", refusals: ["malformed"] },
   "policy-trials": { since: "0.3.0", what: "trials of appraisal policies", refusals: [NO_ROUTE] },
   "root-documents": { since: "0.3.0", what: "the issuer chain and the root's CRL", refusals: [NO_ROUTE] },

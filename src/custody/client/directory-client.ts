@@ -3,6 +3,7 @@
  * committee both sign each update (docs/protocol/custody.md, section 6). A key version is complete once every one of
  * its custodians has signed a receipt for its shares.
  */
+import { lacks } from "../../base/compat/peer.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { INTERFACES } from "../../ledger/contracts.js";
 import { Allowance } from "../../ledger/spending/allowance.js";
@@ -74,11 +75,6 @@ export interface EarlierVersions {
   readonly after?: (version: number) => Promise<readonly CompleteRecord[]>;
 }
 
-/**
- * Error codes with which members reject an update that skips versions, either because they run older software or
- * because the group key was replaced since the listed update.
- */
-const GAP_REFUSED = new Set(["malformed", "custody-change", "directory-record"]);
 /** Updates are retried because another program may change the same customer's directory concurrently. */
 const ATTEMPTS = 3;
 /** Caps the gas that one call can spend, since custodians control how many intermediate versions need an update. */
@@ -157,7 +153,7 @@ export class DirectoryClient {
       return await this.#postRecord(state, next, shown);
     } catch (error) {
       const isGap = record === undefined || !equalBytes(next.record.plan.previous ?? new Uint8Array(), entry.digest);
-      if (isGap && error instanceof SwarmkeepError && GAP_REFUSED.has(error.code)) return undefined;
+      if (isGap && lacks("directory-gaps", error)) return undefined;
       throw error;
     }
   }

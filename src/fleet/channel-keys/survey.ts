@@ -8,6 +8,7 @@ import type { Sealer } from "../../base/runtime/sealed-file.js";
 import { MAXIMUM_KEY_COUNTS_BYTES, decodeKeyCounts } from "../../ca/core/messages.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { probedKeys } from "../compat/key-probe.js";
+import { countedKeys } from "../compat/unaddressed-keys.js";
 import { type KeyedBatch, isReleased } from "./keyed-batch.js";
 import type { KeyMember } from "./members.js";
 
@@ -67,13 +68,7 @@ async function holdingsOf(member: KeyMember, survey: Survey, released: ReadonlyS
       signal,
     });
     const counts = new Map(decodeKeyCounts(body).map((one) => [one.base, one]));
-    return unknown.map((one) => {
-      const { all = 0, addressed = 0 } = counts.get(one.keyed.batch.facts.base) ?? {};
-      // Keys that were uploaded without a recipient may be another member's. Count them only if the batch is not marked
-      // as released, which is the case for batches that an older version sent.
-      const held = one.isReleased ? addressed : all;
-      return { ...one, held, unconfirmed: Math.max(0, all - held) };
-    });
+    return unknown.map((one) => ({ ...one, ...countedKeys(counts.get(one.keyed.batch.facts.base), one.isReleased) }));
   } catch (error) {
     if (!lacks("key-counts", error)) return unknown.map((one) => ({ ...one, error }));
   }

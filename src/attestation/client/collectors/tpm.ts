@@ -14,6 +14,7 @@ import { BANK_BYTES, type Bank } from "../../evidence/tpm/banks.js";
 import type { TpmCredential } from "../../evidence/tpm/make-credential.js";
 import type { SignedQuote } from "../../evidence/tpm/quote.js";
 import { parsePublicArea, parseTpmSignature } from "../../evidence/tpm/structures.js";
+import { supersedeIfLockable } from "../compat/lockable-key.js";
 import {
   type EndorsementKey,
   type StoredCertificates,
@@ -24,8 +25,11 @@ import {
 import { failedFor } from "./tpm-failures.js";
 import { OWNER_PASSWORD, TpmSession } from "./tpm-session.js";
 
-/** Handles in the range for owners ("Registry of Reserved TPM 2.0 Handles and Localities"). */
-const HANDLE = { successor: "0x81010a7d", attestationKey: "0x81010a7e", deviceKey: "0x81010a7f" } as const;
+/**
+ * Handles in the range for owners ("Registry of Reserved TPM 2.0 Handles and Localities"). `compat/lockable-key.ts`
+ * uses one more.
+ */
+const HANDLE = { attestationKey: "0x81010a7e", deviceKey: "0x81010a7f" } as const;
 /**
  * `noda` disables dictionary attack protection: the keys have no password, and TPMs count power cuts as failed
  * attempts.
@@ -92,8 +96,8 @@ export class Tpm {
   }
 
   /**
-   * Returns the attestation key. Older versions created it without `noda`, so power cuts can lock it. Such a key is
-   * superseded by a new one, unless an appraisal policy may list the old key and would refuse the new one.
+   * Returns the attestation key. A lockable key is superseded by a new one, unless an appraisal policy may list the old
+   * key and would refuse the new one.
    * @param mayBeListed false if the policy is known to list no attestation keys
    */
   attestationKey(mayBeListed = true, signal?: AbortSignal): Promise<AttestationKey> {
@@ -103,12 +107,7 @@ export class Tpm {
         area: await this.#ensure(session, handle, "restricted|sign"),
       });
       const first = await under(HANDLE.attestationKey);
-      if (mayBeListed || !parsePublicArea(first.area, "attestation key", "the attestation key").isLockable)
-        return first;
-      return under(HANDLE.successor).catch((error: unknown) => {
-        if (failedFor(error, "owner-password", "full")) return first;
-        throw error;
-      });
+      return mayBeListed ? first : supersedeIfLockable(first, under);
     }, signal);
   }
 

@@ -2,7 +2,6 @@
  * Sends votes to other members. Votes that are ready together, such as those on a head, its checkpoint and the
  * committee list, share one request: requests take most of the processor time of an idle member.
  */
-import { lacks } from "../../../base/compat/peer.js";
 import { Batcher } from "../../../base/runtime/batcher.js";
 import { PATH } from "../../core/api.js";
 import {
@@ -14,14 +13,14 @@ import {
   encodeVote,
   encodeVotes,
 } from "../../core/member-messages.js";
+import { SingleVoteSeats } from "../compat/single-votes.js";
 import type { Peers } from "../network/peers.js";
 
 export class VoteOutbox {
   readonly #peers: Pick<Peers, "post">;
   /** The votes that wait to be sent, by abort signal and seat. */
   readonly #batchers = new WeakMap<AbortSignal, Map<number, Batcher<Vote, VoteReceipt>>>();
-  /** Seats whose program accepts only single votes. */
-  readonly #older = new Set<number>();
+  readonly #older = new SingleVoteSeats();
 
   constructor(peers: Pick<Peers, "post">) {
     this.#peers = peers;
@@ -40,12 +39,14 @@ export class VoteOutbox {
   }
 
   async #post(seat: number, votes: readonly Vote[], signal: AbortSignal): Promise<readonly VoteReceipt[]> {
-    if (votes.length > 1 && !this.#older.has(seat)) {
+    if (votes.length > 1) {
       try {
-        return decodeVoteReceipts(await this.#peers.post(seat, PATH.votes, encodeVotes(votes), signal), votes.length);
-      } catch (error) {
-        if (!lacks("vote-batches", error)) return votes.map(() => false);
-        this.#older.add(seat);
+        const answer = await this.#older.tryBatch(seat, () =>
+          this.#peers.post(seat, PATH.votes, encodeVotes(votes), signal),
+        );
+        if (answer !== undefined) return decodeVoteReceipts(answer, votes.length);
+      } catch {
+        return votes.map(() => false);
       }
     }
     return Promise.all(votes.map((vote) => this.#postSingle(seat, vote, signal)));

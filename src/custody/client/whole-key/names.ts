@@ -4,7 +4,8 @@
  * the key is for MACs. A second subkey in one slot, such as one that a copy of the client has made, is `orders@2@b`.
  */
 import type { KeyRecord } from "../../core/record.js";
-import { type Slot, roleOf, slotOf } from "../../core/subkeys.js";
+import { type Slot, slotOf } from "../../core/subkeys.js";
+import { isUnmarkedVersion } from "../compat/unmarked-versions.js";
 import { type KeyFolder, MAXIMUM_NAME_LENGTH } from "../key-folder.js";
 
 export interface Subkey extends Slot {
@@ -59,10 +60,8 @@ export function isSubkeyOf(
   if (plan.kind !== (isMac ? "prf" : main.record.plan.kind)) return false;
   // Users can add the first MAC key by hand, with `keys create NAME@mac`.
   if (isMac && version === 1) return true;
-  // Older software did not mark subkey ids, but numbered versions consecutively. So require the previous version to
-  // exist.
-  const previous = slotName(main.name, { version: version - 1, isMac: false });
-  return roleOf(plan.keyId) === "unmarked" && names.includes(previous);
+  const hasVersion = (other: number): boolean => names.includes(slotName(main.name, { version: other, isMac: false }));
+  return isUnmarkedVersion(plan.keyId, version, hasVersion);
 }
 
 /** The finished subkeys in the folder, the oldest version first. @throws SwarmkeepError `key-damaged` */

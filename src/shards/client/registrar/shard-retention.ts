@@ -6,16 +6,14 @@
  * envelopes-FLEET-VERSION.bin  each device's wrapped message keys, if the version's data lacks them
  * ```
  */
-import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { readIfPresent, replaceErasing, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { readIfPresent, replaceErasing } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { u64, wipe } from "../../../base/runtime/kdf.js";
-import { KEY_LENGTH, type KeySource, keyStream, nextChain } from "../../keys/derivation.js";
+import { type KeySource, keyStream } from "../../keys/derivation.js";
 import { messageKeys } from "../../keys/deterministic-aead.js";
 import { decodeEntry } from "../../keys/entry.js";
 import {
@@ -33,6 +31,7 @@ import {
 import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../keys/retention.js";
 import { wrapKeys } from "../../keys/envelope.js";
 import { joinPieces, splitStream, streamLength } from "../../keys/splitting.js";
+import { adoptedVersion, recomputedChain, writeMissingRows } from "../compat/no-opening-keys.js";
 import { type Run, keptRuns, readEntries, removeRun, runFolder, storedChain } from "./shard-folder.js";
 
 const NO_ROWS = new Uint8Array();
@@ -66,8 +65,8 @@ export async function fleetsIn(folder: string): Promise<readonly number[]> {
 
 /**
  * Reads the key that decrypts a fleet's sealed data. Versions that are in the folder but not in the key file are added
- * in memory: those from older software, which generated no opening keys (the per-device keys with which the registrar
- * decrypts sealed data), and those newer than a file restored from a backup. The caller must erase the key.
+ * in memory: those without opening keys, and those newer than a file restored from a backup. The caller must erase the
+ * key.
  * @param now seconds since 1970
  * @throws SwarmkeepError `sealed-file-damaged`
  */
@@ -83,14 +82,12 @@ export async function readRetention(access: RetentionAccess, fleetId: number, no
   for (const run of runs) {
     const { version, retainSeconds } = run;
     const known = versions.get(version);
-    // Skip a version whose secret existed only in another copy of the folder, and cannot be recovered.
-    if (known === undefined && retainSeconds !== undefined) continue;
-    // The registrar set no time for a version without opening keys, so the default starts when it is first retained.
-    const until =
+    const kept =
       retainSeconds === undefined
-        ? (known?.until ?? retainedUntil(Math.max(now, endOf(run))))
-        : retainedUntil(endOf(run), retainSeconds);
-    versions.set(version, { version, until, secret: known?.secret ?? randomBytes(KEY_LENGTH), envelopes: NO_ROWS });
+        ? adoptedVersion(known, endOf(run), now)
+        : known && { until: retainedUntil(endOf(run), retainSeconds), secret: known.secret };
+    // Skip a version whose secret existed only in another copy of the folder, and cannot be recovered.
+    if (kept !== undefined) versions.set(version, { version, ...kept, envelopes: NO_ROWS });
   }
   const sorted = [...versions.values()].sort((a, b) => a.version - b.version);
   const key = { ...retained, versions: sorted, fleetId, key: await masterPart(source, meshId, fleetId) };
@@ -134,11 +131,10 @@ export async function saveRetention(access: RetentionAccess, { key, runs }: Rete
   const stored = await readStored(sealer, folder, key.fleetId);
   // Write the rows before the key file, so that every version in that file has its rows. After a crash in between, they
   // are rewritten.
-  for (const run of runs.filter(({ retainSeconds }) => retainSeconds === undefined)) {
-    const path = rowsPath(folder, key.fleetId, run.version);
-    const isStored = existsSync(path) && stored?.versions.some(({ version }) => version === run.version) === true;
-    if (!isStored) await writeAtomically(path, await rowsOf(access, key, run));
-  }
+  await writeMissingRows(runs, stored, {
+    pathOf: (run) => rowsPath(folder, key.fleetId, run.version),
+    compute: (run) => rowsOf(access, key, run),
+  });
   const encoded = encodeRetained(key);
   try {
     await replaceErasing(retainedPath(folder, key.fleetId), sealer.seal(purposeOf(key.fleetId), encoded));
@@ -202,12 +198,7 @@ async function chainOf({ sealer, folder, source, meshId }: RetentionAccess, run:
   const stored = await storedChain(sealer, folder, run);
   if (stored.version === run.version) return stored.chain;
   wipe(stored.chain);
-  if (run.retainSeconds !== undefined) return undefined;
-  // Versions without opening keys used no randomness in the ratchet, so their state can be recomputed from the master
-  // secret.
-  let chain: Uint8Array = new Uint8Array(KEY_LENGTH);
-  for (let period = 1; period <= run.version; period++) chain = await nextChain(source, meshId, period, chain);
-  return chain;
+  return recomputedChain(source, meshId, run);
 }
 
 export function secretOf({ versions }: Retained, version: number): RetainedVersion {

@@ -2,7 +2,6 @@
  * Sends threshold ECDSA requests ("steps") to one other member. The steps of concurrent signatures can share an HTTP
  * request. Each signature still has its own two rounds and its own nonce, which is dealt after its message is fixed.
  */
-import { lacks } from "../../../../base/compat/peer.js";
 import { ANSWER_TIMEOUT_MS, MAXIMUM_MESSAGE } from "../../../../base/crypto/ecdsa/types.js";
 import { decodeError } from "../../../../base/net/error-body.js";
 import { Batcher } from "../../../../base/runtime/batcher.js";
@@ -11,11 +10,10 @@ import { SwarmkeepError } from "../../../../base/statements/errors.js";
 import type { Peers } from "../../../../committee/node/published.js";
 import { ISSUER_KEY_PATH } from "../../../core/issuer/key-messages.js";
 import { MAXIMUM_STEPS, decodeStepResults, encodeSteps } from "../../../core/issuer/step-batch.js";
+import { SingleStepFallback } from "../../compat/single-steps.js";
 
 /** Longest time for which a step waits for the previous batch. */
 const WAIT_MILLISECONDS = 50;
-/** Time for which steps are sent singly after a batch has failed. */
-const SINGLY_MILLISECONDS = 60_000;
 
 export interface StepLinkOptions {
   readonly peers: Pick<Peers, "post">;
@@ -33,10 +31,11 @@ export class StepLink {
     waitMilliseconds: WAIT_MILLISECONDS,
     send: (steps) => this.#sendBatch(steps),
   });
-  #singlyUntil = -Infinity;
+  readonly #fallback: SingleStepFallback;
 
   constructor(options: StepLinkOptions) {
     this.#options = options;
+    this.#fallback = new SingleStepFallback(options.now);
   }
 
   /** Sends a step in an HTTP request of its own, and returns the answer. */
@@ -46,19 +45,13 @@ export class StepLink {
 
   /** Sends a step in the next batch, and returns the answer. A refusal or an abort affects only this step. */
   async sendBatched(step: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
-    const { now } = this.#options;
-    const begun = now();
-    if (begun < this.#singlyUntil) return this.send(step, signal);
-    let result: Uint8Array | SwarmkeepError;
-    try {
-      signal?.throwIfAborted();
-      result = await untilAborted(this.#batcher.add(step), signal);
-    } catch (error) {
-      if (!lacks("step-batches", error)) throw error;
-      // Both attempts share one timeout. Otherwise a cheater could stall until the honest signers' nonces expire.
-      const remaining = Math.max(1, Math.floor(begun + ANSWER_TIMEOUT_MS - now()));
-      return this.#post(ISSUER_KEY_PATH.step, step, remaining, signal);
-    }
+    const result = await this.#fallback.send(
+      () => {
+        signal?.throwIfAborted();
+        return untilAborted(this.#batcher.add(step), signal);
+      },
+      (timeout) => this.#post(ISSUER_KEY_PATH.step, step, timeout, signal),
+    );
     if (result instanceof SwarmkeepError) throw result;
     return result;
   }
@@ -67,9 +60,7 @@ export class StepLink {
     const timeout = ANSWER_TIMEOUT_MS - WAIT_MILLISECONDS;
     if (steps.length === 1) return [await this.#post(ISSUER_KEY_PATH.step, steps[0] as Uint8Array, timeout)];
     const answer = await this.#post(ISSUER_KEY_PATH.batch, encodeSteps(steps), timeout).catch((error: unknown) => {
-      // Stop batching after any failure: a member without `step-batches` may close the connection before its refusal
-      // can be read.
-      this.#singlyUntil = this.#options.now() + SINGLY_MILLISECONDS;
+      this.#fallback.noteFailedBatch();
       throw error;
     });
     return decodeStepResults(answer, steps.length).map(({ status, body }) =>
