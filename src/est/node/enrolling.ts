@@ -43,7 +43,7 @@ import type { CodeStore, OpenCode } from "./code-store.js";
 import type { FactoryKeyStore } from "./factory-key-store.js";
 import type { Naming } from "../../ca/node/names/naming.js";
 import type { RuleStore } from "../../ca/node/names/rule-store.js";
-import type { RecentSlots } from "./recent-slots.js";
+import type { RecentSlots } from "./compat/recent-slots.js";
 import {
   type JudgedRequest,
   type UseRecords,

@@ -32,7 +32,7 @@ import { CodeUses } from "./code-uses.js";
 import { type EnrollingOptions, EstEnrolment, estTopic } from "./enrolling.js";
 import { FactoryKeyStore } from "./factory-key-store.js";
 import { Naming } from "../../ca/node/names/naming.js";
-import { RecentSlots } from "./recent-slots.js";
+import { RecentSlots } from "./compat/recent-slots.js";
 import { type IssuerLabel, estRoutes, type EstClients, estDeviceOf } from "./routes.js";
 import { RuleStore } from "../../ca/node/names/rule-store.js";
 import { UseStore } from "./use-store.js";

@@ -6,7 +6,7 @@
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import type { CertificateSlot } from "../../ca/node/issuing/certificate-slot.js";
+import type { CertificateSlot } from "../../../ca/node/issuing/certificate-slot.js";
 
 const RECENT_SECONDS = 30;
 
