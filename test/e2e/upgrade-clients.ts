@@ -162,11 +162,12 @@ export class EstDevices {
     return (await giveCode(mesh.ledger, await mesh.clients(), mesh.registrar, batch, order)).code;
   }
 
-  /** Stores the new certificate if there is one. */
-  async renew(member: ValidatorProcess, position: number): Promise<Answer> {
+  /** Stores the new certificate if there is one. @param repeatsNames whether the request has the certificate's extensions */
+  async renew(member: ValidatorProcess, position: number, repeatsNames = true): Promise<Answer> {
     const [certificate, key] = [this.file(position, "pem"), this.file(position, "key")];
     const answer = await persistently(async () => {
-      const repeated = ["-x509toreq", "-copy_extensions", "copyall", "-in", certificate, "-signkey", key];
+      const extensions = repeatsNames ? "copyall" : "none";
+      const repeated = ["-x509toreq", "-copy_extensions", extensions, "-in", certificate, "-signkey", key];
       await openssl("x509", ...repeated, "-out", this.file(position, "csr"));
       return this.#post(member, "simplereenroll", position, "--cert", certificate, "--key", key);
     });

@@ -36,6 +36,10 @@ import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 
 const OLD = releasedVersion(process.env["SWARMKEEP_SOAK_UPGRADE"]);
+/** 0.1.0 dates CRLs differently, so it cannot sign them with later versions (docs/operate/upgrade.md). */
+const SHARES_CRLS = OLD.version !== "0.1.0";
+/** 0.1.0 refuses an EST renewal that repeats the certificate's URI. */
+const REPEATS_NAMES = OLD.version !== "0.1.0";
 const MEMBERS = 4;
 const ROUNDS = 6;
 /** EST devices that come to one member at once. */
@@ -50,6 +54,7 @@ function scenario(): void {
   const [enrolled, renewed]: [AgentDevice[], AgentDevice[]] = [[], []];
   let rounds = 0;
   let earlierByEst: number[] = [];
+  let revokedSerials: string[] = [];
   const serials = new Set<string>();
   const closers: (() => unknown)[] = [];
   tellLogsOnFailure(() => mesh);
@@ -109,7 +114,7 @@ function scenario(): void {
   }
 
   async function expectEstRenewed(member: ValidatorProcess, position: number): Promise<void> {
-    const { status, body } = await est.renew(member, position);
+    const { status, body } = await est.renew(member, position, REPEATS_NAMES);
     expect(status, body).to.equal(200);
     await expectEstLeaf(position);
   }
@@ -165,6 +170,15 @@ function scenario(): void {
     return decodeCrl(body).entries.map(({ serial }) => Buffer.from(serial).toString("hex"));
   }
 
+  async function expectListedBy(members: readonly ValidatorProcess[]): Promise<void> {
+    expect(revokedSerials).to.have.length(3);
+    for (const member of members) {
+      await eventually(`the list of validator ${member.place.number} has all three`, async () =>
+        expect(await listedBy(member)).to.include.members(revokedSerials),
+      );
+    }
+  }
+
   it("serves both agents and EST with four old members", expectServed);
   it("serves both agents and EST with one new member", () => upgrade(1));
   it("serves both agents and EST with two new members", () => upgrade(2));
@@ -183,15 +197,10 @@ function scenario(): void {
       await untilRead(mesh, receipt.blockNumber);
     }
     for (const device of agents) expect(await device.refusal()).to.equal("revoked");
-    for (const member of ends()) expect((await est.renew(member, position)).body).to.contain("revoked");
+    for (const member of ends()) expect((await est.renew(member, position, REPEATS_NAMES)).body).to.contain("revoked");
     for (const device of enrolled) await expectAccepted(device);
-    for (const member of mesh.validators) {
-      await eventually(`the list of validator ${member.place.number} has all three`, async () =>
-        expect(await listedBy(member)).to.include.members(
-          leaves.map(({ serial }) => Buffer.from(serial).toString("hex")),
-        ),
-      );
-    }
+    revokedSerials = leaves.map(({ serial }) => Buffer.from(serial).toString("hex"));
+    if (SHARES_CRLS) await expectListedBy(mesh.validators);
   });
 
   it("hands keys and records over to the next committee with two members of each version", async () => {
@@ -205,6 +214,7 @@ function scenario(): void {
   });
 
   it("serves both agents and EST with three new members", () => upgrade(3));
+  it("lists the revoked devices in the CRLs of three new members", () => expectListedBy(mesh.validators.slice(0, 3)));
   it("serves both agents and EST with four new members", () => upgrade(4));
 }
 
