@@ -21,10 +21,11 @@ import { recordTargets } from "./ca/record/fuzz-targets.js";
 import { shardTargets } from "./shards/keys/fuzz-targets.js";
 import { snapshotTargets } from "./ledger/support/fuzz-targets.js";
 import { textTargets } from "./text-targets.js";
+import { IS_LONG_RUN } from "./long-run.js";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 /** Number of random and of mutated inputs for each decoder. */
-const RUNS = 10_000;
+const RUNS = IS_LONG_RUN ? 10_000 : 2_000;
 
 /** Decoders with a separate test, because their input is not bytes, or they are too slow for this many runs. */
 const ATTACKED_ELSEWHERE: Readonly<Record<string, string>> = {

@@ -30,6 +30,8 @@ jobs:
     env:
       GOCACHE: /root/.cache/go-build
       GOMODCACHE: /root/go/pkg/mod
+      # Four machines have the time for campaigns at their full length.
+      SWARMKEEP_LONG_RUN: "1"
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -4,25 +4,36 @@
  * `npm run soak -- --faults 100 [--seed 7]`: the fault campaign on a consortium's ledger (test/e2e/campaign).
  * `npm run soak -- --upgrade 0.3.0`: a mixed committee with the program of that version (test/e2e/upgrade.test.ts).
  *   `guide` follows the upgrade guide on a stored mesh of `up`, and `all` runs every released version and the guide.
+ * `npm run soak -- --long`: the tests that CI runs in a short form, at their full length (test/long-run.ts).
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
 import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
 import { canShiftClock } from "./test-clock.mjs";
+import { testFiles } from "./test-sources.mjs";
 
 /** The disks of a campaign's sites are in memory, and its certificates last a day. */
 const MOST_FAULTS = 500;
 
 const number = { type: "string" };
-const options = { epochs: number, seed: number, load: number, faults: number, upgrade: { type: "string" } };
-const { upgrade, ...values } = parseArgs({ options }).values;
+const options = {
+  epochs: number,
+  seed: number,
+  load: number,
+  faults: number,
+  upgrade: { type: "string" },
+  long: { type: "boolean" },
+};
+const { upgrade, long, ...values } = parseArgs({ options }).values;
 for (const [name, value] of Object.entries(values)) {
   if (/^[1-9][0-9]{0,5}$/.test(value)) continue;
   refuse(`--${name} must be a whole number from 1 to 999999, not ${JSON.stringify(value)}`);
 }
-if (upgrade !== undefined) await upgrades(upgrade);
+if (long) longRuns();
+else if (upgrade !== undefined) await upgrades(upgrade);
 else if (values.faults === undefined) rotations();
 else await campaign(Number(values.faults), Number(values.seed ?? 1));
 
@@ -63,6 +74,13 @@ async function upgrades(wanted) {
   if (isWanted("guide") && !canShiftClock()) refuse("the guide's stored mesh needs its own clock: install libfaketime");
   for (const { version } of chosen) runTests("test/e2e/upgrade.test.ts", { SWARMKEEP_SOAK_UPGRADE: version });
   if (isWanted("guide")) runTests("test/e2e/upgrade-guide.soak.ts");
+}
+
+function longRuns() {
+  const [other] = upgrade === undefined ? Object.keys(values) : ["upgrade"];
+  if (other !== undefined) refuse(`--long excludes --${other}`);
+  const files = testFiles().filter((path) => readFileSync(path, "utf8").includes('/long-run.js"'));
+  for (const path of files) runTests(path, { SWARMKEEP_LONG_RUN: "1" });
 }
 
 function rotations() {

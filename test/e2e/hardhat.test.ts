@@ -17,6 +17,7 @@ import { skipWithoutBrowser, startBrowser } from "../explorer/browser.js";
 import { expectLinks, expectMenu, linksIn, visit } from "./hardhat-pages.js";
 import { OWN_CONTEXTS, forgetPid, succeed, watchPid } from "./processes.js";
 import { eventually } from "./waiting.js";
+import { IS_LONG_RUN } from "../long-run.js";
 
 const commandsOf = (page: string): string[] =>
   readFileSync(page, "utf8").match(/^npx hardhat (node|run)\b[^#\n]*/gm) ?? [];
@@ -245,19 +246,21 @@ describe("the Hardhat workflow", function () {
       }
     });
 
-    it("continues after it was stopped during a rotation", async () => {
-      await rotating;
-      await untilRotation();
-      const epoch = await contracts.groupKeys.epoch();
-      const mesh = await local.openLocalMesh(folder);
-      const waiting = codeOf(mesh.awaitCommitteeAfter(epoch + 1n));
-      await deploy.interrupt();
-      expect(await waiting).to.equal("mesh-not-running");
-      deploy = type(DEPLOY);
-      expect(await timed(() => deploy.prints("mesh status"))).to.contain("Continuing the mesh");
-      await mesh.awaitCommitteeAfter(epoch);
-      await lifeOfDevice();
-    });
+    if (IS_LONG_RUN) {
+      it("continues after it was stopped during a rotation", async () => {
+        await rotating;
+        await untilRotation();
+        const epoch = await contracts.groupKeys.epoch();
+        const mesh = await local.openLocalMesh(folder);
+        const waiting = codeOf(mesh.awaitCommitteeAfter(epoch + 1n));
+        await deploy.interrupt();
+        expect(await waiting).to.equal("mesh-not-running");
+        deploy = type(DEPLOY);
+        expect(await timed(() => deploy.prints("mesh status"))).to.contain("Continuing the mesh");
+        await mesh.awaitCommitteeAfter(epoch);
+        await lifeOfDevice();
+      });
+    }
 
     it("stops with the node, and founds a new mesh with Ignition after the node's restart", async () => {
       await node.interrupt();

@@ -16,10 +16,11 @@ import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { type LoadOrder, type LoadResult, loadIdentity } from "./load-generator.js";
 import { guarded } from "./processes.js";
 import { TYPESCRIPT } from "../tools.js";
+import { IS_LONG_RUN } from "../long-run.js";
 
 /** Ten thousand devices take some minutes on two cores. The default is lower, and each test prints the number. */
-const DEVICES = Number(process.env["SWARMKEEP_E2E_DEVICES"] ?? 1_000);
-const OWN = 200;
+const DEVICES = Number(process.env["SWARMKEEP_E2E_DEVICES"] ?? (IS_LONG_RUN ? 1_000 : 200));
+const OWN = IS_LONG_RUN ? 200 : 64;
 const GENERATOR = fileURLToPath(new URL("./load-generator.ts", import.meta.url));
 
 describe("a large fleet", function () {

@@ -9,6 +9,7 @@ import { ON_DEMAND, rotate, rotateUntil } from "./epochs.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
 import { soak } from "./soaking.js";
 import type { ValidatorProcess } from "./validator-process.js";
+import { IS_LONG_RUN } from "../long-run.js";
 
 describe("rotation with members that are killed", function () {
   this.timeout(900_000);
@@ -50,9 +51,11 @@ describe("rotation with members that are killed", function () {
   it("channel keys that new members lack are reported, until the registrar's daemon has delivered them", () =>
     expectKeysDelivered());
 
-  it("a short soak: no valid request is lost while a member of each committee is killed at random, and the key stays", async () => {
-    const report = await soak(mesh, { epochs: 1, seed: randomInt(1_000_000), devices: 6, isOnDemand: true });
-    expect(report, JSON.stringify(report)).to.include({ lost: 0, publicKeyChanges: 0 });
-    expect(report.issued, JSON.stringify(report)).to.equal(report.asked);
-  });
+  if (IS_LONG_RUN) {
+    it("loses no valid request while a member of each committee is killed at random", async () => {
+      const report = await soak(mesh, { epochs: 1, seed: randomInt(1_000_000), devices: 6, isOnDemand: true });
+      expect(report, JSON.stringify(report)).to.include({ lost: 0, publicKeyChanges: 0 });
+      expect(report.issued, JSON.stringify(report)).to.equal(report.asked);
+    });
+  }
 });

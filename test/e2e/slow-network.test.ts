@@ -1,5 +1,5 @@
 /**
- * Scenario: seven hosts with 150 ms round-trip time and 2 % packet loss, partitions, and members without access to the
+ * Scenario: hosts with 150 ms round-trip time and 2 % packet loss, partitions, and members without access to the
  * ledger.
  */
 import { expect } from "chai";
@@ -13,9 +13,9 @@ import { SlowNetwork, noSlowNetwork } from "./network/slow-network.js";
 import { type Ended, command } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
+import { IS_LONG_RUN } from "../long-run.js";
 
-const VALIDATORS = 7;
-const QUORUM = 5;
+const [VALIDATORS, QUORUM] = IS_LONG_RUN ? [7, 5] : [4, 3];
 const FAULTY = VALIDATORS - QUORUM;
 const DEVICES = 5;
 /** In this order: this process with the ledger, the validators, the devices. */
@@ -85,19 +85,19 @@ describeInNamespace({
       for (const one of mesh.validators) await eventually("other validators reach each one", () => isReached(one));
     },
 
-    "continues without two members in a partition, which return to office afterwards": async () => {
-      const [two, others] = [mesh.validators.slice(QUORUM), mesh.validators.slice(0, QUORUM)];
-      await network.partition(hostsOf(two), [...hostsOf(others), devices()]);
+    "continues without f members in a partition, which return to office afterwards": async () => {
+      const [faulty, others] = [mesh.validators.slice(QUORUM), mesh.validators.slice(0, QUORUM)];
+      await network.partition(hostsOf(faulty), [...hostsOf(others), devices()]);
       await expectCertificate(await newDevice());
       await mesh.untilNewHead(mesh.validator(1));
       await network.heal();
-      await inOffice(two);
+      await inOffice(faulty);
       await mesh.untilNewHead(mesh.validator(VALIDATORS));
     },
 
     "signs nothing in partitions without a quorum, and continues when they heal": async () => {
-      const [three, others] = [mesh.validators.slice(QUORUM - 1), mesh.validators.slice(0, QUORUM - 1)];
-      await network.partition(hostsOf(three), [...hostsOf(others), devices()]);
+      const [cutOff, others] = [mesh.validators.slice(QUORUM - 1), mesh.validators.slice(0, QUORUM - 1)];
+      await network.partition(hostsOf(cutOff), [...hostsOf(others), devices()]);
       const device = await newDevice();
       const { code, stderr } = await enrol(device, 1);
       expect(code, stderr).to.be.greaterThan(0);
@@ -109,19 +109,19 @@ describeInNamespace({
       await mesh.untilNewHead(mesh.validator(1));
     },
 
-    "continues while two members cannot reach the ledger, which return to office afterwards": async () => {
-      const two = mesh.validators.slice(0, FAULTY);
-      await network.partition(hostsOf(two), [ledger()]);
+    "continues while f members cannot reach the ledger, which return to office afterwards": async () => {
+      const faulty = mesh.validators.slice(0, FAULTY);
+      await network.partition(hostsOf(faulty), [ledger()]);
       const isSilent = async (validator: ValidatorProcess): Promise<true | undefined> => {
         const { ok, silence } = await validator.health();
         return ok || silence === null ? undefined : true;
       };
       // It takes as long as a revocation head is valid. The skipped part alone silences no member.
       await mesh.skipPast((await blockTime(mesh.ledger.endpoint)) + 0.6 * TIMES.headLifetimeSeconds);
-      await Promise.all(two.map((one) => eventually("its health reports silence", () => isSilent(one), 180)));
+      await Promise.all(faulty.map((one) => eventually("its health reports silence", () => isSilent(one), 180)));
       await expectCertificate(await newDevice());
       await network.heal();
-      await inOffice(two);
+      await inOffice(faulty);
     },
 
     "certifies a device that reaches only a quorum": async () => {

@@ -1,6 +1,5 @@
 /**
- * `npm run soak -- --epochs 50` and `--load 600`. Each test is skipped without its option. rotation-crashes.test.ts
- * includes a short soak.
+ * `npm run soak -- --epochs 50` and `--load 600`. Each test is skipped without its option.
  */
 import { expect } from "chai";
 

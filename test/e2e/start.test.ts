@@ -9,6 +9,7 @@ import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js"
 import { processesOf } from "./process-list.js";
 import { command } from "./processes.js";
 import { eventually } from "./waiting.js";
+import { IS_LONG_RUN } from "../long-run.js";
 
 /**
  * A folder with the `output` of `npm start -- --once --persist --data FOLDER/mesh`, which ended with 0. `.ci/run` has
@@ -23,10 +24,12 @@ describe("swarmkeep start", () => {
     if (spawnSync("ls", ["/proc/self/cmdline"]).status !== 0) this.skip();
   });
 
-  it("--once completes the demonstration, exits with 0, and leaves no process; --persist continues the same mesh", async () => {
+  // In a short run, stored-mesh.test.ts shows that the demonstration continues a mesh.
+  const starts = IS_LONG_RUN ? 2 : 1;
+  it(`completes the demonstration ${IS_LONG_RUN ? "twice on one mesh" : "once"}, and leaves no process`, async () => {
     const folder = join(STARTED ?? (await scratchFolder()), "mesh");
     const meshes: string[] = [];
-    for (let i = 0; i < 2; i++) {
+    for (let i = 0; i < starts; i++) {
       const { code, stdout, stderr } =
         i === 0 && STARTED !== undefined
           ? { code: 0, stdout: readFileSync(join(STARTED, "output"), "utf8"), stderr: "" }
@@ -46,10 +49,10 @@ describe("swarmkeep start", () => {
       if (i === 1) expect(stdout).to.match(/✓ P-256 issuer +experimental; as before/);
       if (i === 1) expect(stdout).to.contain("Continuing the mesh of the last start");
     }
-    expect(meshes[1]).to.equal(meshes[0]);
+    for (const later of meshes.slice(1)) expect(later).to.equal(meshes[0]);
   });
 
-  it("^C stops it in order, and leaves no process", async () => {
+  it("stops in order at ^C, and leaves no process", async () => {
     const folder = await scratchFolder();
     const { child, ended } = command(["start", "--once", "--data", folder]);
     await eventually(

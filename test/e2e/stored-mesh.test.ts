@@ -13,6 +13,7 @@ import { removeScratchFolders } from "../base/runtime/scratch.js";
 import type { Ended } from "./processes.js";
 import { StoredMesh } from "./stored-mesh.js";
 import { eventually } from "./waiting.js";
+import { IS_LONG_RUN } from "../long-run.js";
 
 /** Exit code of a refused command. */
 const REFUSED = 4;
@@ -36,11 +37,37 @@ describe("a mesh stored by a release", function () {
 
   let mesh: StoredMesh;
   let stored: Record<string, unknown>;
+  /** The file in which the lamp counts its used one-time keys, and its stored content. */
+  let counts: string;
+  let counted: Record<string, number>;
 
   async function unpack(release: keyof typeof FOLDERS, context: Mocha.Context): Promise<void> {
     mesh = await StoredMesh.unpack(release, FOLDERS[release], context);
     stored = await mesh.state();
     expect(stored["isRevoked"]).to.equal(true);
+    counts = mesh.file("devices", "lamp", "one-time.json");
+    counted = JSON.parse(await readFile(counts, "utf8")) as Record<string, number>;
+  }
+
+  /** Checks that the lamp still signs, and never with a key that it has used before. */
+  async function expectOneTimeKeys(started: Ended): Promise<void> {
+    expect(JSON.parse(await readFile(counts, "utf8"))).to.include(counted);
+    const words = ["device", "sign", counts, "--out", mesh.file("signature"), "--offline", "--json"];
+    const sign = async (): Promise<string> => {
+      const { index, root } = JSON.parse(await mesh.succeed("devices/lamp", ...words)) as {
+        index: number;
+        root: string;
+      };
+      return `${root}/${index}`;
+    };
+    if (started.stdout.includes(LEFT_OUT)) {
+      expect((await mesh.command("devices/lamp", ...words).ended).stderr).to.contain('"code":"map-ended"');
+    } else {
+      expect(await sign()).not.to.equal(await sign());
+    }
+    for (const [version, count] of Object.entries(counted)) {
+      expect(await takeNumbers(counts, Number(version), 1)).to.equal(count);
+    }
   }
 
   afterEach(async () => {
@@ -48,33 +75,16 @@ describe("a mesh stored by a release", function () {
     await removeScratchFolders();
   });
 
-  for (const release of ["0.1.0", "0.2.0"] as const) {
+  // A short run opens the data of 0.1.0 in the test of the move, and that of later versions in stored-up.test.ts.
+  for (const release of IS_LONG_RUN ? (["0.1.0", "0.2.0"] as const) : []) {
     it(`continues from ${release}: group keys, revocations, shards and the numbers of one-time keys`, async function () {
       await unpack(release, this);
-      const counts = mesh.file("devices", "lamp", "one-time.json");
-      const counted = JSON.parse(await readFile(counts, "utf8")) as Record<string, number>;
       // The stored grants end after a year, and their contracts cannot put a fleet under another one.
       const started = await mesh.start();
       expectWhole(started, Number(stored["grantExpiry"]) < mesh.now() / 1_000);
       expect(await mesh.state()).to.deep.equal(stored);
 
-      expect(JSON.parse(await readFile(counts, "utf8"))).to.include(counted);
-      const words = ["device", "sign", counts, "--out", mesh.file("signature"), "--offline", "--json"];
-      const sign = async (): Promise<string> => {
-        const { index, root } = JSON.parse(await mesh.succeed("devices/lamp", ...words)) as {
-          index: number;
-          root: string;
-        };
-        return `${root}/${index}`;
-      };
-      if (started.stdout.includes(LEFT_OUT)) {
-        expect((await mesh.command("devices/lamp", ...words).ended).stderr).to.contain('"code":"map-ended"');
-      } else {
-        expect(await sign()).not.to.equal(await sign());
-      }
-      for (const [version, count] of Object.entries(counted)) {
-        expect(await takeNumbers(counts, Number(version), 1)).to.equal(count);
-      }
+      await expectOneTimeKeys(started);
     });
   }
 
@@ -122,5 +132,6 @@ describe("a mesh stored by a release", function () {
     expectWhole(again);
     expect(again.stdout).to.match(/✓ rotation +epoch \d+: .*keys reshared/);
     expect(await mesh.state()).to.deep.equal(stored);
+    await expectOneTimeKeys(again);
   });
 });

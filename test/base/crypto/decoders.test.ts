@@ -23,8 +23,9 @@ import { concatBytes } from "../../../src/base/crypto/bytes.js";
 import { errorsWithoutStacks } from "../../fuzz-target.js";
 import { CONTEXT, makeDealings, makeReceivers, seeded } from "./ceremony-fixture.js";
 import { bls12_381 } from "@noble/curves/bls12-381.js";
+import { IS_LONG_RUN } from "../../long-run.js";
 
-const RUNS = 10_000;
+const RUNS = IS_LONG_RUN ? 10_000 : 2_000;
 
 /** Random bytes of approximately the right length, and valid bytes with a few changes. */
 function hostile(good: Uint8Array): fc.Arbitrary<Uint8Array> {

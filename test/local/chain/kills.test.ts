@@ -16,8 +16,9 @@ import { SUPERSEDED_TOPICS } from "../../../src/local/chain/chain-store.js";
 import { deployRecorder } from "../../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { ChainClient } from "./chain-client.js";
+import { IS_LONG_RUN } from "../../long-run.js";
 
-const KILLS = 200;
+const KILLS = IS_LONG_RUN ? 200 : 50;
 const SEED = process.env["SWARMKEEP_SEED"] ?? "1";
 const HEAD = BigInt(SUPERSEDED_TOPICS[0] as string);
 const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
