@@ -1,6 +1,7 @@
 /** The whole gateway between libcoap's client and validators that fail, lie or refuse. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 
 import { expect } from "chai";
 
@@ -14,7 +15,7 @@ import { startGateway } from "../../src/coap/gateway.js";
 import { buildDtlsProgram } from "../../src/coap/dtls/build.js";
 import { HttpError } from "../../src/base/net/error-body.js";
 import { overloaded } from "../../src/base/net/server-errors.js";
-import type { RunningServer } from "../../src/base/net/server.js";
+import type { Route, RunningServer } from "../../src/base/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../../src/base/net/tls-identity.js";
 import { gatewayPreSharedKey } from "../../src/ca/core/pre-shared-key.js";
 import { silentLogger } from "../../src/base/runtime/log.js";
@@ -129,6 +130,20 @@ withMbedTls(() =>
         expect(body, said).to.be.instanceOf(Uint8Array);
         return verifyTwin(body as Uint8Array, chain.issuers, Date.now() / 1000, nativeSignatures).original;
       };
+
+      it("delivers authorities of several blocks, and a certificate, from a slow validator", async () => {
+        // Longer than the gateway's wait for a piggybacked response, and than the client's first timeout.
+        const slow = twinRoutes().map((route): Route => ({
+          ...route,
+          handle: (asked) => delay(3_100).then(() => route.handle(asked)),
+        }));
+        const authorities = () => [cross, root, root, root];
+        await startWith("fleet", await estServer({ authorities }, "validator", slow));
+        const { body, said } = await ask(lamp, "est/crts");
+        expect(body?.length ?? 0, said).to.be.above(1_024);
+        const enrolled = await post(lamp, "p256/sen");
+        expect(decodeCertsOnly(enrolled.body as Uint8Array)).to.have.length(1);
+      });
 
       it("serves twins and their chain by the label p256, by its own default, or by a fleet's choice", async () => {
         const ofP256 = [p256Issuer.certificate.encoded, chain.root.encoded].map(hex);

@@ -80,7 +80,9 @@ export class CoapSession implements Receiver {
 
   async #work(request: CoapMessage, seen: Seen): Promise<void> {
     const done = new AbortController();
-    if (request.type === TYPE.confirmable) {
+    // The response to a GET is always piggybacked, while the client retransmits: libcoap 4.3.1 requests no further
+    // blocks of a separate one (https://github.com/obgm/libcoap/pull/1440).
+    if (request.type === TYPE.confirmable && request.code !== CODE.get) {
       this.#clock.sleep(PIGGYBACK_MILLISECONDS, done.signal).then(
         () => this.#send((seen.acknowledgement ??= empty(TYPE.acknowledgement, request.id))),
         () => undefined,
