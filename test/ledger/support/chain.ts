@@ -16,7 +16,12 @@ export interface TestChain {
 }
 
 export async function startChain(): Promise<TestChain> {
-  const server = await network.createServer("default", "127.0.0.1", 0);
+  // By default, the chain's clock starts at the time of the first chain of this process, which may be many tests ago.
+  const server = await network.createServer(
+    { network: "default", override: { initialDate: new Date() } },
+    "127.0.0.1",
+    0,
+  );
   const { port } = await server.listen();
   const url = `http://127.0.0.1:${port}`;
   const rpc = async (method: string, ...params: unknown[]): Promise<unknown> => {
