@@ -62,6 +62,8 @@ import { scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";
 import { decodeServerCertificate, serverCertificateToSign } from "../../../src/ca/core/x509/server-certificate.js";
 import { COSE_ALG, COSE_TYP, JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
+import { decodeSignedChain } from "../../../src/ca/core/issuer/chain.js";
+import { madeChain } from "./issuer/made-chain.js";
 import { twinTargets } from "./issuer/twin-targets.js";
 import { makeCsr } from "./x509/csr-fixture.js";
 import {
@@ -305,6 +307,7 @@ export async function certificateTargets(): Promise<FuzzTarget[]> {
     fuzzTarget("parseSinglePem", [utf8ToBytes(pem("A", device.key.bytes))], (bytes) =>
       parseSinglePem(new TextDecoder().decode(bytes), "A"),
     ),
+    fuzzTarget("decodeSignedChain", [(await madeChain({ meshId, now: NOW })).chain.encoded], decodeSignedChain),
     fuzzTarget("decodeCertificateRequest", [makeCsr(device), makeCsr(other), makeCsr(other, 0, ["a.b"])], (bytes) => {
       const request = decodeCertificateRequest(bytes);
       requestedNames(request);
