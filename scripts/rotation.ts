@@ -36,7 +36,7 @@ async function main(): Promise<void> {
   show(`3. In epoch ${first.epoch}, GroupKeys has the committee ${short(first.committee)}.`, `/epochs/${first.epoch}`);
 
   // The validators rotate by themselves. The draw is random, so it can leave out the same validator again.
-  console.log("Waiting for the next committee ...");
+  console.log("Waiting for the next committee, which is drawn at the end of this epoch ...");
   let next = first;
   for (;;) {
     await mesh.awaitCommitteeAfter(next.epoch);

@@ -94,7 +94,7 @@ function Refusal({ refusal, lastIssued }: { refusal: RefusalEntry; lastIssued: n
       {isProven ? null : (
         <span class="block quiet">Unproven: the request only named the device, which anyone can do.</span>
       )}
-      {isConfirmed ? null : <span class="block quiet">Too few validators report it to confirm it.</span>}
+      {isConfirmed ? null : <span class="block quiet">Too few validators report this refusal to confirm it.</span>}
     </>
   );
 }
