@@ -1,8 +1,6 @@
 /** Loads the trust bundle of a command, verified under a pinned root: from a file, a device's folder or a validator. */
 import { basename, dirname, join } from "node:path";
 
-import { bytesToHex } from "@noble/hashes/utils.js";
-
 import { readHex } from "../../base/encoding/hex.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { type ClientRequest, createClient } from "../../base/net/client.js";
@@ -10,18 +8,17 @@ import { type MeshTrust, verifyBundle } from "../../ca/core/bundle.js";
 import type { HeadMemory } from "../../ca/core/head-memory.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { openHeadMemory } from "../../device/revocation/head-file.js";
 import { loadChecks } from "../../device/open.js";
 import type { Provisioning } from "../../ca/client/provisioning/provisioning.js";
 import { readDeviceFiles } from "../../device/store.js";
 import type { SigningChecks } from "../../device/mesh/swarm-signing.js";
 import { MAXIMUM_MESSAGE_LENGTH } from "../../ca/core/signed-message.js";
 import { WHOLE_BUNDLE } from "../../ca/core/paths.js";
-import { makeFolder } from "../../base/runtime/atomic-file.js";
 import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { decodeText } from "../../base/statements/text.js";
 import { type CommandContext, parseHex, readInput } from "../../terminal/command.js";
+import { commandMemory, memoryPath } from "./verifier-memory.js";
 import { keepGeneration } from "./generation-file.js";
 import { keepRootMark, rootsIn } from "../../ca/client/roots/root-mark-file.js";
 import { expectReached, markOf } from "../../ca/core/roots/root-history.js";
@@ -80,7 +77,7 @@ export async function commandTrust(context: CommandContext, options: TrustOption
   );
   const provisioned = options.root === undefined ? device?.provisioning : undefined;
   if (provisioned !== undefined) expectProvisioned(trust, provisioned);
-  const memory = options.memory ?? (await defaultMemory(context, trust));
+  const memory = await memoryPath(context, options, trust);
   expectLaterRoot(trust, provisioned?.laterRoot);
   if (provisioned && device?.bundle) expectReached(rootsIn(encoded), markOf({ certificates: rootsIn(device.bundle) }));
   await keepRootMark(join(dirname(memory), `root-${basename(memory)}`), encoded);
@@ -89,7 +86,7 @@ export async function commandTrust(context: CommandContext, options: TrustOption
   return {
     trust,
     checks,
-    memory: await openHeadMemory(memory),
+    memory: await commandMemory(context, options, trust),
     index: device?.provisioning.index,
     endpoints: options.validator ?? listed,
   };
@@ -113,16 +110,6 @@ async function bundleFrom({ bundle, validator }: TrustOptions, stored: Uint8Arra
     code: "no-bundle",
     advice: "Give one with --bundle <file>, or the address of a validator with --validator <host:port>.",
   });
-}
-
-/**
- * Returns the default file in which a verifier remembers the newest head. It is in a data folder, not a temporary one,
- * so that an older head is still refused after a reboot.
- */
-async function defaultMemory(context: CommandContext, { meshId }: MeshTrust): Promise<string> {
-  const folder = context.dataFolder("verifier");
-  await makeFolder(folder);
-  return join(folder, `heads-${bytesToHex(meshId.subarray(0, 8))}.json`);
 }
 
 /** Parses `ab:cd:...`, as openssl prints it, or plain digits. */
