@@ -315,9 +315,10 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const reason = revocationReason(nameOrNumber);
       await mesh.ensureCurrent([], given.signal);
       const current = await store.certificate();
-      const signer = current === undefined ? keystore.identity : await keystore.find(decodeCertificate(current).key);
+      const certified = current && { certificate: current, key: await keystore.find(decodeCertificate(current).key) };
       const { attempts = DEFAULT_ATTEMPTS, signal } = given;
-      await clock.repeating(() => revokeSelf(context, { signer, certificate: current, reason, attempts, signal }));
+      const request = { certified, manifestKey: keystore.identity, reason, attempts, signal };
+      await clock.repeating(() => revokeSelf(context, request));
       await recordListing(listingPath, "revoked");
       await (await usedShards())?.erase();
     },

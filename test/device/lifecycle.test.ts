@@ -215,6 +215,13 @@ describe("a device with a certificate", () => {
     expect(mesh.revoked.has(257)).to.equal(true);
   });
 
+  it("revokes itself with its manifest key if its certificate is beyond the grace period", async () => {
+    later(100_000);
+    await expectFailure(device.agent.renew(), "grace-over");
+    await device.agent.revoke(REVOCATION_REASON.cessationOfOperation);
+    expect(mesh.revoked.has(257)).to.equal(true);
+  });
+
   it("refuses to renew once the root's certificate for the group keys has expired", async () => {
     later(1_000_001);
     await expectFailure(device.agent.renew(), "bundle-expired");

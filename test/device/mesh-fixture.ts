@@ -22,7 +22,7 @@ import { DerReader } from "../../src/base/encoding/der.js";
 import { ManifestTree, manifestLeaf } from "../../src/ca/core/manifest.js";
 import { readSubjectPublicKeyInfo } from "../../src/base/encoding/public-key-info.js";
 import { Refusal } from "../../src/base/encoding/refusal.js";
-import { verifyDeviceRevocation } from "../../src/ca/core/revocation-request.js";
+import { expectWithinGrace, verifyDeviceRevocation } from "../../src/ca/core/revocation-request.js";
 import { REQUEST_KIND, decodeRequest } from "../../src/ca/core/request.js";
 import { successionDigest } from "../../src/committee/core/succession.js";
 import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
@@ -360,7 +360,9 @@ export class Validator {
   #revoke({ body, binding }: Call): Uint8Array {
     const request = decodeRevokeRequest(body);
     if (request.by !== "device") throw refused("not-found", "not here", {});
-    const { index, reason, expiry, channelBinding } = verifyDeviceRevocation(request.request, this.#mesh.trust, checks);
+    const asked = verifyDeviceRevocation(request.request, this.#mesh.trust, checks);
+    const { index, reason, expiry, channelBinding, subject } = asked;
+    if (subject instanceof Uint8Array) expectWithinGrace(subject, GRACE_SECONDS, this.#mesh.clock.now() / 1000);
     if (Buffer.compare(channelBinding, binding) !== 0) throw refused("wrong-channel", "another connection", {});
     const digest = revocationDigest(revocations, revocationEntries([index]), reason, expiry);
     return encodePartialAnswer(this.#partial(digest, digest));

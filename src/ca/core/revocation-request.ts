@@ -19,6 +19,8 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import { type Enrolment, REQUEST_LIMITS, enrolmentValue, readEnrolment } from "./request.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { type RevocationReasonName, revocationReason } from "../../base/statements/revocation-reason.js";
+import { refused } from "../../base/statements/errors.js";
+import { when } from "../../base/statements/time.js";
 import { keysOf } from "../../committee/core/succession.js";
 
 export interface DeviceRevocation {
@@ -118,6 +120,22 @@ export function verifyDeviceRevocation(
     throw new Refusal("bad-signature", "the revocation request is not signed by the device to revoke");
   }
   return revocation;
+}
+
+/**
+ * Checks that the certificate in a request could still be renewed. A revocation is permanent, so a key that the device
+ * gave up long ago must not be able to request one.
+ * @throws SwarmkeepError `grace-over`
+ */
+export function expectWithinGrace(certificate: Uint8Array, graceSeconds: number, now: number): void {
+  const { expires } = decodeCertificate(certificate);
+  if (now < expires + graceSeconds) return;
+  throw refused(
+    "grace-over",
+    `the certificate expired at ${when(expires)}, more than ${graceSeconds} s ago, and can no longer revoke its device`,
+    "Enrol again and repeat the request, or ask the registrar to run `swarmkeep revoke`.",
+    { expired: expires, grace: graceSeconds },
+  );
 }
 
 function keyOf({ index, subject }: DeviceRevocation, trust: CertificateTrust, checks: SignatureChecks): DeviceKey {

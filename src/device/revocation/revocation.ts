@@ -1,5 +1,5 @@
 /** Revokes the device itself: the swarm signs the device's request, and validators submit it to the ledger. */
-import { signDeviceRevocation } from "../../ca/core/revocation-request.js";
+import { type DeviceRevocation, signDeviceRevocation } from "../../ca/core/revocation-request.js";
 import { encodeRevokeRequest, encodeSignedRevocation } from "../../ca/core/messages.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { revocationDigest, revocationEntries } from "../../ca/core/revocation.js";
@@ -23,9 +23,10 @@ const ALREADY = "already-revoked";
 const LISTED: ReadonlySet<string> = new Set(["revoked", "on-hold"]);
 
 export interface SelfRevocation {
-  /** The certified key, or the manifest key if there is no certificate. */
-  readonly signer: DeviceIdentity;
-  readonly certificate: Uint8Array | undefined;
+  /** The device's certificate with its key, if it has one. */
+  readonly certified: { readonly certificate: Uint8Array; readonly key: DeviceIdentity } | undefined;
+  /** Signs if there is no certificate, or if the certificate is beyond the fleet's grace period. */
+  readonly manifestKey: DeviceIdentity;
   readonly reason: RevocationReason;
   readonly attempts: number;
   readonly signal: AbortSignal | undefined;
@@ -37,13 +38,30 @@ export interface SelfRevocation {
  * @throws SwarmkeepError of kind `refused` with the validators' reason, or `too-few-validators`; the signal's reason
  */
 export async function revokeSelf(context: IssuanceContext, request: SelfRevocation): Promise<void> {
+  const { certified, manifestKey } = request;
+  const { enrolment, firstBoot } = context.store.provisioning;
+  if (certified !== undefined) {
+    try {
+      return await revokeWith(context, request, certified.key, certified.certificate);
+    } catch (error) {
+      // The key that a device makes at its first boot is in no manifest.
+      if (!(error instanceof SwarmkeepError && error.code === "grace-over") || firstBoot === true) throw error;
+    }
+  }
+  await revokeWith(context, request, manifestKey, enrolment);
+}
+
+async function revokeWith(
+  context: IssuanceContext,
+  { reason, attempts, signal }: SelfRevocation,
+  signer: DeviceIdentity,
+  subject: DeviceRevocation["subject"],
+): Promise<void> {
   const { store, mesh, checks, clock } = context;
-  const { signer, certificate, reason, attempts, signal } = request;
-  const { index, enrolment } = store.provisioning;
+  const { index } = store.provisioning;
   const entries = revocationEntries([index]);
   // Computed once, since every member must sign the same statement.
   const expiry = seconds(clock) + LIFETIME_SECONDS;
-  const subject = certificate ?? enrolment;
 
   const once = async (as: Asking): Promise<void> => {
     const { externalAad, revocations } = mesh.trust;

@@ -6,7 +6,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
 import { checkManifest } from "../../core/manifest.js";
-import { verifyDeviceRevocation } from "../../core/revocation-request.js";
+import { expectWithinGrace, verifyDeviceRevocation } from "../../core/revocation-request.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import { concatBytes, equalBytes, toBytes } from "../../../base/crypto/bytes.js";
 import { INTERFACES } from "../../../ledger/contracts.js";
@@ -177,8 +177,10 @@ function byDevice(options: RevokingOptions, encoded: Uint8Array, binding: Uint8A
   const asked = verifyDeviceRevocation(encoded, trustOf(options), options.checks);
   const { index, reason, expiry, channelBinding, subject } = asked;
   expectSameChannel(channelBinding, binding);
-  if (!(subject instanceof Uint8Array)) {
-    const device = registeredDevice(projection, index);
+  const device = registeredDevice(projection, index);
+  if (subject instanceof Uint8Array) {
+    expectWithinGrace(subject, device?.policy.graceSeconds ?? 0, options.nowSeconds());
+  } else {
     if (device === undefined || !equalBytes(device.manifestRoot, subject.root)) {
       throw refused(
         "unknown-device",
