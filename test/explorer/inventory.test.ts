@@ -174,6 +174,16 @@ describe("a registrar's data in the explorer", function () {
     expect(status).to.equal(421);
   });
 
+  it("lets a holder of the access key change nothing", async () => {
+    const headers = { authorization: `Bearer ${registrar.key}`, "content-type": "application/json" };
+    for (const path of PRIVATE) {
+      for (const method of ["POST", "PUT", "PATCH", "DELETE"]) {
+        const { status } = await fetch(`${server.url}/api${path}`, { method, headers, body: "{}" });
+        expect(status, `${method} ${path}`).to.equal(404);
+      }
+    }
+  });
+
   it("is refused on other addresses than loopback, before the folder is opened", async () => {
     const { stderr } = await swarmkeepInProcess(["explorer", "--registrar-data", "absent", "--listen", "0.0.0.0:8480"]);
     expect(stderr).to.contain("private-on-network");
