@@ -13,7 +13,7 @@ const LEFT_OUT = /\b(?:describe|context|it|specify)\.(?:skip|only)\b|\bx(?:descr
 /** Calls that put a secret into a file. */
 const STORES_SECRET = /[sS]ealer[?!]?\.(?:seal|write)\(|\bwrite\w+Keystore\(/;
 /** The role of a data folder, which is also the role of its backup. */
-const ROLE = /\bconst (?:\w*ROLE|OWN_MESH) = "([\w-]+)"|\bopenDataFolder\([^()]*, "([\w-]+)"/g;
+const ROLE = /\bconst (?:\w*ROLE|OWN_MESH) = "([\w-]+)"|\bopen(?:DataFolder|Workspace)\([^()"]*"([\w-]+)"/g;
 /** "promise 7", or several numbers as in "promises 1, 2 and 24 to 27". */
 const CITATION = /(\[?)\bpromises?\s(\d+(?:(?:,\s|\sand\s|\sto\s)\d+)*)(?:\]\(([^)]*)\))?/gi;
 
