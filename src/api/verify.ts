@@ -2,7 +2,7 @@
  * Creates and verifies the objects that devices exchange, without network, chain library or Node modules: the package
  * export `swarmkeep/verify`.
  *
- * In the examples, `trust` is a result of `verifyBundle`, `checks` is `{ bls: nobleBls, device: nobleSignatures }`, `device`
+ * In the examples, `trust` comes from `nextBundle`, `checks` is `{ bls: nobleBls, device: nobleSignatures }`, `device`
  * has a device's `key` and its `sign`, `signByGroup` and `signByBls` are the committee's signatures, and `now` is in seconds.
  * `signedMessage` is a result of `signMessage` for the audience `telemetry`.
  */
@@ -294,6 +294,7 @@ export {
   trustFrom,
   verifyBundle,
 } from "../ca/core/bundle.js";
+export { type TrustPins, type TrustedBundle, nextBundle } from "../ca/core/next-bundle.js";
 export {
   type Holder,
   MAXIMUM_HOLDERS,

@@ -7,7 +7,7 @@ import { type Export, commentsIn, firstSentence, readExports } from "./declarati
 /** The usual tasks of each entry point, and the export that does each. */
 export const TASKS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   verify: {
-    "trust a mesh by the fingerprint of its root": "verifyBundle",
+    "trust a mesh, and follow its changes of keys": "nextBundle",
     "authenticate a device, offline": "verifyPresentation",
     "verify a device's signed message": "verifyMessage",
   },

@@ -1,7 +1,7 @@
 /**
  * The trust bundle: everything that a device needs to verify other devices of its mesh offline
  * (docs/protocol/certificates.md, section 1). The device pins the root certificate; all other content is signed by the
- * root or the committee, so a bundle may come from any source.
+ * root or the committee. next-bundle.ts decides whether a bundle may follow the one that a verifier has.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -24,7 +24,7 @@ import {
   readSuccession,
   successionRow,
 } from "../../committee/core/succession.js";
-import { MAXIMUM_X509_LENGTH, type X509Certificate } from "../../base/encoding/x509/x509.js";
+import { MAXIMUM_X509_LENGTH, type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import {
   type MeshFacts,
   type Validity,
@@ -105,6 +105,12 @@ export function decodeBundle(encoded: Uint8Array): TrustBundle {
   return rootHistory === undefined ? bundle : { ...bundle, rootHistory };
 }
 
+/** Returns all root certificates of a bundle, the one in force last, without verification. */
+export function rootsIn(bundle: Uint8Array): readonly X509Certificate[] {
+  const { root, rootHistory } = decodeBundle(bundle);
+  return rootHistory ? decodeRootHistory(rootHistory, root).certificates : [decodeX509Certificate(root, "root")];
+}
+
 /** Values that a device must know to verify a bundle. */
 export interface BundlePins {
   /** SHA-256 of the DER of the mesh's first root certificate, or of a later one. */
@@ -155,7 +161,8 @@ export function trustFrom(facts: MeshFacts): MeshFacts & HeadDomains {
 }
 
 /**
- * Decodes a bundle and verifies it, starting at the pinned root.
+ * Decodes a bundle and verifies it by itself, starting at the pinned root. The root key, a spare key or retired group
+ * keys can each forge a bundle that passes, so use `nextBundle` for any bundle that comes from elsewhere.
  * @throws Refusal `malformed`, `wrong-kind`, `wrong-mesh`, `bad-signature`, `generation-old`, `generation-unknown`,
  * `root-forged`, `root-replayed`, `root-old`, `not-yet-valid` or `expired`
  * @example

@@ -30,7 +30,7 @@ import { checkedGrace } from "./grace.js";
 export const DEFAULT_MESSAGE_AGE_SECONDS = 86_400;
 
 export interface MessageVerification extends ScopeRequirement {
-  /** A verified trust bundle (`verifyBundle`), or the same data from another source. */
+  /** A verified trust bundle (`nextBundle`), or the same data from another source. */
   readonly trust: CertificateTrust & HeadTrust;
   readonly message: Uint8Array;
   /** The audience that the message must have. */

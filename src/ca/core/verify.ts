@@ -19,7 +19,7 @@ import { keysOf } from "../../committee/core/succession.js";
 import type { GraceUsed } from "./grace.js";
 
 export interface VerificationRequest extends ScopeRequirement {
-  /** A verified trust bundle (`verifyBundle`), or the same data from another source. */
+  /** A verified trust bundle (`nextBundle`), or the same data from another source. */
   readonly trust: CertificateTrust & HeadTrust;
   readonly presentation: Uint8Array;
   /** The challenge that this verifier created for the presenter; use it once. */

@@ -1,0 +1,241 @@
+/**
+ * The rule by which every verifier goes from its last trust bundle to the next (docs/protocol/certificates.md, section
+ * 1). As in The Update Framework, each step is checked with keys that the verifier already trusts. A bundle that is
+ * merely valid under the pinned root proves little: the root key, a spare key or retired group keys can each make one.
+ */
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import type { SignatureChecks } from "../../base/encoding/signatures.js";
+import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import { readMeshFacts } from "../../base/encoding/x509/x509-root.js";
+import { type GenerationTrust, isHandover, isSameKeys } from "../../committee/core/succession.js";
+import { type BundlePins, type MeshTrust, decodeBundle, encodeBundle, rootsIn, verifyBundle } from "./bundle.js";
+import { expectReached, markOf } from "./roots/root-history.js";
+
+/** All that a verifier knows of its mesh from other sources than bundles. A provisioning file has these values. */
+export interface TrustPins extends BundlePins {
+  readonly chainId?: bigint | undefined;
+  /** Address of the mesh's first TrustAnchor, 20 bytes. */
+  readonly anchor?: Uint8Array | undefined;
+  /** Address of the mesh's first ValidatorRegistry, 20 bytes. */
+  readonly registry?: Uint8Array | undefined;
+  /** Address of the mesh's first RevocationList, 20 bytes. */
+  readonly revocationList?: Uint8Array | undefined;
+  /** SHA-256 of a later root certificate, which the bundle's root history has to contain. */
+  readonly laterRoot?: Uint8Array | undefined;
+  /** The group keys from which a first bundle has to follow. Without them, the root key alone decides the first. */
+  readonly groupKeys?: GenerationTrust | undefined;
+  /**
+   * Accepts a recovery: SHA-256 of the cross-certificate that `mesh certify` printed, confirmed by the verifier's
+   * owner. Its keys then replace the trusted ones. Pass it for that one step, and do not store it.
+   */
+  readonly recovered?: Uint8Array | undefined;
+}
+
+/** The bundle that a verifier trusts. */
+export interface TrustedBundle {
+  /** The bytes to store, and to pass as `last` from now on. */
+  readonly bundle: Uint8Array;
+  readonly trust: MeshTrust;
+  /** False if the verifier keeps its last bundle. */
+  readonly isNew: boolean;
+}
+
+/**
+ * Decides which bundle to trust after `last`. Returns `last` again if `offered` is valid but brings nothing newer.
+ * To load a stored bundle, pass it as both.
+ * @param last the previous result, or its stored `bundle`; undefined only for a verifier that never had one
+ * @param offered a bundle from any source
+ * @throws Refusal `wrong-mesh` if the group keys do not follow from the trusted ones, `root-forged` if those did not
+ * sign a change of the root, and the errors of `verifyBundle`
+ * @example
+ * ```ts
+ * const first = nextBundle(undefined, bundle, { rootFingerprint, now }, checks);
+ * first.trust.committee.members.length; // => 4
+ * nextBundle(first.bundle, bundle, { rootFingerprint, now }, checks).isNew; // => false
+ * ```
+ */
+export function nextBundle(
+  last: TrustedBundle | Uint8Array | undefined,
+  offered: Uint8Array,
+  pins: TrustPins,
+  checks: SignatureChecks,
+): TrustedBundle {
+  const found = verifyBundle(offered, pins, checks);
+  const stored = last instanceof Uint8Array ? last : last?.bundle;
+  const isSame = stored !== undefined && equalBytes(stored, offered);
+  const known = last instanceof Uint8Array ? (isSame ? found : reopen(last, pins, checks)) : last?.trust;
+  const roots = rootsIn(offered);
+  if (stored !== undefined) expectReached(roots, markOf({ certificates: rootsIn(stored) }));
+  expectLaterRoot(found, pins.laterRoot);
+  expectFacts(found, pins, ["chainId", "anchor"], "the pinned one");
+  if (known === undefined) expectFacts(found, pins, ["registry", "revocationList"], "the pinned one");
+  else expectFacts(found, known, ["meshId", "chainId", "anchor"], "that of the last bundle");
+
+  const recovered = recoveredKeys(offered, pins.recovered, known);
+  const trusted = recovered ?? known ?? pins.groupKeys;
+  if (trusted === undefined) return { bundle: offered, trust: found, isNew: true };
+  expectSuccession(found, trusted);
+
+  const kept = stored && known && !recovered ? { bundle: stored, trust: known, isNew: false } : undefined;
+  if (kept !== undefined) {
+    // A new root may correct these addresses: earlier versions adopted whichever ones the root key had certified.
+    if (equalBytes(markOf({ certificates: roots }).key, markOf({ certificates: rootsIn(kept.bundle) }).key)) {
+      expectFacts(found, kept.trust, ["registry", "revocationList"], "that of the last bundle");
+    }
+    if (!isNewer(found, kept.trust) && isValid(kept.trust, pins.now)) return kept;
+  }
+  if (!isKnownHistory(found, known, pins)) expectHistorySigner(found, trusted);
+
+  const bundle = hasUnknownFormerKeys(found, trusted) ? withoutSuccessions(offered, found) : offered;
+  const trust = bundle === offered ? found : verifyBundle(bundle, pins, checks);
+  if (kept === undefined || !lacks(trust, kept.trust, pins.now)) return { bundle, trust, isNew: true };
+  return isValid(kept.trust, pins.now) ? kept : { ...kept, trust: verifyBundle(kept.bundle, pins, checks) };
+}
+
+/** Reads a bundle that was trusted before. It may have expired since, or predate the root that is pinned now. */
+function reopen(last: Uint8Array, { rootFingerprint }: TrustPins, checks: SignatureChecks): MeshTrust {
+  const fingerprints = rootsIn(last).map(({ encoded }) => sha256(encoded));
+  const pinned = fingerprints.find((one) => equalBytes(one, rootFingerprint)) ?? (fingerprints[0] as Uint8Array);
+  return verifyBundle(last, { rootFingerprint: pinned, now: undefined }, checks);
+}
+
+function isValid({ validity }: MeshTrust, now: number | undefined): boolean {
+  return now === undefined || now <= validity.notAfter;
+}
+
+const FACT_NAMES = {
+  meshId: "mesh id",
+  chainId: "chain",
+  anchor: "trust anchor",
+  registry: "validator registry",
+  revocationList: "revocation list",
+} as const;
+type Fact = keyof typeof FACT_NAMES;
+
+function expectFacts(found: MeshTrust, wanted: Pick<TrustPins, Fact>, facts: readonly Fact[], source: string): void {
+  for (const fact of facts) {
+    const [one, other] = [found[fact], wanted[fact]];
+    if (other === undefined || one === other) continue;
+    if (one instanceof Uint8Array && other instanceof Uint8Array && equalBytes(one, other)) continue;
+    throw new Refusal("wrong-mesh", `the bundle names another ${FACT_NAMES[fact]} than ${source}`, {
+      field: "bundle.crossCertificates",
+    });
+  }
+}
+
+function expectLaterRoot({ roots }: MeshTrust, laterRoot: Uint8Array | undefined): void {
+  if (laterRoot === undefined || roots?.certificates.some(({ encoded }) => equalBytes(sha256(encoded), laterRoot)))
+    return;
+  throw new Refusal("root-old", "the bundle lacks the root that was in force at this device's delivery");
+}
+
+/**
+ * Returns the keys that the owner has confirmed, unless the verifier has already accepted them or gone beyond them.
+ * They count whatever generation is known: a thief of the old keys may have led the verifier to any number.
+ */
+function recoveredKeys(
+  offered: Uint8Array,
+  fingerprint: Uint8Array | undefined,
+  known: MeshTrust | undefined,
+): GenerationTrust | undefined {
+  const cross =
+    fingerprint && decodeBundle(offered).crossCertificates.find((one) => equalBytes(sha256(one), fingerprint));
+  if (cross === undefined) return undefined;
+  const { generation, keys } = factsOf(cross);
+  const reached = known?.generations.some((one) => one.generation === generation && isSameKeys(one.keys, keys));
+  // The thief can also sign a succession to the recovered keys, which would keep the stolen ones valid as their former.
+  const keepsFormer = known?.generation === generation && known.former !== undefined;
+  return reached === true && !keepsFormer ? undefined : { generation, keys };
+}
+
+function factsOf(cross: Uint8Array): GenerationTrust {
+  return readMeshFacts(decodeX509Certificate(cross, "crossCertificate"), "crossCertificate");
+}
+
+/** New group keys count only if the trusted ones signed them, generation by generation. */
+function expectSuccession(found: MeshTrust, trusted: GenerationTrust): void {
+  if (found.generation < trusted.generation) {
+    throw new Refusal(
+      "generation-old",
+      `the bundle ends at generation ${found.generation}, but generation ${trusted.generation} was seen before`,
+    );
+  }
+  const [first, ...later] = found.generations.filter(({ generation }) => generation >= trusted.generation);
+  const same = first?.generation === trusted.generation && isSameKeys(first.keys, trusted.keys);
+  if (same && later.every(({ link }) => link !== undefined)) return;
+  const what = `group keys of generation ${found.generation} that do not follow the pinned ones of generation ${trusted.generation}`;
+  throw new Refusal("wrong-mesh", `the bundle has ${what}, without a signature by the old keys`, {
+    field: "bundle.crossCertificates",
+    advice:
+      "Fetch the bundle from another source. If the founder confirms a recovery, accept it with `device recover`, `cert recover` or `coap recover`.",
+  });
+}
+
+/** Compares generation, root history, committee list and expiry, in this order. */
+function isNewer(found: MeshTrust, known: MeshTrust): boolean {
+  const order = ({ generation, roots, committee, validity }: MeshTrust): number[] => [
+    generation,
+    roots?.generation ?? 0,
+    roots?.sequence ?? 0,
+    committee?.tick ?? -1,
+    roots === undefined ? 0 : validity.notAfter,
+  ];
+  const before = order(known);
+  const differences = order(found).map((value, i) => value - (before[i] as number));
+  return (differences.find((difference) => difference !== 0) ?? 0) > 0;
+}
+
+/**
+ * Whether the root history says nothing new, so that its signer does not matter. After a re-key, validators serve the
+ * previous generation's history until the root has certified the new keys.
+ */
+function isKnownHistory({ roots }: MeshTrust, known: MeshTrust | undefined, pins: TrustPins): boolean {
+  if (roots === undefined) return true;
+  if (known !== undefined) return known.roots !== undefined && equalBytes(roots.body, known.roots.body);
+  const current = roots.certificates.at(-1) as X509Certificate;
+  return equalBytes(sha256(current.encoded), pins.laterRoot ?? pins.rootFingerprint);
+}
+
+/** A thief of the root key can certify keys of its own as any earlier generation, and retired keys may be stolen. */
+function expectHistorySigner({ roots }: MeshTrust, trusted: GenerationTrust): void {
+  if (roots === undefined || roots.generation >= trusted.generation) return;
+  const message = `the root history is signed by generation ${roots.generation}, but generation ${trusted.generation} is known here`;
+  throw new Refusal("root-forged", message, { field: "bundle.rootHistory" });
+}
+
+/**
+ * Whether `found` has the trusted generation, but another handover to it, during which the verifier would accept other
+ * keys. Only the previous keys sign a succession: their thief can prolong the handover, and a thief of the root key can
+ * invent previous keys.
+ */
+function hasUnknownFormerKeys({ generation, former }: MeshTrust, trusted: GenerationTrust): boolean {
+  if (generation !== trusted.generation || former === undefined) return false;
+  return trusted.former?.since !== former.since || !isSameKeys(trusted.former.keys, former.keys);
+}
+
+/** @throws Refusal `wrong-mesh` if nothing but the successions leads to the newest keys */
+function withoutSuccessions(offered: Uint8Array, { generation }: MeshTrust): Uint8Array {
+  const bundle = decodeBundle(offered);
+  if (factsOf(bundle.crossCertificates.at(-1) as Uint8Array).generation === generation) {
+    return encodeBundle({ ...bundle, successions: undefined });
+  }
+  throw new Refusal("wrong-mesh", `the bundle has another succession to generation ${generation} than the known one`, {
+    field: "bundle.successions",
+    advice: "Fetch the bundle from another source, and inform the founder: a key may be stolen.",
+  });
+}
+
+/**
+ * Whether `found` lacks something that the verifier needs from `known`. Without the committee list, it has no
+ * validators to ask for another bundle. Without the succession to the current keys, it would stop accepting the
+ * previous keys, although they stay valid for some time after a re-key.
+ */
+function lacks(found: MeshTrust, known: MeshTrust, now: number | undefined): boolean {
+  const { former } = known;
+  const isRunning = former !== undefined && (now === undefined || isHandover(former, now));
+  const endsHandover = isRunning && found.generation === known.generation && found.former === undefined;
+  return endsHandover || (known.committee !== undefined && found.committee === undefined);
+}
