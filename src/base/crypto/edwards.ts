@@ -10,6 +10,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../collections/bounded-map.js";
 import { concatBytes } from "./bytes.js";
+import { verifyEd25519 } from "./ed25519-rules.js";
 
 /** Points are 32 bytes (RFC 8032), scalars below the order of the prime-order subgroup. */
 export interface Edwards {
@@ -24,7 +25,7 @@ export interface Edwards {
    * @throws Error if one of `multiplied` is not valid, which the multiplication detects
    */
   combine(points: readonly Uint8Array[], multiplied: readonly Uint8Array[], scalars: readonly bigint[]): Uint8Array;
-  /** Whether `signature` is a valid signature of `key` over the message (RFC 8032). */
+  /** Whether `signature` is a valid signature of `key` over the message, by the rules of ed25519-rules.ts. */
   verify(key: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
   /** SHA-512 of the concatenated parts. */
   hash(...parts: readonly Uint8Array[]): Uint8Array;
@@ -64,10 +65,7 @@ export const nobleEdwards: Edwards = {
     const sum = points.reduce((total, point) => total.add(decoded(point)), Point.ZERO);
     return sum.add(mulAddUnsafe(Point, multiplied.map(decoded), [...scalars])).toBytes();
   },
-  // Check R first. The library accepts an R outside the prime-order subgroup, but other verifiers reject such
-  // signatures.
-  verify: (key, message, signature) =>
-    nobleEdwards.isValid(signature.subarray(0, 32)) && ed25519.verify(signature, message, key, { zip215: false }),
+  verify: verifyEd25519,
   hash: (...parts) => sha512(concatBytes(...parts)),
 };
 

@@ -4,8 +4,8 @@
  */
 import { p256 } from "@noble/curves/nist.js";
 
-import { verifyEd25519 } from "./ed25519-key.js";
 import type { Bls } from "../crypto/bls.js";
+import { verifyEd25519 } from "../crypto/ed25519-rules.js";
 import { COSE_ALG, type GroupAlgorithm } from "../statements/cose.js";
 
 /** Verifies committee signatures: `nobleBls` of src/base/crypto, or a native implementation with the same results. */
@@ -13,7 +13,7 @@ export type SwarmSignatures = Pick<Bls, "verify">;
 
 /** Verifies signatures of devices and of the root. Returns false, and never throws, for invalid keys or signatures. */
 export interface DeviceSignatures {
-  /** RFC 8032 with exact comparison: see ed25519-key.ts. `publicKey` 32 bytes, `signature` 64. */
+  /** By the rules of docs/protocol/verification.md. `publicKey` 32 bytes, `signature` 64. */
   verifyEd25519(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;
   /** ECDSA with SHA-256 on P-256. `publicKey` 33 bytes (SEC 1 compressed), `signature` r | s with any valid s. */
   verifyP256(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean;

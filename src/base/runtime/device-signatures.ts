@@ -4,7 +4,7 @@ import { ECDH, constants, createHash, createPublicKey, verify, type KeyObject } 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../collections/bounded-map.js";
-import { isUsableEd25519Key } from "../encoding/ed25519-key.js";
+import { isUsableEd25519Point, isUsableEd25519Signature } from "../crypto/ed25519-rules.js";
 import type { DeviceSignatures } from "../encoding/signatures.js";
 import { p256KeyInfo } from "../encoding/public-key-info.js";
 
@@ -41,13 +41,14 @@ export function ed25519Key(key: Uint8Array): KeyObject | undefined {
   if (key.length !== 32) return undefined;
   const x = Buffer.from(key.buffer, key.byteOffset, key.length).toString("base64url");
   const imported = (): KeyObject => createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
-  return orUndefined(() => ed25519Keys.remember(x, () => (isUsableEd25519Key(key) ? imported() : undefined)));
+  return orUndefined(() => ed25519Keys.remember(x, () => (isUsableEd25519Point(key) ? imported() : undefined)));
 }
 
 export const nativeSignatures: DeviceSignatures = {
   verifyEd25519(publicKey, message, signature) {
     const key = ed25519Key(publicKey);
-    return key !== undefined && (orUndefined(() => verify(null, message, key, signature)) ?? false);
+    if (key === undefined || !isUsableEd25519Signature(signature)) return false;
+    return orUndefined(() => verify(null, message, key, signature)) ?? false;
   },
   verifyP256(publicKey, message, signature) {
     const key = p256Key(publicKey);

@@ -65,7 +65,8 @@ function edwardsBy(sodium: Sodium): Edwards {
       }
       return sum;
     },
-    verify: (key, message, signature) => sodium.crypto_sign_verify_detached(signature, message, key),
+    verify: (key, message, signature) =>
+      signature.length === 2 * BYTES && sodium.crypto_sign_verify_detached(signature, message, key),
     hash(...parts) {
       const hash = createHash("sha512");
       for (const part of parts) hash.update(part);

@@ -4,7 +4,7 @@
  * the public key and its path. The signer has to ensure that a key signs once, by recording its index on disk before it
  * returns the signature; a verifier that records indexes detects reuse.
  */
-import { type KeyObject, createHash, createPrivateKey, createPublicKey, sign, verify } from "node:crypto";
+import { type KeyObject, createHash, createPrivateKey, createPublicKey, sign } from "node:crypto";
 
 import { p256 } from "@noble/curves/nist.js";
 import { sha256 as nobleSha256 } from "@noble/hashes/sha2.js";
@@ -16,6 +16,7 @@ import { bytesToNumberBE, equalBytes } from "../../base/crypto/bytes.js";
 import { merkleLeaf, merklePath, merkleRoot, rootFromPath } from "../../base/crypto/merkle.js";
 import { KEY_TYPE, type KeyType } from "../../base/statements/cose.js";
 import { TAG } from "../../base/statements/tags.js";
+import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { hkdf, sha256, u16, wipe } from "../../base/runtime/kdf.js";
 import { ShardError } from "../core/errors.js";
 
@@ -25,7 +26,6 @@ export const MAXIMUM_ONE_TIME_KEYS = 16_384;
 
 /** PKCS#8 header before the 32 bytes of an Ed25519 private key (RFC 8410). */
 const ED25519_PKCS8 = hexToBytes("302e020100300506032b657004220420");
-const ED25519_SPKI = hexToBytes("302a300506032b6570032100");
 
 export interface OneTimeKey {
   readonly index: number;
@@ -208,11 +208,8 @@ export function verifyOnce(
 }
 
 function verifyWith(type: KeyType, publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean {
+  if (type === KEY_TYPE.ed25519) return nativeSignatures.verifyEd25519(publicKey, message, signature);
   try {
-    if (type === KEY_TYPE.ed25519) {
-      const key = createPublicKey({ key: Buffer.concat([ED25519_SPKI, publicKey]), format: "der", type: "spki" });
-      return verify(null, message, key, signature);
-    }
     return p256.verify(signature, message, publicKey, { lowS: false });
   } catch {
     return false;
