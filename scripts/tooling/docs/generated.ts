@@ -10,6 +10,7 @@ import { examples, formatExample } from "./examples.js";
 import { libraryPages } from "./library-pages.js";
 import { routesPage } from "./routes-page.js";
 import { settingsPage } from "./settings-files.js";
+import { VECTORS_PATH, vectorsText } from "./vectors/vectors.js";
 
 /** Returns the text of each page by its path in the checkout `project`. */
 export async function generatedPages(project: string): Promise<Map<string, string>> {
@@ -28,9 +29,10 @@ export async function generatedPages(project: string): Promise<Map<string, strin
   }
 }
 
-/** Returns the text of each example of the protocol by its path in the checkout. */
+/** Returns the text of each example of the protocol, and of its vectors, by its path. */
 export async function generatedExamples(): Promise<Map<string, string>> {
-  return new Map(
-    Object.entries(await examples()).map(([name, example]) => [`docs/examples/${name}.json`, formatExample(example)]),
+  const texts = Object.entries(await examples()).map(
+    ([name, example]) => [`docs/examples/${name}.json`, formatExample(example)] as const,
   );
+  return new Map([...texts, [VECTORS_PATH, vectorsText()]]);
 }

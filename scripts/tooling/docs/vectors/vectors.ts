@@ -1,0 +1,12 @@
+/** The published vectors of verifiers (docs/protocol/vectors.md). */
+import { bundles } from "./bundles.js";
+import { formatVectors } from "./format.js";
+import { messages } from "./messages.js";
+import { presentations } from "./presentations.js";
+import { signatures } from "./signatures.js";
+
+export const VECTORS_PATH = "docs/protocol/vectors.json";
+
+export function vectorsText(): string {
+  return formatVectors({ signatures, bundles, presentations, messages });
+}
