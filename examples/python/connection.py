@@ -8,16 +8,16 @@ import io
 import select
 import socket
 import time
-from datetime import timezone
 from hashlib import sha256
 
 from cryptography import x509
-from cryptography.exceptions import InvalidSignature
-from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+from nacl.exceptions import CryptoError
+from nacl.signing import VerifyKey
 from OpenSSL import SSL
 
 from encoding import Refused, decode
+from trust import utc
 
 SECONDS = 10
 LARGEST_RESPONSE = 100_000
@@ -88,19 +88,14 @@ def check_member(certificate, trust, member):
     name = f"{member.account.hex()}.validator.{trust.mesh_id.hex()[:8]}.swarm.internal"
     now = time.time()
     try:
-        Ed25519PublicKey.from_public_bytes(trust.group_key).verify(
-            certificate.signature, certificate.tbs_certificate_bytes)
+        VerifyKey(trust.group_key).verify(certificate.tbs_certificate_bytes, certificate.signature)
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         if name not in names.get_values_for_type(x509.DNSName):
             raise Refused("wrong-member", f"{member.endpoint} has the certificate of another validator")
-    except (InvalidSignature, x509.ExtensionNotFound):
+    except (CryptoError, ValueError, x509.ExtensionNotFound):
         raise Refused("not-certified", f"the swarm has not certified the TLS key of {member.endpoint}") from None
     if not utc(certificate.not_valid_before) <= now <= utc(certificate.not_valid_after):
         raise Refused("expired", f"the certificate of {member.endpoint} is not valid now")
-
-
-def utc(time_without_zone):
-    return time_without_zone.replace(tzinfo=timezone.utc).timestamp()
 
 
 class TlsSocket:

@@ -1,16 +1,19 @@
 """Compact certificate and revocation proof.
 
-See docs/protocol/certificates.md, section 2.1; docs/protocol/ledger.md, sections 1.6 and 1.7.
+See docs/protocol/certificates.md, section 2.1; docs/protocol/verification.md, sections 2 and 4.
 """
 
+import re
+from collections import namedtuple
 from dataclasses import dataclass
 from hashlib import sha256
 
-from encoding import CERTIFICATE, EDDSA, HEAD, Refused, Sign1, decode, ed25519_key, encode
-from encoding import read_key, shaped, to_sign, verify
+from encoding import BLS, CERTIFICATE, EDDSA, HEAD, Refused, Sign1, decode, ed25519_key, encode
+from encoding import SIGNED, read_key, shaped, to_sign, verify
 
 CLOCK_SKEW = 60
 PRIVATE_CLAIM = -65537
+SCOPE = re.compile(r"geo:[0-9b-hjkmnp-z]{1,12}|grp:[a-z0-9-]+(/[a-z0-9-]+){0,7}")
 
 
 @dataclass(frozen=True)
@@ -28,21 +31,37 @@ class Certificate:
 
 def read_certificate(data):
     signed = Sign1(data, CERTIFICATE, 300, "certificate")
-    form = {4: int, 5: int, 7: 16, 8: dict, 9: str, PRIVATE_CLAIM: [int, int, int]}
+    form = {4: int, 5: int, 7: 16, 8: dict, 9: str, PRIVATE_CLAIM: [int, int, range(256)]}
     claims = shaped(decode(signed.payload, 300, "certificate"), form, "certificate")
     key = read_key(shaped(claims[8], {1: dict}, "certificate")[1], "certificate")
+    if claims[5] >= claims[4] or not is_scope(claims[9]):
+        raise Refused("malformed", "the certificate has an empty validity period or an invalid scope")
     return Certificate(signed, claims[5], claims[4], claims[7], key, claims[9], *claims[PRIVATE_CLAIM])
 
 
-def check_certificate(certificate, trust, now):
-    """Checks generation and time. The signature is verified last, since it costs most."""
-    if certificate.generation != trust.generation:
-        old = certificate.generation < trust.generation
-        raise Refused("generation-old" if old else "generation-unknown", "the certificate has other group keys")
+def is_scope(text):
+    return len(text) <= 64 and SCOPE.fullmatch(text) is not None
+
+
+def check_generation(generation, trust, name="certificate"):
+    if generation != trust.generation:
+        code = "generation-old" if generation < trust.generation else "generation-unknown"
+        raise Refused(code, f"the {name} has the group keys of generation {generation}, not {trust.generation}")
+
+
+def check_validity(certificate, now):
     if now < certificate.not_before - CLOCK_SKEW:
         raise Refused("not-yet-valid", f"the certificate is valid from {certificate.not_before}")
     if now >= certificate.expires:
         raise Refused("expired", f"the certificate expired at {certificate.expires}")
+
+
+def check_scope(certificate, required, exact):
+    """Scopes of docs/protocol/ledger.md, section 1.3: a prefix for `geo:`, a folder for `grp:`."""
+    outer, inner = sorted((certificate.scope, required), key=len)
+    contains = is_scope(required) and inner.startswith(outer if outer.startswith("geo:") else outer + "/")
+    if outer != inner and (exact or not contains):
+        raise Refused("out-of-scope", f"the device belongs to {certificate.scope!r}")
 
 
 def check_swarm_signature(signed, trust):
@@ -51,54 +70,47 @@ def check_swarm_signature(signed, trust):
     signed.verify(ed25519_key(trust.group_key), trust.domain)
 
 
-@dataclass(frozen=True)
-class Proof:
-    head: list
-    algorithm: int
-    signature: bytes
-    word: bytes
-    path: list
-
-    @property
-    def number(self):
-        return self.head[0]
+Head = namedtuple("Head", "number root words issued expires block_number")
+Proof = namedtuple("Proof", "head algorithm signature word path")
 
 
 def read_proof(data):
-    value = decode(data, 1280, "revocation proof")
-    if type(value) is not list or len(value) != 5 or type(value[1]) is not int:
+    form = [[int, 32, range(1, 2**32), int, int, int], SIGNED, bytes, 32, bytes]
+    fields, algorithm, signature, word, path = shaped(decode(data, 1280, "revocation proof"), form, "revocation proof")
+    head = Head(*fields)
+    fits = 64 <= len(signature) <= 96 and len(path) == 32 * (head.words - 1).bit_length()
+    if not fits or head.issued >= head.expires or algorithm not in (BLS, EDDSA):
         raise Refused("malformed", "the revocation proof does not have the expected form")
-    head, algorithm, signature, word, path = value
-    shaped(head, [int, 32, int, int, int, int], "revocation proof")
-    shaped([signature, word, path], [bytes, 32, bytes], "revocation proof")
     return Proof(head, algorithm, signature, word, [path[at:at + 32] for at in range(0, len(path), 32)])
 
 
-def check_not_revoked(proof, index):
-    """Checks that the word of the device is in the head's tree, and its bit 0."""
-    words, position = proof.head[2], index // 256
-    if position >= words or len(proof.path) != (words - 1).bit_length():
+def is_revoked(proof, index):
+    """Checks that the word of the device is in the head's tree, and returns the device's bit."""
+    position = index // 256
+    if position >= proof.head.words:
         raise Refused("not-listed", "the revocation proof is not about this device")
     node, place = sha256(b"\0" + position.to_bytes(4, "big") + proof.word).digest(), position
     for sibling in proof.path:
         pair = sibling + node if place & 1 else node + sibling
         node, place = sha256(b"\1" + pair).digest(), place >> 1
-    if node != proof.head[1]:
+    if node != proof.head.root:
         raise Refused("not-listed", "the revocation proof does not lead to the root of its head")
-    if int.from_bytes(proof.word, "big") >> (index % 256) & 1:
-        raise Refused("revoked", f"device {index} is revoked or held")
+    return int.from_bytes(proof.word, "big") >> (index % 256) & 1 == 1
 
 
-def check_head(proof, trust, now, newest):
-    """Checks the head of the list; `newest` is the highest number that this device has seen."""
-    number, _, _, issued, expires, _ = proof.head
+def check_proof(proof, index, trust, now, memory, grace=0):
+    """Checks a device's proof, and remembers its head, also one that revokes it. `now` is None without a clock."""
+    head, revoked = proof.head, is_revoked(proof, index)
+    if (memory.time if now is None else now) >= head.expires + grace:
+        raise Refused("head-stale", f"the revocation proof expired at {head.expires}")
+    if now is not None and head.issued > now + CLOCK_SKEW:
+        raise Refused("head-future", f"the revocation head is from {head.issued}; check this device's clock")
+    if not revoked:
+        memory.check(head)
     if proof.algorithm != EDDSA:
         raise Refused("wrong-algorithm", "the revocation head is not signed under the Ed25519 group key")
-    message = to_sign(encode({1: EDDSA, 16: HEAD}), trust.domain, encode(proof.head))
+    message = to_sign(encode({1: EDDSA, 16: HEAD}), trust.domain, encode(list(head)))
     verify(EDDSA, ed25519_key(trust.group_key), message, proof.signature, "revocation head")
-    if now >= expires:
-        raise Refused("head-stale", f"the revocation proof expired at {expires}")
-    if issued > now + CLOCK_SKEW:
-        raise Refused("head-future", f"the revocation head is from {issued}; check this device's clock")
-    if number < newest:
-        raise Refused("head-rollback", f"the revocation head {number} is older than head {newest}, seen before")
+    memory.remember(head)
+    if revoked:
+        raise Refused("revoked", f"device {index} is revoked or held")

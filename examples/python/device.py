@@ -11,12 +11,13 @@ from pathlib import Path
 from nacl.signing import SigningKey
 
 from connection import Connection
-from credential import check_certificate, check_head, check_not_revoked, read_certificate, read_proof
+from credential import check_generation, check_proof, check_validity, read_certificate, read_proof
 from encoding import Refused
+from heads import HeadMemory
 from issuance import ENROL, IDENTITY_KEY, RENEW, request_certificate
 from presentation import answer, judge
 from provisioning import read_provisioning
-from trust import read_trust
+from trust import next_trust, read_trust
 
 
 class Device:
@@ -48,12 +49,12 @@ class Device:
         return read_provisioning(self.read("provisioning.json", "copy it from the registrar's batch"))
 
     @property
-    def newest_head(self):
+    def heads(self):
         path = self.folder / "head"
-        return int(path.read_text()) if path.exists() else 0
-
-    def remember(self, proof):
-        self.write("head", str(max(proof.number, self.newest_head)).encode())
+        newest = json.loads(path.read_text()) if path.exists() else None
+        if type(newest) is int:  # Swarmkeep 0.4.0 and earlier stored only the number.
+            newest = [newest, 0, None]
+        return HeadMemory(newest, lambda value: self.write("head", json.dumps(value).encode()))
 
     def trust(self):
         return read_trust(self.read("bundle.cbor", "run `device.py enrol`"), self.provisioning.pins, time.time())
@@ -73,18 +74,18 @@ class Device:
                 reasons.append(f"{endpoint}: {reason}")
         raise Refused("unreachable", "; ".join(reasons))
 
-    def refresh_trust(self):
+    def refresh_trust(self, confirmed=None):
         """Fetches the newest bundle, whose group keys have to be those that this device knows."""
-        known = self.trust() if (self.folder / "bundle.cbor").exists() else None
-        endpoints = [member.endpoint for member in known.members] if known else self.provisioning.validators
+        pins, stored = self.provisioning.pins, self.folder / "bundle.cbor"
+        # The stored bundle names the trusted keys even after it has expired.
+        known = read_trust(stored.read_bytes(), pins, None) if stored.exists() else None
+        endpoints = [member.endpoint for member in known.members if member.endpoint] if known else []
+        endpoints += [endpoint for endpoint in self.provisioning.validators if endpoint not in endpoints]
 
         def check(data):
-            trust = read_trust(data, self.provisioning.pins, time.time())
+            trust = next_trust(known, data, pins, time.time(), confirmed)
             if not trust.members:
                 raise Refused("no-committee", "the bundle has no committee list")
-            if known and trust.group_key != known.group_key:
-                raise Refused("keys-changed", "the mesh has new group keys, whose succession is signed with BLS12-381: "
-                              "if its operator confirms them, remove bundle.cbor and enrol again")
             return trust
 
         data, trust = self.fetch("/v1/bundle", endpoints, check)
@@ -112,27 +113,20 @@ class Device:
 
     def fresh_proof(self, trust, certificate):
         def check(data):
-            proof = read_proof(data)
-            check_not_revoked(proof, certificate.index)
-            check_head(proof, trust, time.time(), self.newest_head)
-            return proof
+            check_proof(read_proof(data), certificate.index, trust, time.time(), self.heads)
 
         path = f"/v1/drl/proof/{certificate.index}?alg=ed25519"
-        data, proof = self.fetch(path, [member.endpoint for member in trust.members if member.endpoint], check)
-        self.remember(proof)
-        return data
+        return self.fetch(path, [member.endpoint for member in trust.members if member.endpoint], check)[0]
 
     def answer(self, challenge, audience):
         trust, data = self.trust(), self.read("certificate.cbor", "run `device.py enrol`")
         certificate = read_certificate(data)
-        check_certificate(certificate, trust, time.time())
+        check_generation(certificate.generation, trust)
+        check_validity(certificate, time.time())
         return answer(data, self.fresh_proof(trust, certificate), self.key, trust.domain, challenge, audience)
 
     def judge(self, presentation, challenge, audience, scope):
-        certificate, proof = judge(presentation, self.trust(), challenge, audience, scope, time.time(),
-                                   self.newest_head)
-        self.remember(proof)
-        return certificate
+        return judge(presentation, self.trust(), challenge, audience, scope, time.time(), self.heads)[0]
 
 
 def arguments():
@@ -142,6 +136,8 @@ def arguments():
     commands.add_parser("key", help="create the device's key, and print the public key for the registrar")
     commands.add_parser("enrol", help="get the first certificate; needs provisioning.json in the folder")
     commands.add_parser("renew", help="replace the certificate")
+    confirm = commands.add_parser("confirm", help="accept new group keys that the mesh's founder has confirmed")
+    confirm.add_argument("fingerprint", type=bytes.fromhex, help="as `swarmkeep mesh certify` printed it")
     for name, text in (("answer", "answer a challenge"), ("judge", "judge an answer, offline")):
         command = commands.add_parser(name, help=text)
         command.add_argument("challenge", type=bytes.fromhex, help="16 to 64 bytes in hexadecimal digits")
@@ -163,6 +159,8 @@ def main():
     elif options.command in ("enrol", "renew"):
         certificate = device.enrol() if options.command == "enrol" else device.renew()
         print(f"device {certificate.index} is certified for {certificate.scope} until {certificate.expires}")
+    elif options.command == "confirm":
+        print(f"this device trusts generation {device.refresh_trust(options.fingerprint).generation}")
     elif options.command == "answer":
         options.file.write_bytes(device.answer(options.challenge, options.audience))
     else:

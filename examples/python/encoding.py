@@ -7,8 +7,10 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from nacl.exceptions import CryptoError
 from nacl.signing import VerifyKey
 
-EDDSA, ES256 = -8, -7
+EDDSA, ES256, BLS = -8, -7, -65601
 CERTIFICATE, HEAD, COMMITTEE, REQUEST, PRESENTATION = 65000, 65001, 65002, 65003, 65004
+ALGORITHMS = {CERTIFICATE: (BLS, EDDSA), COMMITTEE: (BLS,), PRESENTATION: (EDDSA, ES256)}
+SIGNED = range(1 - 2**53, 2**53)
 
 
 class Refused(Exception):
@@ -38,13 +40,18 @@ def decode(data, limit, name):
 
 
 def shaped(value, shape, name):
-    """Checks the value's form: a type, the length of a byte string, a list of forms, or a map from key to form."""
+    """Checks the value's form: a type, the length of a byte string, the range of an integer, a list of forms, or a map
+    from key to form.
+    """
     if isinstance(shape, int):
         good = type(value) is bytes and len(value) == shape
+    elif isinstance(shape, range):
+        good = type(value) is int and value in shape
     elif isinstance(shape, list):
         good = type(value) is list and len(value) == len(shape)
     elif isinstance(shape, dict):
-        good = type(value) is dict and value.keys() == shape.keys()
+        # In Python, True and 1.0 equal the key 1.
+        good = type(value) is dict and value.keys() == shape.keys() and all(type(key) is int for key in value)
     else:
         good = type(value) is shape and (shape is not int or 0 <= value < 2**53)
     if not good:
@@ -80,8 +87,10 @@ class Sign1:
         if type(tagged) is not cbor2.CBORTag or tagged.tag != 18:
             raise Refused("malformed", f"the {name} is not a COSE_Sign1")
         self.protected, _, self.payload, self.signature = shaped(tagged.value, [bytes, {}, bytes, bytes], name)
-        header = decode(self.protected, 16, name)
-        if type(header) is not dict or header.keys() != {1, 16} or header[16] != kind:
+        if not 1 <= len(self.signature) <= 1024:
+            raise Refused("malformed", f"the {name} has a signature of {len(self.signature)} bytes")
+        header = shaped(decode(self.protected, 1024, name), {1: SIGNED, 16: int}, name)
+        if header[16] != kind or header[1] not in ALGORITHMS[kind]:
             raise Refused("wrong-kind", f"this is not a {name}")
         self.algorithm = header[1]
         self.name = name
@@ -108,7 +117,7 @@ def verify(algorithm, cose_key, message, signature, name):
         if len(signature) != 64 or algorithm != {1: EDDSA, 2: ES256}[cose_key[1]]:
             raise ValueError
         if algorithm == EDDSA:
-            # libsodium refuses keys of small order and non-canonical values, as the protocol requires.
+            # libsodium has the rules of docs/protocol/verification.md, section 1. OpenSSL accepts more.
             VerifyKey(cose_key[-2]).verify(message, signature)
         else:
             point = bytes([2 + cose_key[-3]]) + cose_key[-2]

@@ -1,51 +1,53 @@
-"""Verification of a signed message, with the revocation proof that it contains.
-
-See docs/protocol/certificates.md, section 2.5.
-"""
+"""Verification of a signed message (docs/protocol/verification.md, section 5)."""
 
 import cbor2
 
-from credential import CLOCK_SKEW, check_certificate, check_head, check_not_revoked, check_swarm_signature
+from credential import CLOCK_SKEW, check_generation, check_proof, check_scope, check_swarm_signature, check_validity
 from credential import read_certificate, read_proof
-from encoding import Refused, decode, shaped, to_sign, verify
-from presentation import contains
+from encoding import EDDSA, ES256, SIGNED, Refused, decode, shaped, to_sign, verify
 
 MESSAGE, CERTIFICATE, PROOF = 65070, -65537, -65538
 
 
-def verify_message(data, trust, audience, scope, received, maximum_age=86_400):
+def verify_message(data, trust, audience, scope, received, memory, maximum_age=86_400, *, now=None, own_proof=None,
+                   grace=0, exact_scope=False):
     """Returns the signer's certificate, the message's id and its content. The caller refuses ids that it has seen.
 
-    `received` is the time of receipt by the verifier's own clock.
+    `received` is the time of receipt by the verifier's own clock, and `now` a later time of verification. `own_proof`
+    replaces the revocation proof in the message.
     """
     tagged = decode(data, 2**20 + 2560, "message")
     if type(tagged) is not cbor2.CBORTag or tagged.tag != 18:
         raise Refused("malformed", "the message is not a COSE_Sign1")
-    protected, others, content, signature = shaped(tagged.value, [bytes, dict, bytes, 64], "message")
-    form = {1: object, 4: 16, 15: {3: str, 6: int, 7: 16}, 16: int}
-    header = decode(protected, 1024, "message")
-    if type(header) is not dict or header.get(16) != MESSAGE:
+    protected, others, content, signature = shaped(tagged.value, [bytes, dict, bytes, bytes], "message")
+    header = shaped(decode(protected, 1024, "message"), dict, "message")
+    if type(header.get(16)) is int and header[16] != MESSAGE:
         raise Refused("wrong-kind", "this is not a message")
-    shaped({**header, 1: object()}, form, "message")  # `verify` checks the algorithm, a negative number
-    if PROOF not in others:
-        raise Refused("proof-missing", "the message has no revocation proof")
-    shaped(others, {CERTIFICATE: bytes, PROOF: bytes}, "message")
-    certificate, proof = read_certificate(others[CERTIFICATE]), read_proof(others[PROOF])
+    shaped(header, {1: SIGNED, 4: 16, 15: {3: str, 6: int, 7: 16}, 16: int}, "message")
+    shaped(others, {CERTIFICATE: bytes, PROOF: bytes} if PROOF in others else {CERTIFICATE: bytes}, "message")
     intended, signed_at, message_id = (header[15][claim] for claim in (3, 6, 7))
+    fits = len(signature) == 64 and 1 <= len(intended.encode()) <= 255 and len(content) <= 2**20
+    if not fits or header[1] not in (EDDSA, ES256) or (PROOF in others and not 1 <= len(others[PROOF]) <= 1280):
+        raise Refused("malformed", "the message does not have the expected form")
+    certificate = read_certificate(others[CERTIFICATE])
 
     if intended != audience:
         raise Refused("wrong-audience", f"the message is for {intended!r}")
-    if not (contains(certificate.scope, scope) or contains(scope, certificate.scope)):
-        raise Refused("out-of-scope", f"the device belongs to {certificate.scope!r}")
+    check_generation(certificate.generation, trust)
+    check_scope(certificate, scope, exact_scope)
     if header[4] != certificate.serial:
         raise Refused("wrong-certificate", "the message was signed with another certificate")
-    verify(header.get(1), certificate.key, to_sign(protected, trust.domain, content), signature, "message")
-    check_certificate(certificate, trust, signed_at)
+    verify(header[1], certificate.key, to_sign(protected, trust.domain, content), signature, "message")
     check_swarm_signature(certificate.signed, trust)
     if signed_at > received + CLOCK_SKEW:
         raise Refused("message-future", f"the message was signed at {signed_at}, after its receipt")
     if signed_at < received - maximum_age:
         raise Refused("message-stale", f"the message was signed at {signed_at}, too long before its receipt")
-    check_head(proof, trust, received, newest=0)
-    check_not_revoked(proof, certificate.index)
+    check_validity(certificate, signed_at)
+    if own_proof is None and PROOF not in others:
+        raise Refused("proof-missing", "the message has no revocation proof")
+    proof = read_proof(others[PROOF] if own_proof is None else own_proof)
+    if received >= proof.head.expires + grace:
+        raise Refused("head-stale", f"the revocation proof expired at {proof.head.expires}")
+    check_proof(proof, certificate.index, trust, max(received, min(proof.head.issued, now or received)), memory, grace)
     return certificate, message_id, content

@@ -1,9 +1,10 @@
-"""Answers a challenge, and judges the answer of another device offline (docs/protocol/certificates.md, section 2.1)."""
+"""Answers a challenge, and judges the answer of another device offline (docs/protocol/verification.md, section 4)."""
 
+from contextlib import suppress
 from hashlib import sha256
 
-from credential import check_certificate, check_head, check_not_revoked, check_swarm_signature
-from credential import read_certificate, read_proof
+from credential import check_generation, check_proof, check_scope, check_swarm_signature, check_validity
+from credential import is_revoked, read_certificate, read_proof
 from encoding import PRESENTATION, Refused, Sign1, decode, encode, shaped, sign1
 
 
@@ -12,33 +13,36 @@ def answer(certificate, proof, key, domain, challenge, audience):
     return encode([certificate, proof, sign1(PRESENTATION, payload, domain, key)])
 
 
-def judge(presentation, trust, challenge, audience, scope, now, newest_head=0):
+def judge(presentation, trust, challenge, audience, scope, now, memory, grace=0, exact_scope=False):
     """Returns certificate and proof of a device that is who it claims to be, or raises the first reason against it.
 
-    The caller stores the number of the proof's head, and passes the highest one the next time.
+    `now` is None without a clock. `memory` is the device's one HeadMemory.
     """
     parts = shaped(decode(presentation, 2560, "presentation"), [bytes, bytes, bytes], "presentation")
+    if not all(0 < len(part) <= limit for part, limit in zip(parts, (300, 1280, 640))):
+        raise Refused("malformed", "a part of the presentation is empty or too long")
     certificate, proof = read_certificate(parts[0]), read_proof(parts[1])
     signed = Sign1(parts[2], PRESENTATION, 640, "answer")
     answered = shaped(decode(signed.payload, 640, "answer"), [bytes, 32, str], "answer")
+    if not 16 <= len(answered[0]) <= 64 or len(answered[2].encode()) > 255:
+        raise Refused("malformed", "the answer's challenge or audience has an invalid length")
     if answered[0] != challenge:
         raise Refused("wrong-challenge", "the answer is for another challenge")
     if answered[1] != sha256(parts[0]).digest():
         raise Refused("wrong-certificate", "the answer is for another certificate")
     if answered[2] != audience:
         raise Refused("wrong-audience", f"the answer is for {answered[2]!r}")
-    check_certificate(certificate, trust, now)
-    if not (contains(certificate.scope, scope) or contains(scope, certificate.scope)):
-        raise Refused("out-of-scope", f"the device belongs to {certificate.scope!r}")
-    check_not_revoked(proof, certificate.index)
+    check_generation(certificate.generation, trust)
+    if now is not None:
+        check_validity(certificate, now)
+    check_scope(certificate, scope, exact_scope)
+    if is_revoked(proof, certificate.index):
+        with suppress(Refused):  # Remember a valid head, so that the device cannot go back to an older proof.
+            check_proof(proof, certificate.index, trust, now, memory, grace)
+        raise Refused("revoked", f"device {certificate.index} is revoked or held")
     signed.verify(certificate.key, trust.domain)
     check_swarm_signature(certificate.signed, trust)
-    check_head(proof, trust, now, newest_head)
+    check_proof(proof, certificate.index, trust, now, memory, grace)
+    if now is None and memory.time >= certificate.expires:
+        raise Refused("expired", f"the certificate expired at {certificate.expires}")
     return certificate, proof
-
-
-def contains(outer, inner):
-    """Scopes of docs/protocol/ledger.md, section 1.3: a prefix for `geo:`, a folder for `grp:`."""
-    if outer == inner:
-        return True
-    return inner.startswith(outer if outer.startswith("geo:") else outer + "/")

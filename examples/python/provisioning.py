@@ -12,6 +12,8 @@ class Pins:
     mesh_id: bytes
     chain_id: int
     anchor: bytes
+    group_key: tuple = None  # generation and Ed25519 key at the delivery
+    later_root: bytes = None
 
 
 @dataclass(frozen=True)
@@ -37,7 +39,10 @@ def read_provisioning(data):
             raise ValueError("this device supports format swarmkeep-device/1 with an Ed25519 key")
         octets = {name: bytes.fromhex(file[name].removeprefix("0x"))
                   for name in ("rootFingerprint", "meshId", "anchor", "manifestRoot", "salt", "publicKey")}
-        pins = Pins(octets["rootFingerprint"], octets["meshId"], int(file["chainId"]), octets["anchor"])
+        keys, later_root = file.get("groupKeys"), file.get("laterRoot")
+        pins = Pins(octets["rootFingerprint"], octets["meshId"], int(file["chainId"]), octets["anchor"],
+                    keys and (keys["generation"], bytes.fromhex(keys["ed25519"].removeprefix("0x"))),
+                    later_root and bytes.fromhex(later_root.removeprefix("0x")))
         manifest = [file["fleetId"], file["batch"], octets["manifestRoot"], file["base"], file["count"], octets["salt"],
                     1, octets["publicKey"], file["class"], bytes.fromhex("".join(file["path"]))]
         return Provisioning(pins, file["validators"], file["index"], file["scope"], file["class"],

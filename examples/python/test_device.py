@@ -7,9 +7,10 @@ from pathlib import Path
 import cbor2
 from nacl.signing import SigningKey
 
-from credential import check_head, check_not_revoked, read_certificate, read_proof
+from credential import check_proof, is_revoked, read_certificate, read_proof
 from encoding import CERTIFICATE, EDDSA, REQUEST, Refused, encode, ed25519_key, sign1, to_sign
 from frost import combine
+from heads import HeadMemory
 from presentation import answer, judge
 from provisioning import Pins, read_provisioning
 from trust import read_trust
@@ -42,7 +43,7 @@ class Examples(unittest.TestCase):
 
     def judge(self, presentation=ANSWER, **changes):
         expected = {"trust": self.trust, "challenge": CHALLENGE, "audience": AUDIENCE, "scope": SCOPE, "now": NOW}
-        return judge(presentation, **{**expected, **changes})
+        return judge(presentation, memory=HeadMemory(), **{**expected, **changes})
 
     def refused(self, code, function, *arguments, **changes):
         with self.assertRaises(Refused) as caught:
@@ -51,7 +52,7 @@ class Examples(unittest.TestCase):
 
     def test_accepts_the_neighbour(self):
         certificate, proof = self.judge()
-        self.assertEqual((certificate.index, certificate.scope, proof.number), (260, "geo:u33d", 60))
+        self.assertEqual((certificate.index, certificate.scope, proof.head.number), (260, "geo:u33d", 60))
 
     def test_signs_the_request_of_the_example(self):
         key = SigningKey(data("enrolment", "deviceSecret"))
@@ -85,23 +86,22 @@ class Examples(unittest.TestCase):
         self.refused("out-of-scope", self.judge, scope="geo:u34")
 
     def test_refuses_another_root(self):
-        self.refused("wrong-root", read_trust, BUNDLE, Pins(bytes(32), PINS.mesh_id, PINS.chain_id, PINS.anchor), NOW)
+        self.refused("wrong-mesh", read_trust, BUNDLE, Pins(bytes(32), PINS.mesh_id, PINS.chain_id, PINS.anchor), NOW)
         self.refused("wrong-mesh", read_trust, BUNDLE, Pins(PINS.root_fingerprint, bytes(32), 1, PINS.anchor), NOW)
         self.refused("expired", read_trust, BUNDLE, PINS, NOW + 20 * 31_536_000)
 
     def test_refuses_what_has_expired(self):
         proof = read_proof(cbor2.loads(ANSWER)[1])
         self.refused("head-stale", self.judge, now=proof.head[4])
-        self.refused("head-future", check_head, proof, self.trust, proof.head[3] - 61, 0)
-        self.refused("head-rollback", self.judge, newest_head=61)
+        self.refused("head-future", check_proof, proof, 260, self.trust, proof.head[3] - 61, HeadMemory())
+        self.refused("head-rollback", check_proof, proof, 260, self.trust, NOW, HeadMemory([61, NOW, "00" * 32]))
         self.refused("expired", self.judge, now=read_certificate(cbor2.loads(ANSWER)[0]).expires)
 
     def test_refuses_a_revoked_neighbour(self):
         proof = read_proof(data("drl-proof", "ed25519", "proof"))
-        check_not_revoked(proof, 260)
-        self.refused("revoked", check_not_revoked, proof, 261)
-        self.refused("not-listed", check_not_revoked, proof, 3)
-        self.refused("not-listed", check_not_revoked, proof, 512)
+        self.assertEqual((is_revoked(proof, 260), is_revoked(proof, 261)), (False, True))
+        self.refused("not-listed", is_revoked, proof, 3)
+        self.refused("not-listed", is_revoked, proof, 512)
 
     def test_refuses_truncated_and_changed_bytes(self):
         for length in range(len(ANSWER)):

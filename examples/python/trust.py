@@ -1,10 +1,12 @@
 """Trust bundle: root certificate, certified group keys and members.
 
-See docs/protocol/certificates.md, section 1; docs/protocol/statements.md, section 2.1.
+See docs/protocol/verification.md, section 3; docs/protocol/certificates.md, section 1.
 """
 
-from dataclasses import dataclass
-from datetime import datetime, timezone
+import re
+from dataclasses import dataclass, replace
+from datetime import timezone
+from hashlib import sha256
 
 from Cryptodome.Hash import keccak
 from cryptography import x509
@@ -13,9 +15,11 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
+from credential import CLOCK_SKEW, check_generation, is_scope
 from encoding import COMMITTEE, Refused, Sign1, decode, shaped
 
 MESH_EXTENSION = "1.2.840.113556.1.8000.2554.64817.37933.4410.58733.834.3333292.542243"
+ENDPOINT = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+):[0-9]{1,5}|")
 
 
 @dataclass(frozen=True)
@@ -48,54 +52,95 @@ def signing_domain(mesh_id, chain_id, anchor):
     return keccak256(b"".join(values) + anchor.rjust(32, b"\0") + mesh_id)
 
 
+def next_trust(last, bundle, pins, now, confirmed=None):
+    """Verifies a bundle from any source, given the Trust of the `last` one, or None on a new device.
+
+    A succession is signed with BLS12-381, so the group key has to stay the same until the owner has `confirmed` the
+    SHA-256 of the root CA's certificate for another one.
+    """
+    trust = read_trust(bundle, pins, now)
+    known = (last.generation, last.group_key) if last else pins.group_key
+    if known is None and pins.later_root is not None:
+        raise Refused("root-old", "the first root is replaced, and the provisioning file has no group keys")
+    if known is None or trust.fingerprint == confirmed or known == (trust.generation, trust.group_key):
+        return trust
+    raise Refused("generation-old" if trust.generation < known[0] else "wrong-mesh",
+                  f"the bundle has other group keys, of generation {trust.generation}: if the mesh's founder confirms "
+                  "them, run `device.py confirm` with the fingerprint that `swarmkeep mesh certify` printed")
+
+
 def read_trust(bundle, pins, now):
-    """Verifies a bundle from any source. `pins` are root fingerprint, mesh id, chain id and anchor of the factory."""
+    """Verifies a bundle by itself, which suffices only for a stored one: the root key alone can forge it."""
     content = decode(bundle, 100_000, "trust bundle")
-    if type(content) is not dict or not {1, 2} <= content.keys() <= {1, 2, 3, 4} or type(content[2]) is not list:
-        raise Refused("malformed", "the trust bundle does not have the expected form")
+    if type(content) is dict and 5 in content:
+        raise Refused("unsupported", "this device cannot read a root history")
+    optional = {key: form for key, form in {3: bytes, 4: list}.items() if type(content) is dict and key in content}
+    shaped(content, {1: bytes, 2: list, **optional}, "trust bundle")
+    if not all(1 <= len(content[key]) <= 64 for key in (2, 4) if key in content):
+        raise Refused("malformed", "the trust bundle needs 1 to 64 certificates of group keys, and of successions")
+    shaped(content[2], [bytes] * len(content[2]), "trust bundle")
+    if sha256(content[1]).digest() != pins.root_fingerprint:
+        raise Refused("wrong-mesh", "the bundle belongs to another root CA")
     root = read_certificate(content[1], "root certificate")
-    if root.fingerprint(SHA256()) != pins.root_fingerprint:
-        raise Refused("wrong-root", "the bundle belongs to another root CA")
-    if not isinstance(root.public_key(), ec.EllipticCurvePublicKey):
-        raise Refused("malformed", "the root CA's key is not a P-256 key")
+    if not isinstance(getattr(root.public_key(), "curve", None), ec.SECP256R1) or path_length(root) in (-1, 0):
+        raise Refused("wrong-kind", "the root certificate is not that of a CA with a P-256 key")
     check_issued(root, root, "root certificate")
-    check_validity(root, now, "root certificate")
-    if not 1 <= len(content[2]) <= 64:
-        raise Refused("malformed", "the trust bundle needs 1 to 64 certificates of group keys")
 
-    generation = 0
-    for der in content[2]:
-        certificate = read_certificate(der, "certificate of the group keys")
-        check_issued(certificate, root, "certificate of the group keys")
-        mesh = read_mesh_extension(certificate)
-        if (mesh[2], mesh[3], mesh[4]) != (pins.mesh_id, pins.chain_id, pins.anchor):
+    certified = [read_cross_certificate(der, root) for der in content[2]]
+    generation = -1
+    for certificate, mesh in certified:
+        if mesh[7] <= generation:
+            raise Refused("malformed", "the group keys are not of ascending generations")
+        if mesh[2] != pins.mesh_id:
             raise Refused("wrong-mesh", "the group keys belong to another mesh")
-        if mesh[7] <= generation or not isinstance(certificate.public_key(), ed25519.Ed25519PublicKey):
-            raise Refused("malformed", "the group keys are not Ed25519 keys of ascending generations")
         generation = mesh[7]
-    check_validity(certificate, now, "certificate of the group keys")
+    if (mesh[3], mesh[4]) != (pins.chain_id, pins.anchor):
+        raise Refused("wrong-mesh", "the group keys belong to another chain or contract")
+    for succession in content.get(4, ()):
+        if shaped(succession, [int, int, 48, 32, int, 96], "succession")[0] > generation:
+            raise Refused("keys-not-certified", "the root CA has not certified the committee's group keys")
+    if now is not None:
+        check_period(root, now, "root certificate")
+        check_period(certificate, now, "certificate of the group keys")
 
-    return Trust(
+    trust = Trust(
         generation=generation,
         group_key=certificate.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw),
         fingerprint=certificate.fingerprint(SHA256()),
         domain=signing_domain(pins.mesh_id, pins.chain_id, pins.anchor),
         mesh_id=pins.mesh_id,
-        members=read_members(content[3], generation) if 3 in content else (),
+        members=(),
     )
+    return replace(trust, members=read_members(content[3], trust)) if 3 in content else trust
 
 
-def read_members(data, generation):
+def read_members(data, trust):
     """Reads the committee list without its signature, which is of BLS12-381.
 
     Connections are authenticated by the member's certificate instead, and results by the group key.
     """
     payload = decode(Sign1(data, COMMITTEE, 24_576, "committee list").payload, 24_576, "committee list")
     content = shaped(payload, {1: int, 2: int, 3: int, 4: int, 5: list}, "committee list")
-    if content[1] != generation:
-        raise Refused("keys-not-certified", "the root CA has not certified the committee's group keys")
-    entries = [shaped(entry, [int, 20, str, 32, str, 48, 32], "committee list") for entry in content[5]]
+    entries = [shaped(entry, [range(1, 33), 20, str, 32, str, 48, 32], "committee list") for entry in content[5]]
+    seats = [entry[0] for entry in entries]
+    texts = (len(endpoint) <= 255 and ENDPOINT.fullmatch(endpoint) and (scope == "" or is_scope(scope))
+             for _, _, endpoint, _, scope, _, _ in entries)
+    if not seats or seats != sorted(set(seats)) or not all(texts):
+        raise Refused("malformed", "the committee list has invalid seats, endpoints or scopes")
+    check_generation(content[1], trust, "committee list")
     return tuple(Member(seat, account, endpoint, pin, key) for seat, account, endpoint, pin, _, _, key in entries)
+
+
+def read_cross_certificate(der, root):
+    name = "certificate of the group keys"
+    certificate = read_certificate(der, name)
+    if not isinstance(certificate.public_key(), ed25519.Ed25519PublicKey) or path_length(certificate) != 0:
+        raise Refused("wrong-kind", f"the {name} is not that of a CA with an Ed25519 key and path length 0")
+    mesh = read_mesh_extension(certificate)
+    if certificate.subject.rfc4514_string() != f"CN=Swarmkeep mesh {mesh[2].hex()[:8]}":
+        raise Refused("malformed", f"the {name} has another subject than its mesh's name")
+    check_issued(certificate, root, name)
+    return certificate, mesh
 
 
 def read_certificate(der, name):
@@ -107,26 +152,38 @@ def read_certificate(der, name):
     except (ValueError, TypeError, x509.DuplicateExtension) as error:
         raise Refused("malformed", f"the {name} is not a certificate: {error}") from None
     if any(entry.critical and isinstance(entry.value, x509.UnrecognizedExtension) for entry in extensions):
-        raise Refused("malformed", f"the {name} has an unknown critical extension")
+        raise Refused("wrong-kind", f"the {name} has an unknown critical extension")
     return certificate
+
+
+def path_length(certificate):
+    """Returns -1 unless the certificate is of a CA, and None for an unlimited length."""
+    try:
+        constraints = certificate.extensions.get_extension_for_class(x509.BasicConstraints).value
+        usage = certificate.extensions.get_extension_for_class(x509.KeyUsage).value
+    except x509.ExtensionNotFound:
+        return -1
+    return constraints.path_length if constraints.ca and usage.key_cert_sign else -1
 
 
 def check_issued(certificate, root, name):
     try:
-        constraints = certificate.extensions.get_extension_for_class(x509.BasicConstraints).value
-        usage = certificate.extensions.get_extension_for_class(x509.KeyUsage).value
-        if certificate.issuer != root.subject or not (constraints.ca and usage.key_cert_sign and usage.crl_sign):
-            raise Refused("malformed", f"the {name} is not one of a CA, issued by the root")
+        if certificate.issuer != root.subject:
+            raise InvalidSignature
         root.public_key().verify(certificate.signature, certificate.tbs_certificate_bytes, ec.ECDSA(SHA256()))
-    except (InvalidSignature, x509.ExtensionNotFound):
+    except InvalidSignature:
         raise Refused("bad-signature", f"the {name} is not signed by the root CA") from None
 
 
-def check_validity(certificate, now, name):
-    time = datetime.fromtimestamp(now, timezone.utc).replace(tzinfo=None)
-    if not certificate.not_valid_before <= time <= certificate.not_valid_after:
-        raise Refused("expired", f"the {name} is valid from {certificate.not_valid_before} "
-                      f"to {certificate.not_valid_after}; check this device's clock")
+def check_period(certificate, now, name):
+    begins, ends = certificate.not_valid_before, certificate.not_valid_after
+    if not utc(begins) - CLOCK_SKEW <= now <= utc(ends):
+        raise Refused("expired" if now > utc(ends) else "not-yet-valid",
+                      f"the {name} is valid from {begins} to {ends}; check this device's clock")
+
+
+def utc(time_without_zone):
+    return time_without_zone.replace(tzinfo=timezone.utc).timestamp()
 
 
 def read_mesh_extension(certificate):

@@ -204,17 +204,18 @@ describe("messages of a device's agent", () => {
   const INSTALLED = "import sys, importlib.util as u; sys.exit(not all(map(u.find_spec, sys.argv[1:])))";
   const VERIFIER = `
 import json, sys
-from types import SimpleNamespace
 sys.path.insert(0, sys.argv[1])
 from encoding import Refused
+from heads import HeadMemory
 from message import verify_message
+from provisioning import Pins
 from trust import read_trust
 given = json.load(sys.stdin)
-pins = SimpleNamespace(chain_id=given["chain"], **{name: bytes.fromhex(text) for name, text in given["pins"].items()})
+pins = Pins(chain_id=given["chain"], **{name: bytes.fromhex(text) for name, text in given["pins"].items()})
 trust = read_trust(bytes.fromhex(given["bundle"]), pins, given["now"])
 for message, audience, received in given["cases"]:
     try:
-        certificate, _, content = verify_message(bytes.fromhex(message), trust, audience, "geo:u33", received, 300)
+        certificate, _, content = verify_message(bytes.fromhex(message), trust, audience, "geo:u33", received, HeadMemory(), 300)
         print(certificate.key[1], content.decode())
     except Refused as refused:
         print(refused.code)

@@ -39,7 +39,7 @@ describe("a device in Python", () => {
   const python = (...args: readonly string[]): Promise<Ran> => run("env", ["-C", CLIENT, PYTHON, "-B", ...args]);
 
   it("reads, signs and refuses the examples of the protocol", async () => {
-    const { code, stderr } = await python("-m", "unittest");
+    const { code, stderr } = await python("-m", "unittest", "test_device");
     expect(code, stderr).to.equal(0);
     expect(stderr).to.match(/Ran 11 tests/);
   });

@@ -1,0 +1,91 @@
+"""Runs the vectors of the protocol (docs/protocol/vectors.md): python3 -m unittest"""
+
+import json
+import unittest
+from pathlib import Path
+from types import SimpleNamespace
+
+from encoding import EDDSA, Refused, ed25519_key, verify
+from heads import HeadMemory
+from message import verify_message
+from presentation import judge
+from provisioning import Pins
+from trust import read_trust
+
+FILE = json.loads((Path(__file__).parents[2] / "docs" / "protocol" / "vectors.json").read_text(encoding="utf-8"))
+TEXTS = {"name", "expect", "audience", "scope", "scopeRule"}
+
+
+def to_bytes(text):
+    return b"".join(to_bytes(FILE["parts"][word[1:]]) if word[0] == "$" else bytes.fromhex(word)
+                    for word in text.split())
+
+
+def decoded(fields):
+    return SimpleNamespace(**{name: to_bytes(value) if type(value) is str and name not in TEXTS else value
+                              for name, value in {"needs": [], **fields}.items()})
+
+
+def cases(section):
+    return [decoded({**FILE[section]["defaults"], **case}) for case in FILE[section]["cases"]]
+
+
+def pins_of(case):
+    return Pins(case.rootFingerprint, case.meshId, case.chainId, case.anchor)
+
+
+def run_signature(case):
+    compressed = {1: 2, -1: 1, -2: case.key[1:], -3: case.key[0] == 3}
+    key = ed25519_key(case.key) if case.algorithm == EDDSA else compressed
+    verify(case.algorithm, key, case.message, case.signature, "vector")
+
+
+def run_bundle(case):
+    trust = read_trust(case.bundle, pins_of(case), case.now)
+    assert trust.generation == getattr(case, "generation", trust.generation)
+
+
+def run_presentation(case, memory):
+    trust = read_trust(case.bundle, pins_of(case), None)
+    judge(case.presentation, trust, case.challenge, case.audience, case.scope, case.now, memory, case.graceSeconds,
+          case.scopeRule == "equal")
+
+
+def run_message(case, memory):
+    trust = read_trust(case.bundle, pins_of(case), None)
+    verify_message(case.message, trust, case.audience, case.scope, case.receivedAt, memory, case.maximumAgeSeconds,
+                   now=case.now, own_proof=case.proof, grace=case.graceSeconds, exact_scope=case.scopeRule == "equal")
+
+
+class Vectors(unittest.TestCase):
+    def check(self, case, run, *state):
+        """This device has none of the features in `needs`. It may refuse those cases, but accepts no forgery."""
+        try:
+            run(case, *state)
+            result = "accepted"
+        except Refused as refusal:
+            result = refusal.code
+        with self.subTest(case.name):
+            if not case.needs or result == "accepted":
+                self.assertEqual(result, case.expect)
+
+    def test_signatures(self):
+        for case in cases("signatures"):
+            self.check(case, run_signature)
+
+    def test_bundles(self):
+        for case in cases("bundles"):
+            if "bls" not in case.needs:
+                self.check(case, run_bundle)
+
+    def test_presentations(self):
+        for case in cases("presentations"):
+            self.check(case, run_presentation, HeadMemory())
+
+    def test_messages(self):
+        for case in cases("messages"):
+            self.check(case, run_message, HeadMemory())
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,70 @@
+/** `cert verify` and `message verify` run the published vectors. Commands always have a clock. */
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { mock } from "node:test";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { BUNDLES, type BundleCase, MESSAGES, type MessageCase, PRESENTATIONS, type PresentationCase } from "./file.js";
+import { type VerifierCase, expectResults } from "./file.js";
+
+const hasClock = ({ now }: BundleCase): boolean => now !== null;
+
+async function fileWith(folder: string, name: string, bytes: Uint8Array): Promise<string> {
+  await writeFile(join(folder, name), bytesToHex(bytes));
+  return join(folder, name);
+}
+
+/** Runs a command as the verifier whose state is in `folder`, and returns its result. */
+async function command(folder: string, one: BundleCase, words: readonly string[]): Promise<string> {
+  const trust = ["--bundle", await fileWith(folder, "bundle", one.bundle), "--root", bytesToHex(one.rootFingerprint)];
+  const state = ["--memory", join(folder, "heads.json"), "--data", join(folder, "no-device")];
+  const clock = mock.method(Date, "now", () => 1000 * (one.now as number));
+  try {
+    const { code, stderr } = await swarmkeepInProcess([...words, ...trust, ...state, "--json"]);
+    return code === 0 ? "accepted" : (JSON.parse(stderr) as { error: { code: string } }).error.code;
+  } finally {
+    clock.mock.restore();
+  }
+}
+
+function requirements({ audience, scope, scopeRule, graceSeconds }: VerifierCase): string[] {
+  const optional = [...(scopeRule === "equal" ? ["--exact-scope"] : []), ...(graceSeconds ? ["--grace", `${graceSeconds}s`] : [])];
+  return ["--audience", audience, "--scope", scope, ...optional];
+}
+
+async function verifyPresentation(folder: string, one: PresentationCase): Promise<string> {
+  const file = await fileWith(folder, "presentation", one.presentation);
+  return command(folder, one, ["cert", "verify", file, "--challenge", bytesToHex(one.challenge), ...requirements(one)]);
+}
+
+async function verifyMessage(folder: string, one: MessageCase): Promise<string> {
+  const file = await fileWith(folder, "message", one.message);
+  const times = ["--received-at", new Date(1000 * one.receivedAt).toISOString(), "--max-age", `${one.maximumAgeSeconds}s`];
+  const proof = one.proof === null ? [] : ["--proof", await fileWith(folder, "proof", one.proof)];
+  return command(folder, one, ["message", "verify", file, ...times, ...proof, ...requirements(one)]);
+}
+
+/** Returns what the command says of the bundle. It has accepted the bundle if it goes on to ask for the challenge. */
+async function verifyBundle(folder: string, one: BundleCase): Promise<string> {
+  const shown = PRESENTATIONS[0] as PresentationCase;
+  const result = await command(folder, one, ["cert", "verify", await fileWith(folder, "shown", shown.presentation)]);
+  return result === "option-missing" ? "accepted" : result;
+}
+
+describe("the vectors, in the commands", () => {
+  after(removeScratchFolders);
+
+  it("bundles", () => {
+    // Without a device's folder, the commands pin only the root.
+    const cases = BUNDLES.filter((one) => hasClock(one) && one.name !== "another pinned mesh");
+    return expectResults(cases, async (one) => verifyBundle(await scratchFolder(), one));
+  });
+
+  it("presentations", () =>
+    expectResults(PRESENTATIONS.filter(hasClock), async (one) => verifyPresentation(await scratchFolder(), one)));
+
+  it("messages", () => expectResults(MESSAGES, async (one) => verifyMessage(await scratchFolder(), one)));
+});
