@@ -31,7 +31,10 @@ async function command(folder: string, one: BundleCase, words: readonly string[]
 }
 
 function requirements({ audience, scope, scopeRule, graceSeconds }: VerifierCase): string[] {
-  const optional = [...(scopeRule === "equal" ? ["--exact-scope"] : []), ...(graceSeconds ? ["--grace", `${graceSeconds}s`] : [])];
+  const optional = [
+    ...(scopeRule === "equal" ? ["--exact-scope"] : []),
+    ...(graceSeconds ? ["--grace", `${graceSeconds}s`] : []),
+  ];
   return ["--audience", audience, "--scope", scope, ...optional];
 }
 
@@ -42,7 +45,12 @@ async function verifyPresentation(folder: string, one: PresentationCase): Promis
 
 async function verifyMessage(folder: string, one: MessageCase): Promise<string> {
   const file = await fileWith(folder, "message", one.message);
-  const times = ["--received-at", new Date(1000 * one.receivedAt).toISOString(), "--max-age", `${one.maximumAgeSeconds}s`];
+  const times = [
+    "--received-at",
+    new Date(1000 * one.receivedAt).toISOString(),
+    "--max-age",
+    `${one.maximumAgeSeconds}s`,
+  ];
   const proof = one.proof === null ? [] : ["--proof", await fileWith(folder, "proof", one.proof)];
   return command(folder, one, ["message", "verify", file, ...times, ...proof, ...requirements(one)]);
 }
