@@ -48,7 +48,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 export const TEXT = readFileSync(new URL("../../../docs/protocol/vectors.json", import.meta.url), "utf8");
 const file = JSON.parse(TEXT) as Record<string, { defaults: Fields; cases: Fields[] }>;
-const parts = file.parts as unknown as Readonly<Record<string, string>>;
+const parts = file["parts"] as unknown as Readonly<Record<string, string>>;
 const TEXT_FIELDS = new Set(["name", "expect", "audience", "scope", "scopeRule"]);
 
 function bytesOf(text: string): Uint8Array {
