@@ -65,10 +65,10 @@ describe("docs/protocol", () => {
 
   it("has exactly the domain separation tags and domain tags of the code", () => {
     // Tags that are used only for files on one machine are not part of the protocol.
-    const { sealedFile, journalRecord, ...tags } = TAG;
+    const { sealedFile, backupSecret, journalRecord, ...tags } = TAG;
     const found = new Set(protocol.match(/swarmkeep\/[a-z-]+\/v\d+/g));
     expect([...found].toSorted()).to.deep.equal(Object.values(tags).toSorted());
-    expect(found).not.to.include(sealedFile).and.not.to.include(journalRecord);
+    for (const local of [sealedFile, backupSecret, journalRecord]) expect(found).not.to.include(local);
     const suites = new Set(protocol.match(/BLS_[A-Z]+_BLS12381G2_[A-Z0-9:_-]+/g));
     expect([...suites].toSorted()).to.deep.equal(Object.values(DST).toSorted());
   });

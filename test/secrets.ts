@@ -8,7 +8,7 @@ import { expect } from "chai";
 import { scratchFolder } from "./base/runtime/scratch.js";
 
 /** For a private key, only the scalar or seed is searched for, so that the key is found in any container. */
-type Secret = Uint8Array | string | KeyObject;
+export type Secret = Uint8Array | string | KeyObject;
 
 /** Two layers cover, for example, base64 of a JSON text that has the secret in hex. */
 const LAYERS = 2;

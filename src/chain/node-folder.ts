@@ -33,7 +33,7 @@ const KEYS = v.object({
   ...v.each(["tls", "certificate"], v.text("base64", /./)),
 });
 
-/** The keys are not sealed, because both engines read theirs from plain files. */
+/** The keys are not sealed, because both engines read theirs from plain files. A backup encrypts them. */
 export interface NodeFolder {
   file(...names: readonly string[]): string;
   readonly settings: NodeSettings;

@@ -181,6 +181,14 @@ async function passphraseOf(
   return givenPassphrase({ environment: { [PASSPHRASE_VARIABLE]: typed } });
 }
 
+/** Returns a function that prints an error as a warning on the standard error. */
+export function warningsOf(context: CommandContext): (warning: SwarmkeepError) => void {
+  return ({ code, message, advice }) => {
+    const json = JSON.stringify({ warning: { code, message, advice } });
+    process.stderr.write(context.globals.json === true ? `${json}\n` : `warning: ${message} (${code})\n  ${advice}\n`);
+  };
+}
+
 /** Loads the code of the command `name`. @throws SwarmkeepError `package-missing` if only the device's part is installed */
 export async function loaded<T>(name: string, load: () => Promise<T>): Promise<T> {
   try {

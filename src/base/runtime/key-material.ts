@@ -11,26 +11,32 @@ import { syncFolder } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 
 export const BACKUP = "a backup";
+export const PASSPHRASE = "a passphrase";
 export const FLEET_KEY = "a delegated key of a fleet";
 /** Marks the header of a recovery file that is encrypted with age. */
 export const RECOVERY_STANZA = "swarmkeep-recovery";
 /** How much of a file is inspected: enough to find a key that follows a certificate chain. */
-const READ_BYTES = 65_536;
+export const INSPECTED_BYTES = 65_536;
 
-const BY_CONTENT: readonly (readonly [RegExp, string])[] = [
-  [/"format":\s*"swarmkeep recovery /, "a recovery file"],
+/** A pattern, the material that it recognises, and whether that is unencrypted. */
+type Rule = readonly [RegExp, string, "plain"?];
+
+const BY_CONTENT: readonly Rule[] = [
+  [/"format":\s*"swarmkeep recovery /, "a recovery file", "plain"],
   [/^\{"version":\d+,"(purpose|kdf)":/, "a sealed secret, or the salt that opens it"],
   [new RegExp(`^-> ${RECOVERY_STANZA}$`, "m"), "a recovery file"],
   // The CBOR array [1, fleet, 32 bytes, versions].
   // oxlint-disable-next-line no-control-regex
-  [/^\x84\x01([\x00-\x17]|\x18.|\x19.{2}|\x1a.{4}|\x1b.{8})\x58\x20.{33}/s, FLEET_KEY],
+  [/^\x84\x01([\x00-\x17]|\x18.|\x19.{2}|\x1a.{4}|\x1b.{8})\x58\x20.{33}/s, FLEET_KEY, "plain"],
   [/"crypto"\s*:\s*\{.{0,2000}"kdf"/is, "a keystore"],
-  [/^(-----BEGIN [A-Z0-9 ]*PRIVATE KEY|AGE-SECRET-KEY-|\/key\/swarm\/psk\/)/m, "a private key"],
+  [/^(-----BEGIN [A-Z0-9 ]*PRIVATE KEY|AGE-SECRET-KEY-|\/key\/swarm\/psk\/)/m, "a private key", "plain"],
 ];
-const BY_NAME: readonly (readonly [RegExp, string])[] = [
+const BY_NAME: readonly Rule[] = [
   [/\.recovery\.age$/, "a recovery file"],
-  [/([\\/]|^)key\.der$|\.(p12|pfx)$/, "a private key"],
-  [/([\\/.]|^)passphrase$/, "a passphrase"],
+  [/([\\/]|^)key\.der$|\.(p12|pfx)$/, "a private key", "plain"],
+  [/[\\/](chain[\\/]keys\.json|geth[\\/](nodekey|jwtsecret))$/, "the keys of a ledger node", "plain"],
+  [/[\\/](vault-tokens|acme-credential\.json|ready\.txt)$/, "an access token", "plain"],
+  [/([\\/.]|^)passphrase$/, PASSPHRASE, "plain"],
 ];
 
 /**
@@ -42,15 +48,25 @@ export async function keyMaterialIn(path: string): Promise<string | undefined> {
   if (isBackup(start)) return BACKUP;
   const isInClient = /[\\/]keys[\\/][^\\/]+\.cbor$/.test(path) && existsSync(join(dirname(path), "..", "folder.json"));
   if (isInClient) return "the record of a custody key";
+  return ruleFor(path, start)?.[1];
+}
+
+/** Describes the unencrypted secret in a file that begins with `start`; undefined if none can be recognised. */
+export function plainSecretOf(path: string, start: Buffer): string | undefined {
+  const [, material, form] = ruleFor(path, start) ?? [];
+  return form === "plain" ? material : undefined;
+}
+
+function ruleFor(path: string, start: Buffer): Rule | undefined {
   const text = start.toString("latin1");
-  return (BY_CONTENT.find(([pattern]) => pattern.test(text)) ?? BY_NAME.find(([pattern]) => pattern.test(path)))?.[1];
+  return BY_CONTENT.find(([pattern]) => pattern.test(text)) ?? BY_NAME.find(([pattern]) => pattern.test(path));
 }
 
 async function startOf(path: string): Promise<Buffer> {
   try {
     const handle = await open(path, "r");
     const { buffer, bytesRead } = await handle
-      .read(Buffer.alloc(READ_BYTES), 0, READ_BYTES, 0)
+      .read(Buffer.alloc(INSPECTED_BYTES), 0, INSPECTED_BYTES, 0)
       .finally(() => handle.close());
     return buffer.subarray(0, bytesRead);
   } catch (error) {

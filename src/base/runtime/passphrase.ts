@@ -122,9 +122,14 @@ export function hasPassphrase(environment: NodeJS.ProcessEnv = process.env): boo
   return Boolean(environment[PASSPHRASE_FILE_VARIABLE]) || environment[PASSPHRASE_VARIABLE] !== undefined;
 }
 
+/** Returns the path of the file with the salt of a folder's passphrase; undefined if it has none. */
+export function sealOf(folder: string): string | undefined {
+  return SEALS.map((name) => join(folder, name)).find((path) => existsSync(path));
+}
+
 /** Whether a passphrase has already been set for a folder. */
 export function isSealed(folder: string): boolean {
-  return SEALS.some((name) => existsSync(join(folder, name)));
+  return sealOf(folder) !== undefined;
 }
 
 /** Same as `givenPassphrase`, for a single use. @param folder the existing folder to open */

@@ -4,12 +4,24 @@
  * When a process starts, scrypt (RFC 7914) derives a sealing key from the passphrase; each file then needs only one
  * HKDF and one AES-256-GCM pass. Every file has its own key, HKDF-SHA-256(sealing key, salt of the file, tag |
  * purpose), so the nonce may be constant. The purpose is authenticated, so one file cannot replace another.
+ *
+ * A key pair also derives from the sealing key. Its public key, the recipient, is stored with the salt, so that a
+ * backup can encrypt to the passphrase without knowing it.
  */
-import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, scrypt } from "node:crypto";
+import {
+  type KeyObject,
+  createCipheriv,
+  createDecipheriv,
+  createPrivateKey,
+  createPublicKey,
+  hkdfSync,
+  randomBytes,
+  scrypt,
+} from "node:crypto";
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 
-import { bytesToHex } from "@noble/hashes/utils.js";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import * as v from "../encoding/schema.js";
 import { TAG } from "../statements/tags.js";
@@ -35,6 +47,9 @@ const KEY_LENGTH = 32;
 const AUTH_TAG_LENGTH = 16;
 const NONCE = new Uint8Array(12);
 const CHECK_PURPOSE = "passphrase check";
+const MAXIMUM_HEADER_BYTES = 4_096;
+/** The start of an Ed25519 key in PKCS#8 (RFC 8410), which its seed follows. */
+const PKCS8_PREFIX = hexToBytes("302e020100300506032b657004220420");
 
 export interface Sealer {
   /** Encrypts a secret, and returns the content for a sealed file. */
@@ -60,10 +75,11 @@ export interface Sealer {
  */
 export async function openSealer(path: string, passphrase: string, cost: KdfCost = STRONG_KDF): Promise<Sealer> {
   expectResealed(dirname(path));
-  const existing = await readIfPresent(path, 4096);
+  const existing = await readIfPresent(path, MAXIMUM_HEADER_BYTES);
   if (existing === undefined) {
     const salt = randomBytes(SALT_LENGTH);
-    const sealer = sealerOf(await derive(passphrase, salt, cost));
+    const key = await derive(passphrase, salt, cost);
+    const sealer = sealerOf(key);
     const check = sealer.seal(CHECK_PURPOSE, randomBytes(KEY_LENGTH));
     const header = {
       version: VERSION,
@@ -71,12 +87,63 @@ export async function openSealer(path: string, passphrase: string, cost: KdfCost
       ...cost,
       salt: bytesToHex(salt),
       check: parse(v.anyObject, path, check),
+      recipient: publicKeyOf(recipientKey(key)),
     };
     await writeAtomically(path, `${JSON.stringify(header)}\n`);
     return sealer;
   }
   const header = parseHeader(path, existing);
-  const sealer = sealerOf(await derive(passphrase, header.salt, header.cost), () => expectSalt(path, header.salt));
+  return sealerOf(await checkedKey(path, header, passphrase), () => expectSalt(path, header.salt));
+}
+
+/**
+ * Returns the Ed25519 public key that belongs to the passphrase; undefined for a salt that was stored without it.
+ * @throws SwarmkeepError `sealed-file-damaged`, and file errors
+ */
+export async function recipientOf(path: string): Promise<Uint8Array | undefined> {
+  return parse(RECIPIENT, path, await readLimited(path, MAXIMUM_HEADER_BYTES)).recipient;
+}
+
+/** Returns the private key of `recipientOf`. @throws SwarmkeepError as `openSealer` */
+export async function openRecipient(path: string, passphrase: string): Promise<KeyObject> {
+  const key = await checkedKey(path, parseHeader(path, await readLimited(path, MAXIMUM_HEADER_BYTES)), passphrase);
+  try {
+    return recipientKey(key);
+  } finally {
+    key.fill(0);
+  }
+}
+
+/**
+ * Adds the recipient to a salt that lacks it. The caller must hold the folder's lock, or this could undo a part of a
+ * passphrase change.
+ * @throws SwarmkeepError as `openSealer`
+ */
+export async function addRecipient(path: string, passphrase: string): Promise<void> {
+  if ((await recipientOf(path)) !== undefined) return;
+  const recipient = publicKeyOf(await openRecipient(path, passphrase));
+  const header = parse(v.anyObject, path, await readLimited(path, MAXIMUM_HEADER_BYTES));
+  await writeAtomically(path, `${JSON.stringify({ ...header, recipient })}\n`);
+}
+
+function recipientKey(sealingKey: Uint8Array): KeyObject {
+  const seed = new Uint8Array(hkdfSync("sha256", sealingKey, "", TAG.backupSecret, KEY_LENGTH));
+  const key = Buffer.concat([PKCS8_PREFIX, seed]);
+  try {
+    return createPrivateKey({ key, format: "der", type: "pkcs8" });
+  } finally {
+    for (const secret of [seed, key]) secret.fill(0);
+  }
+}
+
+function publicKeyOf(key: KeyObject): string {
+  return bytesToHex(createPublicKey(key).export({ format: "der", type: "spki" }).subarray(-KEY_LENGTH));
+}
+
+/** Derives the sealing key of an existing salt. @throws SwarmkeepError `wrong-passphrase` */
+async function checkedKey(path: string, header: Header, passphrase: string): Promise<Uint8Array> {
+  const key = await derive(passphrase, header.salt, header.cost);
+  const sealer = sealerOf(key, () => expectSalt(path, header.salt));
   try {
     sealer.unseal(CHECK_PURPOSE, header.check, path).fill(0);
   } catch (error) {
@@ -89,7 +156,7 @@ export async function openSealer(path: string, passphrase: string, cost: KdfCost
       cause: error,
     });
   }
-  return sealer;
+  return key;
 }
 
 /**
@@ -206,6 +273,7 @@ const HEADER = v.object({
   salt: v.bytes(SALT_LENGTH),
   check: v.optional(v.unknown()),
 });
+const RECIPIENT = v.object({ recipient: v.optional(v.bytes(KEY_LENGTH)) });
 
 function parse<T>(schema: v.Schema<T>, path: string, content: Uint8Array): T {
   return v.readJson(
@@ -230,7 +298,9 @@ function parseSealed(path: string, purpose: string, content: Uint8Array): { salt
   return { salt: file.salt, sealed };
 }
 
-function parseHeader(path: string, content: Uint8Array): { salt: Uint8Array; cost: KdfCost; check: Uint8Array } {
+type Header = { readonly salt: Uint8Array; readonly cost: KdfCost; readonly check: Uint8Array };
+
+function parseHeader(path: string, content: Uint8Array): Header {
   const { salt, n, r, p, check } = parse(HEADER, path, content);
   return { salt, cost: { n, r, p }, check: Buffer.from(JSON.stringify(check) ?? "") };
 }

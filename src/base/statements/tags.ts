@@ -119,6 +119,7 @@ export const TAG = {
   thresholdEcdsa: "swarmkeep/threshold-ecdsa/v1",
   /** Not part of the protocol: files on the local disk. */
   sealedFile: "swarmkeep/sealed-file/v1",
+  backupSecret: "swarmkeep/backup-secret/v1",
   journalRecord: "swarmkeep/journal-record/v1",
 } as const;
 

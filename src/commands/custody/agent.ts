@@ -6,6 +6,7 @@ import type { Command } from "commander";
 import { type KeyAccess, keepUp } from "../../custody/client/custody-keys.js";
 import { anchorLogs } from "../../custody/client/anchoring.js";
 import { presentKeys } from "../../custody/client/deleted-keys.js";
+import { prepareBackups } from "../../custody/client/key-folder.js";
 import { pendingRequests } from "../../custody/client/pending-requests.js";
 import { offeredKeys } from "../../custody/ssh/offered-keys.js";
 import { startSshAgent } from "../../custody/ssh/ssh-agent.js";
@@ -53,6 +54,9 @@ export function registerAgent(group: Command): void {
         const { folder } = access;
         const log = createLogger({ name: "keys-agent" });
         const custodians = await parseSources(options);
+        await prepareBackups(folder, await context.passphrase(folder.path)).catch((error: unknown) =>
+          log.warn({ error }, "backups need the passphrase to encrypt the tokens"),
+        );
         const learn = (): Promise<void> =>
           learnKeys(access, { custodians }).catch((error: unknown) =>
             log.warn({ error }, "custodians could not be asked for keys that this folder lacks"),

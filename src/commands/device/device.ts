@@ -39,6 +39,7 @@ import {
   parseHex,
   readInput,
   renderError,
+  warningsOf,
 } from "../../terminal/command.js";
 import { describeCertificate, describeHead, describeX509 } from "../shared/describe-objects.js";
 import {
@@ -218,13 +219,6 @@ export function register(group: Command): void {
         });
       }),
     );
-}
-
-function warningsOf(context: CommandContext): (warning: SwarmkeepError) => void {
-  return ({ code, message, advice }) => {
-    const json = JSON.stringify({ warning: { code, message, advice } });
-    process.stderr.write(context.globals.json === true ? `${json}\n` : `warning: ${message} (${code})\n  ${advice}\n`);
-  };
 }
 
 /** Opens the device in the data folder, and ends `work` on an interruption. */

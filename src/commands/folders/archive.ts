@@ -18,7 +18,8 @@ import { MAXIMUM_DEPTH, walk } from "./walk.js";
 
 const MANIFEST = "swarmkeep-backup.json";
 const TOP = "data";
-const FORMAT = 1;
+/** Format 2 has encrypted secrets, which a reader of format 1 would not open. Other archives keep format 1. */
+const FORMAT = 2;
 const MAXIMUM_MANIFEST_BYTES = 1 << 20;
 const MAXIMUM_ENTRIES = 20_000_000;
 /** Bytes of an entry's headers and padding, with a long name; and of the archive's start and end. */
@@ -41,6 +42,7 @@ export type Manifest = {
 export function packed(
   folder: string,
   facts: Omit<Manifest, "entries" | "bytes">,
+  hasSealedSecrets: boolean,
 ): { manifest: Manifest; content: AsyncIterable<Uint8Array> } {
   const entries = [...walk(folder, () => true)].map(({ path, stats }) => {
     const isFile = stats?.isFile() === true;
@@ -55,7 +57,7 @@ export function packed(
     await writer.close();
   }
   async function addAll(): Promise<void> {
-    const text = Buffer.from(`${JSON.stringify({ format: FORMAT, ...manifest })}\n`);
+    const text = Buffer.from(`${JSON.stringify({ format: hasSealedSecrets ? FORMAT : 1, ...manifest })}\n`);
     await add(MANIFEST, PRIVATE_FILE, text.length, [text]);
     await add(`${TOP}/`, PRIVATE_FOLDER, 0);
     for (const { path, isFile, size, mode } of entries) {

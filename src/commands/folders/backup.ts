@@ -1,4 +1,4 @@
-/** Backup of a data folder of any role, also while its process runs. Secrets stay sealed, so it needs no passphrase. */
+/** Backup of a data folder of any role, also while its process runs. It needs no passphrase. */
 import { createHash } from "node:crypto";
 import { existsSync, realpathSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -15,34 +15,43 @@ import { lockHolder } from "../../base/runtime/lock.js";
 import { isStandardOutput, outputFile, writeOutput } from "../../base/runtime/output.js";
 import { expectResealed } from "../../base/runtime/resealed.js";
 import { type LeftOut, type Manifest, packed } from "./archive.js";
+import { PlainSecrets, type SealingOptions, type SecretFiles } from "./plain-secrets.js";
 import { isTransient, isWholeMesh, omissionOf } from "./roles.js";
 import { takeSnapshot } from "./snapshot.js";
 import { type Found, statsOf, walk } from "./walk.js";
 
-export type Backup = Manifest & {
-  /** The archive's SHA-256, in hexadecimal. */
-  readonly sha256: string;
-  /** Files that kept changing during the backup. Each copy is intact, but they were taken at different times. */
-  readonly changing: readonly string[];
-  /** The path to which an earlier backup with the same name was moved. */
-  readonly previous: string | undefined;
-};
+export type Backup = Manifest &
+  SecretFiles & {
+    /** The archive's SHA-256, in hexadecimal. */
+    readonly sha256: string;
+    /** Files that kept changing during the backup. Each copy is intact, but they were taken at different times. */
+    readonly changing: readonly string[];
+    /** The path to which an earlier backup with the same name was moved. */
+    readonly previous: string | undefined;
+  };
 
 /**
  * @param out the archive's path, or `-`
- * @throws SwarmkeepError `no-data-folder`, `backup-inside`, `folder-busy`, `passphrase-change-unfinished`, and those of files
+ * @throws SwarmkeepError `no-data-folder`, `backup-inside`, `backup-unsealed`, `folder-busy`,
+ *   `passphrase-change-unfinished`, and those of files
  */
-export async function backUp(folder: string, out: string, withShares: boolean): Promise<Backup> {
+export async function backUp(
+  folder: string,
+  out: string,
+  withShares: boolean,
+  sealing: SealingOptions = {},
+): Promise<Backup> {
   const role = await roleOfFolder(folder);
   const root = realpathSync(folder);
   const roles = await rolesWithin(root);
   for (const path of roles.keys()) expectResealed(join(root, path));
   const leftOut = new Map<string, string>();
+  const secrets = new PlainSecrets(root);
   const isWanted = (found: Found): boolean => {
     if (isTransient(found.name)) return false;
     const reason = reasonToOmit(found, roles, withShares || isWholeMesh(role));
     if (reason !== undefined) leftOut.set(found.path, reason);
-    return reason === undefined;
+    return reason === undefined && !secrets.takes(found);
   };
   const copy = await scratchFor(out, root);
   try {
@@ -56,11 +65,13 @@ export async function backUp(folder: string, out: string, withShares: boolean): 
       const { LeaseStore } = await import("../../committee/node/signing/lease-store.js");
       await (await LeaseStore.open(join(copy, "presence.cbor"))).markAsOld();
     }
+    const files = await secrets.addTo(copy, isWholeMesh(role), sealing);
     const omitted: LeftOut[] = [...leftOut].map(([path, reason]) => ({ path: path.replace(/\p{Cc}/gu, "?"), reason }));
-    const { manifest, content } = packed(copy, { role, createdAt: Math.floor(Date.now() / 1_000), leftOut: omitted });
+    const facts = { role, createdAt: Math.floor(Date.now() / 1_000), leftOut: omitted };
+    const { manifest, content } = packed(copy, facts, files.sealed.length > 0);
     const hash = createHash("sha256");
     const previous = await writeArchive(out, hashed(content, hash));
-    return { ...manifest, sha256: bytesToHex(hash.digest()), changing, previous };
+    return { ...manifest, ...files, sha256: bytesToHex(hash.digest()), changing, previous };
   } finally {
     await rm(copy, { recursive: true, force: true });
   }

@@ -8,13 +8,14 @@ import type { Command } from "commander";
 import { roleOfFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { PASSPHRASE_VARIABLE, givenPassphrase, readPassphrase } from "../../base/runtime/passphrase.js";
-import { action, parseHex } from "../../terminal/command.js";
+import { action, parseHex, warningsOf } from "../../terminal/command.js";
 import { shownRole } from "../../terminal/compat/founder-role.js";
 import { typedPassphrase } from "../../terminal/typed-passphrase.js";
 import type { Manifest } from "./archive.js";
 import { backUp } from "./backup.js";
 import { type RoleOption, chosenFolder, withRoleOption } from "./chosen-folder.js";
 import { changePassphrase } from "./passphrase-change.js";
+import { unsealed } from "./plain-secrets.js";
 import { restore } from "./restore.js";
 import { isWholeMesh, stepsAfterRestore } from "./roles.js";
 
@@ -24,14 +25,20 @@ const SHOWN_PATHS = 5;
 
 export function registerBackup(group: Command): void {
   withRoleOption(group)
-    .description("write a backup of a data folder of any role, even while it is in use; secrets stay sealed")
+    .description("write a backup of a data folder of any role, even while it is in use; secrets are encrypted")
     .requiredOption("--out <file>", "the archive (tar.gz); - for the standard output")
     .option("--with-shares", "include a validator's shares of the group keys; destroy this backup within the epoch")
+    .option(
+      "--seal-all",
+      "encrypt a passphrase in the folder too, as that of `up`; fail rather than leave a secret readable",
+    )
     .action(
-      action<RoleOption & { out: string; withShares?: boolean }>(async (context, options) => {
+      action<RoleOption & { out: string; withShares?: boolean; sealAll?: boolean }>(async (context, options) => {
         const folder = chosenFolder(context, options);
-        const backup = await backUp(folder, options.out, options.withShares === true);
-        const { role, sha256, changing } = backup;
+        const sealing = { sealAll: options.sealAll, passphrase: context.passphrase };
+        const backup = await backUp(folder, options.out, options.withShares === true, sealing);
+        const { role, sha256, changing, sealed, plain } = backup;
+        if (plain.length > 0) warningsOf(context)(unsealed(plain));
         const lines = [
           `${options.out}: ${contentOf(backup)}`,
           `SHA-256 ${sha256}`,
@@ -39,13 +46,14 @@ export function registerBackup(group: Command): void {
             ? []
             : [`The previous backup is now ${backup.previous}: delete it when it is no longer needed.`]),
           ...omissionsOf(backup),
+          ...(sealed.length === 0 ? [] : [`encrypted, so that \`restore\` needs the passphrase: ${some(sealed)}`]),
           ...(changing.length === 0 ? [] : [`files that kept changing, each copied intact: ${some(changing)}`]),
           ...(hasCustomerShares(folder)
             ? [
                 "The backup contains shares of customers' keys, which rotating or deleting a key does not erase: keep only the newest backup.",
               ]
             : []),
-          isWholeMesh(role)
+          isWholeMesh(role) && plain.length > 0
             ? "The backup contains every share of this mesh and their passphrase: encrypt it before it leaves this machine."
             : "Store the passphrase separately from the backup: a restored folder needs today's passphrase.",
         ];
@@ -64,7 +72,8 @@ export function registerRestore(group: Command): void {
       action<RoleOption & { replace?: boolean; sha256?: string }>(async (context, options, name) => {
         const sha256 = options.sha256 === undefined ? undefined : parseHex(options.sha256, "--sha256", 32);
         const folder = chosenFolder(context, options);
-        const restored = await restore(piecesOf(name), folder, { name, replace: options.replace === true, sha256 });
+        const [replace, { passphrase }] = [options.replace === true, context];
+        const restored = await restore(piecesOf(name), folder, { name, replace, sha256, passphrase });
         const next = stepsAfterRestore(restored.role);
         const lines = [
           `${restored.folder}: ${contentOf(restored)}, as of ${new Date(restored.createdAt * 1_000).toISOString()}`,

@@ -12,6 +12,7 @@ import { openDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { type FolderContent, writeTogether } from "../../base/runtime/file-group.js";
 import { type Lock, isLockEntry, takeLock } from "../../base/runtime/lock.js";
+import { sealOf } from "../../base/runtime/passphrase.js";
 import { RESEALED, commitResealed } from "../../base/runtime/resealed.js";
 import { type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { loaded } from "../../terminal/command.js";
@@ -19,8 +20,6 @@ import { rolesWithin } from "./backup.js";
 import { isTransient, isWholeMesh } from "./roles.js";
 import { type Found, walk } from "./walk.js";
 
-/** Files with a role's passphrase salt and check value. Device deliveries contain separate files of this kind. */
-const OWN_HEADERS = ["seal.json", "kdf.json"];
 /** Number of leading bytes that are needed to recognise a file's type. */
 const START_BYTES = 48;
 const MAXIMUM_KEYSTORE_BYTES = 65_536n;
@@ -73,7 +72,7 @@ async function changeAll(
   let refusal: SwarmkeepError | undefined;
   for (const path of roles.keys()) {
     const folder = join(root, path);
-    const header = OWN_HEADERS.map((name) => join(folder, name)).find((one) => existsSync(one));
+    const header = sealOf(folder);
     if (header === undefined) continue;
     const present = await old(folder);
     const sealer = await sealerOrRefusal(header, present);

@@ -12,9 +12,11 @@ import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import { syncAll } from "../../base/runtime/file-group.js";
 import { lockHolder, takeLock } from "../../base/runtime/lock.js";
+import { readPassphrase } from "../../base/runtime/passphrase.js";
 import { isWindows } from "../../base/runtime/windows-files.js";
 import { type Manifest, badBackup, unpack } from "./archive.js";
 import { hashed, rolesWithin } from "./backup.js";
+import { openSecrets } from "./plain-secrets.js";
 import { isTransient } from "./roles.js";
 import { walk } from "./walk.js";
 
@@ -27,11 +29,13 @@ export interface RestoreOptions {
   readonly replace: boolean;
   /** The digest that the backup printed. */
   readonly sha256?: Uint8Array | undefined;
+  /** Called with the unpacked folder if the backup has encrypted secrets; by default it is read from the environment. */
+  readonly passphrase?: (folder: string) => Promise<string>;
 }
 
 export type Restored = Manifest & { readonly folder: string; readonly setAside: string | undefined };
 
-/** @throws SwarmkeepError `folder-exists`, `folder-locked`, `folder-role`, and errors of `unpack` */
+/** @throws SwarmkeepError `folder-exists`, `folder-locked`, `folder-role`, and errors of `unpack` and `openSecrets` */
 export async function restore(
   archive: AsyncIterable<Uint8Array>,
   path: string,
@@ -91,7 +95,7 @@ function isEmpty(folder: string): boolean {
 async function unpackChecked(
   archive: AsyncIterable<Uint8Array>,
   draft: string,
-  { name, sha256 }: RestoreOptions,
+  { name, sha256, passphrase = (folder) => readPassphrase({}, folder) }: RestoreOptions,
 ): Promise<Manifest> {
   const hash = createHash("sha256");
   const manifest = await unpack(hashed(archive, hash), draft, name);
@@ -100,6 +104,7 @@ async function unpackChecked(
   if (!(await hasDataFolder(draft)) || (await roleOfFolder(draft)) !== manifest.role) {
     throw badBackup(name, `it has no data folder of the role ${manifest.role}`);
   }
+  await openSecrets(draft, name, passphrase);
   for (const inner of (await rolesWithin(draft)).keys()) await markAsRestored(join(draft, inner), manifest.createdAt);
   await syncAll([
     draft,

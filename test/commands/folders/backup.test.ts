@@ -266,7 +266,7 @@ describe("backup and restore", () => {
       await expectRefused(await archive(one, { entries: 3 }), "files are missing");
       await expectRefused(await archive(one, { role: "device" }), "no data folder of the role device");
       await expectRefused(await archive(one, { leftOut: [{ path: "\u001b[2J", reason: "a" }] }), "a line of text");
-      await expectRefused(await archive(one, { format: 2 }), "has format 2", "backup-newer");
+      await expectRefused(await archive(one, { format: 3 }), "has format 3", "backup-newer");
       await expectRefused(await archive(one, { bytes: 2 ** 52 }), "the disk has", "disk-full");
       await expectRefused(gzipSync(await packTar(one)), "does not begin with");
       const padded = Buffer.concat([gunzipSync(await archive(one)), Buffer.alloc(20 << 20)]);

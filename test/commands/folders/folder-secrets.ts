@@ -1,0 +1,131 @@
+/** The secrets of a data folder, found with its passphrase, and what each file of a backup is. */
+import { createPrivateKey } from "node:crypto";
+import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+
+import { expect } from "chai";
+import { getBytes } from "ethers";
+
+import { readAccountKeystore } from "../../../src/base/runtime/account-keystore.js";
+import { readBlsKeystore } from "../../../src/base/runtime/bls-keystore.js";
+import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
+import { type Sealer, openSealer } from "../../../src/base/runtime/sealed-file.js";
+import { openNodeFolder } from "../../../src/chain/node-folder.js";
+import { rolesWithin } from "../../../src/commands/folders/backup.js";
+import { readRecoveryFile } from "../../../src/custody/client/recovery-files.js";
+import { ShareVault } from "../../../src/custody/node/share-vault.js";
+import type { Secret } from "../../secrets.js";
+import { filesOf } from "./roles.js";
+
+const SEALED = /^\{"version":1,"purpose":("[^"]*")/;
+const KEYSTORE = /"crypto"\s*:\s*\{/i;
+
+/** Reads the secrets of the files that the product stores unencrypted. */
+const PLAIN: readonly (readonly [RegExp, (text: string, path: string) => Secret[] | Promise<Secret[]>])[] = [
+  [/passphrase$/, (text) => [text.trim()]],
+  [/vault-tokens$/, (text) => text.trim().split("\n")],
+  [/acme-credential\.json$/, (text) => [Buffer.from(JSON.parse(text).hmacKey, "base64url")]],
+  [/ready\.txt$/, (text) => text.trim().split(" ").slice(-1)],
+  [/(nodekey|jwtsecret)$/, (text) => [Buffer.from(text.replace("0x", ""), "hex")]],
+  [/tls\.key$/, (text) => [createPrivateKey(text)]],
+  [/swarm\.key$/, (text) => [Buffer.from(text.trim().slice(-64), "hex")]],
+  [/\.recovery$/, async (_, path) => [(await readRecoveryFile(path)).identity.key]],
+  [
+    /chain\/keys\.json$/,
+    async (_, path) => {
+      const { secrets, tls } = await openNodeFolder(join(path, "..", ".."));
+      return [...Object.values(secrets), tls.key];
+    },
+  ],
+];
+
+/** Returns every key, share and token of a folder and of the folders inside it, and the content of each sealed file. */
+export async function secretsOf(root: string, passphrase: string): Promise<Secret[]> {
+  const sealers = new Map<string, Promise<Sealer>>();
+  const sealerAt = async (folder: string): Promise<Sealer> => {
+    const path = ["seal.json", "kdf.json"].map((name) => join(folder, name)).find((one) => existsSync(one));
+    if (path === undefined) return folder === root ? expect.fail("no salt") : sealerAt(dirname(folder));
+    const header = await readFile(path, "utf8");
+    if (!sealers.has(header)) sealers.set(header, openSealer(path, passphrase));
+    return sealers.get(header) as Promise<Sealer>;
+  };
+  const secrets: Secret[] = [passphrase];
+  for (const name of Object.keys(await filesOf(root))) {
+    const path = join(root, name);
+    const text = await readFile(path, "latin1");
+    const purpose = SEALED.exec(text)?.[1];
+    if (purpose !== undefined) {
+      secrets.push(...partsOf(await (await sealerAt(dirname(path))).read(path, JSON.parse(purpose))));
+    } else if (KEYSTORE.test(text) && basename(path) === "identity.json") {
+      secrets.push((await readBlsKeystore(path, passphrase)).secretKey);
+    } else if (KEYSTORE.test(text)) {
+      secrets.push(getBytes((await readAccountKeystore(path, passphrase)).privateKey));
+    } else secrets.push(...((await PLAIN.find(([pattern]) => pattern.test(name))?.[1](text, path)) ?? []));
+  }
+  for (const [inner, role] of await rolesWithin(root)) {
+    if (!existsSync(join(root, inner, "custody", "keys"))) continue;
+    const folder = await openDataFolder(join(root, inner), role);
+    const vault = await ShareVault.open(folder, await sealerAt(folder.path));
+    for (const id of await vault.keys()) {
+      const shares = (await vault.key(id))?.versions.flatMap((version) => [...version.shares.values()]) ?? [];
+      secrets.push(...shares.flatMap(({ g1, ed25519 }) => [g1, ed25519]).filter((share) => share.some(Boolean)));
+    }
+    await folder.close();
+  }
+  return secrets;
+}
+
+/** Short contents are keys, or end with one. Longer ones have public parts too, and are searched for as a whole. */
+function partsOf(content: Uint8Array): Secret[] {
+  if (content[0] === 0x30 && content.length > 40 && content.length < 200) {
+    return [createPrivateKey({ key: Buffer.from(content), format: "der", type: "pkcs8" })];
+  }
+  return content.length <= 80 ? [content.subarray(0, 32), content.subarray(-32)] : [content];
+}
+
+/** Files without a secret, by their path within a data folder. Add a new one only after reading what is written to it. */
+const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
+  "*": [/^(folder|mesh|finalised|witnessed-time)\.json$/, /^spending\/spent\.json$/, /^trust\.cbor$/],
+  operator: [
+    /^(deployment|genesis|mesh-parameters)\.json$/,
+    /^ignition\/deployments\/[^/]+\/(artifacts\/Mesh#\w+\.json|deployed_addresses\.json|journal\.jsonl)$/,
+    /^(issuer-chain\.cbor|root-crl\.der|(p256\/)?root\.pem)$/,
+  ],
+  validator: [
+    /^(member|validator)\.json$/,
+    /^(authority|crl|crl-delta|root-crl|validator|validator-twin|validator-twin-address)\.der$/,
+    /^(committee-list|head|issuer-chain|presence|revocations)\.cbor$/,
+    /^(acme\/taken-over|inherited|records-term|remembered-mesh\.bin|chain\/node\.json)$/,
+    /^(approvals\/\w+\.json|crl-twins\/[\w-]+\.crl|(attested|issued|votes)\/\w+\.journal|issued\/issued\.sqlite)$/,
+  ],
+  holder: [/^holder\.json$/],
+  registrar: [
+    /^batches\/[^/]+\/(batch\.json|devices\.bin|inventory\.bin|devices\/\d+\/provisioning\.json)$/,
+    /^shards\/[\d-]+\/(devices\.bin|run\.json)$/,
+  ],
+  keys: [
+    /^(audits|keys|directories)\/.+\.(cbor|short)$/,
+    /^(choices|transit)\/.+\.json$/,
+    /^(candidates|created\/\w+)$/,
+  ],
+  device: [
+    /^(bundle|certificate|commitments|issuer-chain|shard-map)\.cbor$/,
+    /^(ca|certificate|chain|root|twin|twin-crls)\.pem$/,
+    /^(certified|latencies|messages|provisioning)\.json$/,
+  ],
+  "coap-gateway": [/^gateway\.json$/],
+  explorer: [/^(index|requests)\.sqlite$/],
+  "own-mesh": [/^(chain\.json|chain\/chain\.sqlite|domains\.txt|roots\/[\w-]+\.pem|start\.json)$/],
+};
+const CUSTODIAN = /^custody\/(audit\/\w+\/\w+\.journal|(directories|standby)\/\w+\.cbor)$/;
+/** Files under keys that derive from a sealed secret, or that the folder does not have. */
+const ENCRYPTED = /^(shards\/[\d-]+\.pack|shards\.cbor|retained-keys\.sealed|custody\/labels\/\w+\.\w+)$/;
+
+/** Whether a file of a backup is known to be encrypted, a salt, or public. */
+export function isClassified(role: string, path: string, content: Uint8Array): boolean {
+  const text = Buffer.from(content).toString("latin1");
+  if (SEALED.test(text) || KEYSTORE.test(text) || text.startsWith('{"version":1,"kdf":"scrypt"')) return true;
+  if (path.endsWith(".sealed-for-restore")) return true;
+  return [...(PUBLIC["*"] ?? []), ...(PUBLIC[role] ?? []), CUSTODIAN, ENCRYPTED].some((pattern) => pattern.test(path));
+}
