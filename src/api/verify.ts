@@ -81,6 +81,7 @@ export {
   type HeadDomains,
   type HeadTrust,
   MINIMUM_WORDS,
+  type ProofVerifier,
   type SignedDrlHead,
   WORD_BITS,
   checkNotRevoked,
@@ -93,9 +94,11 @@ export {
   encodeSignedDrlHead,
   isListed,
   verifyDrlHead,
+  verifyDrlProof,
 } from "../ca/core/drl.js";
 export { type GraceUsed, MAXIMUM_GRACE_SECONDS } from "../ca/core/grace.js";
-export { type HeadMark, HeadMemory } from "../ca/core/head-memory.js";
+export type { DeviceProof, KnownList, KnownListing, KnownProof, SeenHead } from "../ca/core/head-mark.js";
+export { type HeadMark, HeadMemory, type ShownHead } from "../ca/core/head-memory.js";
 export {
   type Answer,
   CHALLENGE_LENGTH,

@@ -17,7 +17,6 @@ import {
   decodeCertificate,
 } from "../ca/core/certificate.js";
 import { type DrlHead, type SignedDrlHead, checkNotRevoked, decodeDrlProof } from "../ca/core/drl.js";
-import { HeadMemory } from "../ca/core/head-memory.js";
 import { makePresentation } from "../ca/core/presentation.js";
 import { MESSAGE_ID_LENGTH, signMessage } from "../ca/core/signed-message.js";
 import { keysOf } from "../committee/core/succession.js";
@@ -32,12 +31,12 @@ import { COSE_ALG, type GroupAlgorithm } from "../base/statements/cose.js";
 import { revocationReason } from "../base/statements/revocation-reason.js";
 import type { AnonymousCredentials } from "./attestation/anonymous.js";
 import { obtainAdmission } from "./certificates/candidacy.js";
-import { openHeadMemory } from "./revocation/head-file.js";
+import { joinHeadMemories, verifierHeadFile } from "./revocation/head-file.js";
 import { type IssuanceOptions, obtainCertificate } from "./certificates/issuance.js";
 import { Mesh } from "./mesh/mesh.js";
 import { finalEnrolment } from "../ca/client/provisioning/early-delivery.js";
 import { tooFewAnswers } from "./mesh/refusals.js";
-import { CRL_LIMITS, proofPath, proofWithin, revocationReaders } from "./revocation/revocation-data.js";
+import { CRL_LIMITS, newerProof, proofPath, proofWithin, revocationReaders } from "./revocation/revocation-data.js";
 import { LISTING_FILE, clearListing, readListing, recordListing } from "./revocation/own-listing.js";
 import { revokeSelf } from "./revocation/revocation.js";
 import type { SealingShards } from "./sealing.js";
@@ -122,8 +121,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     clock.repeating(work).catch((error: unknown) => {
       throw error instanceof GatherError ? tooFewAnswers(error) : error;
     });
-  const onDisk = await openHeadMemory(store.headPath);
-  const memory = store.isShared === true ? new HeadMemory(onDisk.mark, () => undefined) : onDisk;
+  const formerHeads = store.folder.file(verifierHeadFile(provisioning.meshId));
+  const memory = joinHeadMemories([store.headPath], [formerHeads], store.isShared);
   const jitter = random();
   const listingPath = store.folder.file(LISTING_FILE);
   const newestCrl = await store.newestCrl();
@@ -230,9 +229,10 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       throw new Refusal("revoked", error.message, { advice, cause: error });
     }
     if (index !== provisioning.index) return proof;
-    await store.saveProof(proof);
     if (store.isShared !== true) await clearListing(listingPath, decodeDrlProof(proof).head.issued);
-    return proof;
+    const newest = newerProof(proof, await store.proof().catch(() => undefined), read);
+    if (newest === proof) await store.saveProof(proof);
+    return newest;
   };
   const obtain = async (terms: IssuanceOptions): Promise<Uint8Array> => {
     try {

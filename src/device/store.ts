@@ -15,6 +15,7 @@
  * request.json        the pending certificate request, stored before it is sent
  * shortened.txt       the wanted lifetime, if members have granted less (corrected-terms.ts)
  * head.json           the newest revocation head seen
+ * head.json.d         what is known of the revocation list, shared by the agent and commands (head-file.ts)
  * crl.der             the newest X.509 revocation list (stored-crl.ts)
  * crl-time.json       time of the newest X.509 revocation list seen
  * attestation.cbor    the newest record of what this machine runs
@@ -53,6 +54,9 @@ import {
   encodeProvisioning,
   DEVICE_ROLE,
 } from "../ca/client/provisioning/provisioning.js";
+
+/** Name of the memory of revocation heads in a device's folder. */
+export const HEAD_FILE = "head.json";
 
 /** The pending certificate request, which is repeated unchanged after a crash. */
 export interface PendingRequest {
@@ -262,7 +266,7 @@ function storeOf(folder: DataFolder, provisioning: Provisioning): DeviceStore {
     provisioning,
     bundlePath: paths.bundle,
     certificatePath: paths.certificate,
-    headPath: folder.file("head.json"),
+    headPath: folder.file(HEAD_FILE),
     bundle: () => readSound(paths.bundle, decodeWholeBundle),
     saveBundle: (bundle) => writeAtomically(paths.bundle, bundle),
     certificate: () => readSound(paths.certificate, decodeCertificate),

@@ -29,7 +29,7 @@ export const ROTATION_FAILPOINTS = [
 
 /**
  * Failpoints that a validator does not reach within a day; test/base/runtime/kill.test.ts,
- * test/fleet/killed-factory.test.ts and the tests in test/commands/folders kill a process at each.
+ * test/device/revocation/head-file.test.ts, test/fleet/killed-factory.test.ts and the tests in test/commands/folders kill a process at each.
  */
 export const NOT_IN_A_VALIDATOR = [
   "atomic-file.before-erase",
@@ -40,6 +40,8 @@ export const NOT_IN_A_VALIDATOR = [
   "file-group.after-sync",
   "file-group.before-rename",
   "file-group.after-rename",
+  "head-file.before-rename",
+  "head-file.after-mark",
   "journal.before-prune",
   "journal.before-truncate",
   "reseal.before-commit",

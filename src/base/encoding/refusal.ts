@@ -15,7 +15,7 @@ import { SwarmkeepError } from "../statements/errors.js";
  * - `expired`: the validity period is over.
  * - `head-stale`: the head of the revocation list has expired.
  * - `head-future`: the head of the revocation list is from the future.
- * - `head-rollback`: the head of the revocation list is older than one seen before.
+ * - `head-rollback`: the head of the revocation list is older than one seen before, and could hide a revocation.
  * - `message-stale`: a signed message was received too long after its signing.
  * - `message-future`: a signed message names a time after its receipt.
  * - `proof-missing`: neither a signed message nor its verifier has a revocation proof.

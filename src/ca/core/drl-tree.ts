@@ -15,6 +15,8 @@ const GROUP_DEPTH = 6;
 const GROUP = 1 << GROUP_DEPTH;
 const EMPTY_WORD = new Uint8Array(HASH);
 
+/** Number of devices in one word of the revocation list. */
+export const WORD_BITS = 256;
 /** Maximum number of words: about a billion devices. */
 export const MAXIMUM_WORDS = 1 << 22;
 /** Maximum number of devices in a mesh, and so in one grant: each needs a bit in the revocation list. */
@@ -75,6 +77,41 @@ export interface WordProof {
   readonly word: Uint8Array;
   /** Siblings bottom-up, 32 bytes each. */
   readonly path: Uint8Array;
+}
+
+/**
+ * Word and bit of a device: bit 0 is the least significant of word 0.
+ * @example
+ * ```ts
+ * drlPosition(260); // => { position: 1, bit: 4 }
+ * ```
+ */
+export function drlPosition(index: number): { readonly position: number; readonly bit: number } {
+  return { position: Math.floor(index / WORD_BITS), bit: index % WORD_BITS };
+}
+
+/**
+ * Whether `bit` is set in a word of the list.
+ * @example
+ * ```ts
+ * isListed(new Uint8Array(32).fill(1, 31), 0); // => true
+ * ```
+ */
+export function isListed(word: Uint8Array, bit: number): boolean {
+  return (((word[31 - (bit >> 3)] as number) >> (bit & 7)) & 1) === 1;
+}
+
+/** Returns the hashes from the leaf of a word up to the root. */
+export function nodesAbove(position: number, { word, path }: WordProof): Uint8Array[] {
+  let node = drlLeaf(position, word);
+  const nodes = [node];
+  for (let height = 0; height < path.length / HASH; height++) {
+    const sibling = path.subarray(HASH * height, HASH * (height + 1));
+    // Divide instead of using `>>`, which would treat a 32-bit position as signed.
+    const isRight = Math.floor(position / 2 ** height) % 2 === 1;
+    nodes.push((node = isRight ? drlNode(sibling, node) : drlNode(node, sibling)));
+  }
+  return nodes;
 }
 
 /**

@@ -9,7 +9,7 @@ import { statementDigest } from "../../base/statements/eip712.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytesToSign } from "../../base/encoding/cose.js";
-import { drlDepth, drlLeaf, drlNode } from "./drl-tree.js";
+import { WORD_BITS, drlDepth, drlPosition, isListed, nodesAbove } from "./drl-tree.js";
 import type { HeadMemory } from "./head-memory.js";
 import { type Reader, bytes, nullable, oneOf, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
@@ -18,8 +18,8 @@ import { when } from "../../base/statements/time.js";
 import { type FormerKeys, isHandover } from "../../committee/core/succession.js";
 import { type GraceUsed, checkedGrace, graceUsed } from "./grace.js";
 
-/** Number of devices in one word of the revocation list. */
-export const WORD_BITS = 256;
+export { WORD_BITS, drlPosition, isListed };
+
 const U32 = 0xffff_ffff;
 
 export interface DrlHead {
@@ -178,28 +178,6 @@ export function decodeDrlProof(encoded: Uint8Array): DrlProof {
 }
 
 /**
- * Word and bit of a device: bit 0 is the least significant of word 0.
- * @example
- * ```ts
- * drlPosition(260); // => { position: 1, bit: 4 }
- * ```
- */
-export function drlPosition(index: number): { readonly position: number; readonly bit: number } {
-  return { position: Math.floor(index / WORD_BITS), bit: index % WORD_BITS };
-}
-
-/**
- * Whether `bit` is set in a word of the list.
- * @example
- * ```ts
- * isListed(new Uint8Array(32).fill(1, 31), 0); // => true
- * ```
- */
-export function isListed(word: Uint8Array, bit: number): boolean {
-  return (((word[31 - (bit >> 3)] as number) >> (bit & 7)) & 1) === 1;
-}
-
-/**
  * Checks that a proof's word is in the list of its head, and that the device's bit is not set.
  * @throws Refusal `not-listed` or `revoked`
  * @example
@@ -207,22 +185,24 @@ export function isListed(word: Uint8Array, bit: number): boolean {
  * checkNotRevoked(decodeDrlProof(drlProof), fields.index); // => undefined
  * ```
  */
-export function checkNotRevoked({ head, word, path }: DrlProof, index: number): void {
+export function checkNotRevoked(proof: DrlProof, index: number): void {
+  if (showsListed(proof, index)) throw revoked(index);
+}
+
+const revoked = (index: number): Refusal => new Refusal("revoked", `device ${index} is revoked or held`);
+
+/** Returns the device's bit in the list of the proof's head. @throws Refusal `not-listed` */
+export function showsListed(proof: DrlProof, index: number): boolean {
   const { position, bit } = drlPosition(index);
+  const { head, word, path } = proof;
   if (position >= head.words) {
     throw new Refusal("not-listed", `device ${index} is beyond the list's ${head.words} words`);
   }
-  let node = drlLeaf(position, word);
-  for (let height = 0; height < drlDepth(head.words); height++) {
-    const sibling = path.subarray(32 * height, 32 * (height + 1));
-    // Divide instead of using `>>`, which would treat a 32-bit position as signed.
-    const isRight = Math.floor(position / 2 ** height) % 2 === 1;
-    node = isRight ? drlNode(sibling, node) : drlNode(node, sibling);
-  }
-  if (!equalBytes(node, head.root)) {
+  const root = nodesAbove(position, { word, path })[drlDepth(head.words)];
+  if (root === undefined || !equalBytes(root, head.root)) {
     throw new Refusal("not-listed", `the revocation proof does not prove the word of device ${index}`);
   }
-  if (isListed(word, bit)) throw new Refusal("revoked", `device ${index} is revoked or held`);
+  return isListed(word, bit);
 }
 
 /** Data that a verifier needs to verify heads. */
@@ -248,7 +228,8 @@ function countsUnder(
 }
 
 /**
- * Checks a head's validity, its order after earlier ones, and its signature; then stores it.
+ * Checks a head's validity, that it is the newest or has the same list, and its signature; then stores it. For a
+ * device's proof, `verifyDrlProof` accepts more older heads.
  * @param clock seconds since 1970, or undefined on a device without a clock
  * @param graceSeconds for which an expired head is accepted, at most a day
  * @returns a report if the head has expired
@@ -261,13 +242,58 @@ function countsUnder(
  * ```
  */
 export function verifyDrlHead(
-  { head, algorithm, signature }: Pick<DrlProof, "head" | "algorithm" | "signature">,
+  signed: Pick<DrlProof, "head" | "algorithm" | "signature">,
   trust: HeadTrust,
   clock: number | undefined,
   memory: HeadMemory,
   checks: SignatureChecks,
   graceSeconds = 0,
 ): GraceUsed | undefined {
+  const verifier = { trust, now: clock, memory, checks, graceSeconds };
+  const grace = checkTimes(signed.head, verifier);
+  memory.checkShown({ head: signed.head, since: trust.former?.since });
+  memory.remember(signed.head, verifiedStatement(signed, verifier));
+  return grace;
+}
+
+/** The verifier of a revocation proof. */
+export interface ProofVerifier {
+  readonly trust: HeadTrust;
+  /** Seconds since 1970, or undefined on a device without a clock. */
+  readonly now: number | undefined;
+  readonly memory: HeadMemory;
+  readonly checks: SignatureChecks;
+  /** Seconds for which an expired head is accepted; 0 by default, at most a day. */
+  readonly graceSeconds?: number | undefined;
+  /** The time of receipt, if the proof came in a signed message. */
+  readonly receivedAt?: number | undefined;
+}
+
+/**
+ * Checks that a proof shows a device as not revoked, and that the verifier knows nothing newer that could contradict
+ * it. Stores what a valid proof shows, also if that is the device's revocation.
+ * @returns a report if the head has expired
+ * @throws Refusal `not-listed`, `revoked`, and as `verifyDrlHead`
+ * @example
+ * ```ts
+ * const memory = new HeadMemory(undefined, () => undefined);
+ * verifyDrlProof(decodeDrlProof(drlProof), fields.index, { trust, now, memory, checks });
+ * memory.mark.number; // => head.number
+ * ```
+ */
+export function verifyDrlProof(proof: DrlProof, index: number, verifier: ProofVerifier): GraceUsed | undefined {
+  const { trust, memory, receivedAt } = verifier;
+  const { head, word, path } = proof;
+  const isRevoked = showsListed(proof, index);
+  const grace = checkTimes(head, verifier);
+  const shown = { index, word, path };
+  if (!isRevoked) memory.checkShown({ head, since: trust.former?.since, proof: shown, receivedAt });
+  memory.remember(head, verifiedStatement(proof, verifier), shown, receivedAt !== undefined);
+  if (isRevoked) throw revoked(index);
+  return grace;
+}
+
+function checkTimes(head: DrlHead, { now: clock, memory, graceSeconds = 0 }: ProofVerifier): GraceUsed | undefined {
   const now = memory.lowerBound(clock);
   const grace = graceUsed(head.expires, now, checkedGrace(graceSeconds));
   // This form of the comparison also refuses NaN.
@@ -280,12 +306,22 @@ export function verifyDrlHead(
       `the head was issued at ${when(head.issued)}, but the current time is ${when(clock)}`,
     );
   }
+  return grace;
+}
+
+/** Returns the head's digest, signer and signature, by which the memory recognises it. @throws Refusal `bad-signature` */
+function verifiedStatement(
+  { head, algorithm, signature }: Pick<DrlProof, "head" | "algorithm" | "signature">,
+  { trust, now, memory, checks }: ProofVerifier,
+): Uint8Array {
   const { former } = trust;
-  memory.checkOrder(head, former?.since);
-  const signers = countsUnder(former, head, clock) ? [trust.keys, former.keys] : [trust.keys];
+  const signers = countsUnder(former, head, now) ? [trust.keys, former.keys] : [trust.keys];
   const digest = drlHeadDigest(head, trust.revocations);
-  const statements = signers.map(({ bls, ed25519 }) => concatBytes(digest, bls, ed25519, signature));
-  if (statements.some((statement) => memory.isVerified(statement))) return grace;
+  const statements = signers.map(({ bls, ed25519 }) =>
+    concatBytes(digest, bls, ed25519, encodeCbor(algorithm), signature),
+  );
+  const known = statements.find((statement) => memory.isVerified(statement));
+  if (known !== undefined) return known;
   const message = drlHeadToSign(algorithm, head, trust);
   const by = signers.findIndex((keys) => verifyByGroup(algorithm, keys, message, signature, checks));
   const statement = statements[by];
@@ -295,6 +331,5 @@ export function verifyDrlHead(
       "the revocation head is not signed by the group key of this mesh, chain and contract",
     );
   }
-  memory.remember(head, statement);
-  return grace;
+  return statement;
 }

@@ -1,21 +1,41 @@
 /**
- * A verifier's memory of revocation heads, which refuses older ones: otherwise an attacker could present an old list.
+ * A verifier's memory of revocation heads. It accepts an older head only where that cannot undo a revocation
+ * (docs/protocol/ledger.md, section 1.7).
  */
+import { bytesToHex } from "@noble/hashes/utils.js";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { Refusal } from "../../base/encoding/refusal.js";
+import {
+  type DeviceProof,
+  type HeadMark,
+  type SeenHead,
+  isKnownClear,
+  listOf,
+  markOfHead,
+  mergeMarks,
+  wasListed,
+} from "./head-mark.js";
 
-/** The newest head seen, which must be stored permanently. */
-export interface HeadMark {
-  readonly number: number;
-  /** Seconds since 1970. */
-  readonly issued: number;
+export type { DeviceProof, HeadMark, KnownList, KnownListing, KnownProof, SeenHead } from "./head-mark.js";
+
+/** A head that is shown to a verifier, with the circumstances that decide whether it may be an older one. */
+export interface ShownHead {
+  readonly head: SeenHead & { readonly root: Uint8Array; readonly expires: number };
+  /** As for `checkOrder`. */
+  readonly since?: number | undefined;
+  /** A verified proof under the head, in which the device's bit is not set. */
+  readonly proof?: DeviceProof | undefined;
+  /** The time of receipt, if the proof came in a signed message. */
+  readonly receivedAt?: number | undefined;
 }
 
-/** Number of verified signatures cached for the newest head, which is signed by each of the two group keys. */
-const KEPT = 4;
+/** Number of verified signatures that are cached: neighbours show several heads, under either group key. */
+const KEPT = 16;
 
 /**
- * Remembers the newest verified revocation head, so that a verifier can reject older heads.
+ * Remembers the newest verified revocation head and what it has seen of the list, so that no older head undoes a
+ * revocation.
  * @example
  * ```ts
  * let stored;
@@ -27,53 +47,96 @@ const KEPT = 4;
 export class HeadMemory {
   #mark: HeadMark | undefined;
   readonly #store: (mark: HeadMark) => void;
+  readonly #load: () => HeadMark | undefined;
   #verified: readonly Uint8Array[] = [];
 
   /**
    * @param mark the stored value, or undefined initially
    * @param store stores a newer value durably before it returns; if it throws, the verification throws too
+   * @param load returns what other processes have stored since the last call, if they share the memory
    */
-  constructor(mark: HeadMark | undefined, store: (mark: HeadMark) => void) {
+  constructor(mark: HeadMark | undefined, store: (mark: HeadMark) => void, load?: () => HeadMark | undefined) {
     this.#mark = mark;
     this.#store = store;
+    this.#load = load ?? (() => undefined);
   }
 
   get mark(): HeadMark | undefined {
+    const loaded = this.#load();
+    if (loaded !== undefined) this.#mark = mergeMarks(this.#mark, loaded);
     return this.#mark;
   }
 
   /** A lower bound of the current time: the clock, or without a clock the time of the newest head. */
   lowerBound(clock: number | undefined): number | undefined {
-    return clock ?? this.#mark?.issued;
+    return clock ?? this.mark?.issued;
   }
 
   /**
-   * Rejects a head that is older than the newest one seen.
+   * Rejects a head that is older than the newest one seen, whatever its list.
    * @param since time when the current keys replaced others: earlier head numbers do not restrict later heads, since an
    *   attacker with the old keys could have signed any number
    * @throws Refusal `head-rollback`
    */
-  checkOrder({ number, issued }: HeadMark, since = Infinity): void {
-    const mark = this.#mark;
-    if (mark === undefined) return;
-    const isOfNewKeys = mark.issued <= since && since < issued;
-    if (issued < mark.issued || (number < mark.number && !isOfNewKeys)) {
-      throw new Refusal("head-rollback", `head ${number} is older than head ${mark.number}, which was seen before`);
-    }
+  checkOrder(head: HeadMark, since = Infinity): void {
+    const { mark } = this;
+    if (mark !== undefined && isBehind(head, mark, since)) throw rollback(head, mark, "");
   }
 
-  /** Whether `statement` (message, signer and signature) belongs to the newest head and was already verified. */
+  /**
+   * Rejects a head that could undo a revocation. An older head passes if it has the newest list, or if its proof is of
+   * a device that is known not to be in that list.
+   * @throws Refusal `head-rollback`
+   */
+  checkShown({ head, since = Infinity, proof, receivedAt }: ShownHead): void {
+    const { mark } = this;
+    if (mark === undefined || !isBehind(head, mark, since)) return;
+    const list = listOf(mark);
+    const isClear = list.root === bytesToHex(head.root) || (proof !== undefined && isKnownClear(list, proof));
+    const isConsistent = head.number <= mark.number && head.issued <= mark.issued;
+    const unknown = ", and it is not known that the list has stayed the same for this device";
+    if (receivedAt === undefined || proof === undefined) {
+      // A head that had expired when the newest was issued gets no grace: there was no outage.
+      if (!isConsistent || !(mark.issued < head.expires)) throw rollback(head, mark, "");
+      if (!isClear) throw rollback(head, mark, unknown);
+      return;
+    }
+    if (head.expires <= mark.issued && mark.issued <= receivedAt) throw rollback(head, mark, "");
+    if (isClear) return;
+    if (wasListed(list, proof.index, head.issued, receivedAt)) {
+      throw rollback(head, mark, `, and device ${proof.index} has been revoked or held since`);
+    }
+    // Queues deliver messages in any order, so the heads of other messages count only by the words that they have shown.
+    const isOvertaken = head.issued < list.obtained && list.obtained <= receivedAt;
+    if (isOvertaken || head.issued < list.dropped) throw rollback(head, mark, unknown);
+  }
+
+  /** Whether `statement` (message, signer and signature) was verified recently. */
   isVerified(statement: Uint8Array): boolean {
     return this.#verified.some((known) => equalBytes(known, statement));
   }
 
-  /** Stores a head after its order (`checkOrder`) and its signature were verified. */
-  remember({ number, issued }: HeadMark, statement: Uint8Array): void {
-    if (number !== this.#mark?.number || issued !== this.#mark.issued) {
-      this.#store({ number, issued });
-      this.#mark = { number, issued };
-      this.#verified = [];
-    }
-    this.#verified = [...this.#verified.slice(1 - KEPT), statement];
+  /**
+   * Stores what a head adds to the memory, after its signature was verified.
+   * @param proof a verified proof under the head, also one that shows a revocation
+   */
+  remember(head: SeenHead, statement: Uint8Array, proof?: DeviceProof, isMessage = false): void {
+    const { mark } = this;
+    const merged = mergeMarks(mark, markOfHead(head, proof, isMessage));
+    if (merged !== mark) this.#store(merged);
+    this.#mark = merged;
+    if (!this.isVerified(statement)) this.#verified = [...this.#verified.slice(1 - KEPT), statement];
   }
+}
+
+function isBehind({ number, issued }: HeadMark, mark: HeadMark, since: number): boolean {
+  const isOfNewKeys = mark.issued <= since && since < issued;
+  return issued < mark.issued || (number < mark.number && !isOfNewKeys);
+}
+
+function rollback(head: HeadMark, mark: HeadMark, reason: string): Refusal {
+  return new Refusal(
+    "head-rollback",
+    `head ${head.number} is older than head ${mark.number}, which was seen before${reason}`,
+  );
 }

@@ -19,7 +19,7 @@ import {
   checkCertificateSignature,
   decodeCertificate,
 } from "./certificate.js";
-import { type HeadTrust, checkNotRevoked, decodeDrlProof, verifyDrlHead } from "./drl.js";
+import { type HeadTrust, decodeDrlProof, verifyDrlProof } from "./drl.js";
 import { HeadMemory } from "./head-memory.js";
 import { type ScopeRequirement, checkScope } from "./required-scope.js";
 import { type MessageClaims, type SignedMessage, decodeSignedMessage, messageToSign } from "./signed-message.js";
@@ -56,6 +56,11 @@ export interface MessageVerification extends ScopeRequirement {
    * 0 by default. Revocations since that head are not seen. Certificates get no grace.
    */
   readonly graceSeconds?: number | undefined;
+  /**
+   * The verifier's memory of heads, the same as for presentations. Without it, a device is accepted under its own
+   * unexpired proof even if the verifier has seen its revocation.
+   */
+  readonly memory?: HeadMemory | undefined;
   readonly checks: SignatureChecks;
 }
 
@@ -71,7 +76,7 @@ export interface AcceptedMessage extends Accepted, MessageClaims {
 
 /**
  * Verifies a message offline, with three signature checks. Any message gives either its content and signer, or a
- * refusal. Keeps no state, so replays are accepted: see `replayKey`.
+ * refusal. Remembers no messages, so replays are accepted: see `replayKey`.
  * @throws SwarmkeepError `bad-time` if `receivedAt` is after `now`, or one of them is not a number
  * @example
  * ```ts
@@ -167,7 +172,7 @@ function checkRevocation(
   encoded: Uint8Array | undefined,
   index: number,
   receivedAt: number,
-  { trust, now, checks, graceSeconds }: MessageVerification,
+  { trust, now, memory, checks, graceSeconds }: MessageVerification,
 ): Pick<Accepted, "head" | "grace"> {
   if (encoded === undefined) throw new Refusal("proof-missing", `there is no revocation proof for device ${index}`);
   const proof = decodeDrlProof(encoded);
@@ -179,9 +184,8 @@ function checkRevocation(
         "If it arrived earlier, give that time (receivedAt, --received-at); otherwise a newer proof (drlProof, --proof or --validator).",
     });
   }
-  // Use a fresh memory: queued messages arrive in any order, so an older head is not a rollback.
-  const memory = new HeadMemory(undefined, () => undefined);
-  const grace = verifyDrlHead(proof, trust, Math.max(receivedAt, Math.min(issued, now)), memory, checks, graceSeconds);
-  checkNotRevoked(proof, index);
+  const time = Math.max(receivedAt, Math.min(issued, now));
+  const verifier = { trust, now: time, memory: memory ?? new HeadMemory(undefined, () => undefined), checks };
+  const grace = verifyDrlProof(proof, index, { ...verifier, graceSeconds, receivedAt });
   return { head: proof.head, ...(grace && { grace }) };
 }

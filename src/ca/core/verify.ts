@@ -9,7 +9,16 @@ import {
   checkValidity,
   decodeCertificate,
 } from "./certificate.js";
-import { type DrlHead, type HeadTrust, checkNotRevoked, decodeDrlProof, verifyDrlHead } from "./drl.js";
+import {
+  type DrlHead,
+  type DrlProof,
+  type HeadTrust,
+  type ProofVerifier,
+  checkNotRevoked,
+  decodeDrlProof,
+  showsListed,
+  verifyDrlProof,
+} from "./drl.js";
 import type { HeadMemory } from "./head-memory.js";
 import { type Answer, checkAnswerSignature, decodeAnswer, decodePresentation } from "./presentation.js";
 import { type ScopeRequirement, checkScope } from "./required-scope.js";
@@ -80,19 +89,34 @@ function judge(request: VerificationRequest): Accepted {
   const answer = decodeAnswer(presentation.answer);
 
   checkAddressee(answer, request, presentation.certificate);
-  const keys = keysOf(certificate.generation, trust, now ?? proof.head.issued);
+  const time = now ?? Math.max(proof.head.issued, memory.mark?.issued ?? 0);
+  const keys = keysOf(certificate.generation, trust, time);
   if (now !== undefined) checkValidity(certificate, now);
   checkScope(certificate.scope, request);
-  checkNotRevoked(proof, certificate.index);
+  const verifier = { trust, now, memory, checks, graceSeconds: request.graceSeconds };
+  if (showsListed(proof, certificate.index)) refuseListed(proof, certificate.index, verifier);
 
   checkAnswerSignature(answer, certificate.key, trust.externalAad, checks.device);
   checkCertificateSignature(certificate, { ...trust, keys }, checks);
-  const grace = verifyDrlHead(proof, trust, now, memory, checks, request.graceSeconds);
-  if (now === undefined) checkValidity({ ...certificate, notBefore: 0 }, proof.head.issued);
+  const grace = verifyDrlProof(proof, certificate.index, verifier);
+  if (now === undefined) checkValidity({ ...certificate, notBefore: 0 }, time);
 
   const { notBefore, expires, serial, key, scope, generation, index, deviceClass } = certificate;
   const fields = { notBefore, expires, serial, key, scope, generation, index, deviceClass };
   return { accepted: true, ...fields, head: proof.head, ...(grace && { grace }) };
+}
+
+/**
+ * Remembers the revocation if the head is valid, so that the device cannot go back to an older proof.
+ * @throws Refusal `revoked`, whatever else is wrong with the head
+ */
+function refuseListed(proof: DrlProof, index: number, verifier: ProofVerifier): void {
+  try {
+    verifyDrlProof(proof, index, verifier);
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+  }
+  checkNotRevoked(proof, index);
 }
 
 function checkAddressee(answer: Answer, request: VerificationRequest, certificate: Uint8Array): void {

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 
 import { type Certificate, decodeCertificate, verifyCertificate } from "../../ca/core/certificate.js";
-import { checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../../ca/core/drl.js";
+import { decodeDrlProof, verifyDrlProof } from "../../ca/core/drl.js";
 import { decodePresentation } from "../../ca/core/presentation.js";
 import { checkScope } from "../../ca/core/required-scope.js";
 import { DER } from "../../base/encoding/der.js";
@@ -12,7 +12,7 @@ import { verifyDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { checkedScope } from "../../base/runtime/option-values.js";
 import { withTrustOptions } from "./drl.js";
-import { action, describe, parseHex } from "../../terminal/command.js";
+import { type CommandContext, action, describe, parseHex } from "../../terminal/command.js";
 import { derOf, describeCertificate, describeHead, describeObject, describeX509 } from "../shared/describe-objects.js";
 import {
   type CommandTrust,
@@ -22,6 +22,7 @@ import {
   nowSeconds,
   readObject,
 } from "../shared/trust.js";
+import { checkStoredCrl } from "../shared/verifier-memory.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
 
 interface VerifyOptions extends TrustOptions, GraceOption {
@@ -61,17 +62,21 @@ export function register(group: Command): void {
     .action(
       action<VerifyOptions>(async (context, options, file) => {
         const encoded = await readObject(file as string);
-        const setting = await commandTrust(context, options);
+        const setting = { ...(await commandTrust(context, options)), context };
         const standard = derOf(encoded);
         const facts =
           standard !== encoded || encoded[0] === DER.sequence
             ? await judgeX509(standard, setting, options)
             : isPresentation(encoded)
-              ? judgePresentation(encoded, setting, options)
+              ? await judgePresentation(encoded, setting, options)
               : await judgeCertificate(encoded, setting, options);
         context.print({ accepted: true, ...facts }, `accepted\n${describe(facts, "  ")}`);
       }),
     );
+}
+
+interface Setting extends CommandTrust {
+  readonly context: CommandContext;
 }
 
 function isPresentation(encoded: Uint8Array): boolean {
@@ -93,7 +98,11 @@ function needed(value: string | undefined, option: string, why: string, without?
   });
 }
 
-function judgePresentation(encoded: Uint8Array, { trust, checks, memory }: CommandTrust, options: VerifyOptions) {
+async function judgePresentation(
+  encoded: Uint8Array,
+  { trust, checks, memory, context }: Setting,
+  options: VerifyOptions,
+) {
   if (options.proof !== undefined) {
     throw new SwarmkeepError("--proof is for certificates; a presentation contains its own proof", {
       kind: "usage",
@@ -115,24 +124,25 @@ function judgePresentation(encoded: Uint8Array, { trust, checks, memory }: Comma
     checks,
   });
   if (!result.accepted) throw result.refusal;
+  await checkStoredCrl(context, trust, result);
   return { ...describeCertificate(result), head: describeHead(result.head), ...describeGrace(result.grace) };
 }
 
 /** Verifies a device's X.509 certificate. Possession of its key is proven by TLS, not here. */
-async function judgeX509(encoded: Uint8Array, setting: CommandTrust, options: VerifyOptions) {
+async function judgeX509(encoded: Uint8Array, setting: Setting, options: VerifyOptions) {
   const { trust, checks } = setting;
   const certificate = verifyDeviceCertificate(encoded, trust, nowSeconds(), checks.device);
   expectScope(certificate.scope, options);
-  return { ...describeX509(encoded), ...(await judgeRevocation(certificate.index, setting, options)) };
+  return { ...describeX509(encoded), ...(await judgeRevocation(certificate, setting, options)) };
 }
 
 /** Verifies a certificate without a challenge, so possession of its key is not proven. */
-async function judgeCertificate(encoded: Uint8Array, setting: CommandTrust, options: VerifyOptions) {
+async function judgeCertificate(encoded: Uint8Array, setting: Setting, options: VerifyOptions) {
   const { trust, checks } = setting;
   const certificate: Certificate = verifyCertificate(encoded, trust, nowSeconds(), checks);
   expectScope(certificate.scope, options);
   const facts = describeCertificate(decodeCertificate(encoded));
-  return { ...facts, ...(await judgeRevocation(certificate.index, setting, options)) };
+  return { ...facts, ...(await judgeRevocation(certificate, setting, options)) };
 }
 
 function expectScope(found: string, options: VerifyOptions): void {
@@ -143,7 +153,11 @@ function expectScope(found: string, options: VerifyOptions): void {
   });
 }
 
-async function judgeRevocation(index: number, { trust, checks, memory }: CommandTrust, options: VerifyOptions) {
+async function judgeRevocation(
+  { index, serial }: Pick<Certificate, "index" | "serial">,
+  { trust, checks, memory, context }: Setting,
+  options: VerifyOptions,
+) {
   if (!options.revocation && options.proof === undefined)
     return { revocation: "not checked", possession: "not proven" };
   const file = needed(
@@ -153,7 +167,13 @@ async function judgeRevocation(index: number, { trust, checks, memory }: Command
     "--no-revocation",
   );
   const proof = decodeDrlProof(await readObject(file));
-  const grace = verifyDrlHead(proof, trust, nowSeconds(), memory, checks, graceOf(options));
-  checkNotRevoked(proof, index);
+  const grace = verifyDrlProof(proof, index, {
+    trust,
+    now: nowSeconds(),
+    memory,
+    checks,
+    graceSeconds: graceOf(options),
+  });
+  await checkStoredCrl(context, trust, { index, serial, head: proof.head });
   return { head: describeHead(proof.head), ...describeGrace(grace), possession: "not proven" };
 }

@@ -30,7 +30,10 @@ export function withTrustOptions(command: Command): Command {
     .option("--bundle <file>", "trust bundle; by default that of the device, or of a validator")
     .option("--root <fingerprint>", "SHA-256 of the root certificate; by default that of the device")
     .option("--validator <host:port>", "validator to ask; can be repeated", collectValidator)
-    .option("--memory <file>", "file that records the newest revocation head seen, so that older heads are rejected");
+    .option(
+      "--memory <file>",
+      "file that records the revocation heads seen, so that no older head undoes a revocation",
+    );
 }
 
 export function register(group: Command): void {
@@ -45,7 +48,9 @@ export function register(group: Command): void {
         const read = (body: Uint8Array) => {
           const signed = decodeSignedDrlHead(body);
           const bls = { head: signed.head, algorithm: COSE_ALG.bls, signature: signed.bls };
-          return { head: signed.head, grace: verifyDrlHead(bls, trust, nowSeconds(), memory, checks, graceSeconds) };
+          const grace = verifyDrlHead(bls, trust, nowSeconds(), memory, checks, graceSeconds);
+          if (file === undefined) memory.checkOrder(signed.head, trust.former?.since);
+          return { head: signed.head, grace };
         };
         const { head, grace } =
           file === undefined ? await fetchFromAny(endpoints, CA_PATH.drlHead, read) : read(await readObject(file));

@@ -2,8 +2,8 @@
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { GroupAlgorithm } from "../../base/statements/cose.js";
 import { type CommandTrust, fetchFromAny, nowSeconds } from "../shared/trust.js";
-import { proofPath } from "../../device/revocation/revocation-data.js";
-import { checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../../ca/core/drl.js";
+import { proofPath, verifyFetchedProof } from "../../device/revocation/revocation-data.js";
+import { decodeDrlProof } from "../../ca/core/drl.js";
 
 /** Returns the first valid proof that a validator has for the device, also one that shows its revocation. */
 export function fetchProof(
@@ -18,8 +18,7 @@ export function fetchProof(
     if (decoded.algorithm !== algorithm) {
       throw new Refusal("wrong-kind", `the head is signed with algorithm ${decoded.algorithm}, not ${algorithm}`);
     }
-    verifyDrlHead(decoded, trust, nowSeconds(), memory, checks, graceSeconds);
-    checkShowsDevice(body, index);
+    verifyFetchedProof(decoded, index, { trust, now: nowSeconds(), memory, checks, graceSeconds });
     return body;
   };
   return fetchFromAny(endpoints, proofPath(index, algorithm), read, undefined, signal);
@@ -43,13 +42,4 @@ export async function fetchNewestProof(
     .map((proof) => ({ proof, ...decodeDrlProof(proof).head }))
     .toSorted((a, b) => b.issued - a.issued || b.number - a.number);
   return newest?.proof ?? asked[0] ?? fetchProof(setting, index, algorithm);
-}
-
-/** Accepts valid proofs, including those that show a revoked device. */
-function checkShowsDevice(proof: Uint8Array, index: number): void {
-  try {
-    checkNotRevoked(decodeDrlProof(proof), index);
-  } catch (error) {
-    if (!(error instanceof Refusal) || error.code !== "revoked") throw error;
-  }
 }

@@ -20,6 +20,7 @@ import { interruptible } from "../device/device.js";
 import { type DiscoverOptions, discoveryOf, withDiscoverOption } from "../device/nearby.js";
 import { withTrustOptions } from "./drl.js";
 import { fetchNewestProof } from "./fetch-proof.js";
+import { checkStoredCrl } from "../shared/verifier-memory.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
 
 interface SignOptions extends DiscoverOptions, GraceOption {
@@ -105,14 +106,10 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
       ? await readObject(options.proof)
       : options.validator && (await fetchNewestProof(setting, index, COSE_ALG.bls, expected.graceSeconds));
   const { trust, checks, memory } = setting;
-  const result = verifyMessage({ ...expected, trust, message, drlProof, now: nowSeconds(), checks });
+  const result = verifyMessage({ ...expected, trust, message, drlProof, now: nowSeconds(), memory, checks });
   if (!result.accepted) throw result.refusal;
+  await checkStoredCrl(context, trust, result, expected.receivedAt);
   const { content, replayKey, head } = result;
-  // Grace accepts an expired head only during an outage. If this verifier knows a newer head that was issued before the
-  // message arrived, there was no outage, so reject the older head.
-  if (result.grace !== undefined && (memory.mark?.issued ?? Infinity) <= (expected.receivedAt ?? Infinity)) {
-    memory.checkOrder(head, trust.former?.since);
-  }
   if (options.out !== undefined) await writeOutput(options.out, content);
   const facts = {
     ...describeMessage(result),

@@ -1,12 +1,17 @@
 /** Locates and opens the memory of revocation heads for a command that verifies. */
 import { join } from "node:path";
 
-import { bytesToHex } from "@noble/hashes/utils.js";
-
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { Refusal } from "../../base/encoding/refusal.js";
 import { makeFolder } from "../../base/runtime/atomic-file.js";
+import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import type { MeshTrust } from "../../ca/core/bundle.js";
 import type { HeadMemory } from "../../ca/core/head-memory.js";
-import { openHeadMemory } from "../../device/revocation/head-file.js";
+import type { Accepted } from "../../ca/core/verify.js";
+import { decodeCrl } from "../../ca/core/x509/x509-crl.js";
+import { storedCrl } from "../../device/revocation/stored-crl.js";
+import { joinHeadMemories, verifierHeadFile } from "../../device/revocation/head-file.js";
+import { HEAD_FILE, readDeviceFiles } from "../../device/store.js";
 import type { CommandContext } from "../../terminal/command.js";
 
 interface MemoryOptions {
@@ -25,14 +30,57 @@ export async function memoryPath(
   if (options.memory !== undefined) return options.memory;
   const folder = context.dataFolder("verifier");
   await makeFolder(folder);
-  return join(folder, `heads-${bytesToHex(meshId.subarray(0, 8))}.json`);
+  return join(folder, verifierHeadFile(meshId));
 }
 
-/** @throws as `openHeadMemory` */
+/**
+ * Opens the memory of the device in the data folder, which its agent uses too, and otherwise that of the verifier. A
+ * file given with `--memory` is used in addition to a device's memory, never in its place.
+ * @throws as `openHeadMemory`
+ */
 export async function commandMemory(
   context: CommandContext,
   options: MemoryOptions,
   trust: MeshTrust,
 ): Promise<HeadMemory> {
-  return openHeadMemory(await memoryPath(context, options, trust));
+  const path = await memoryPath(context, options, trust);
+  const device = await deviceFolder(context, trust);
+  if (device === undefined) return joinHeadMemories([path], []);
+  const [own, former] = [join(device, HEAD_FILE), join(device, verifierHeadFile(trust.meshId))];
+  return options.memory === undefined
+    ? joinHeadMemories([own], [former, path])
+    : joinHeadMemories([own, path], [former]);
+}
+
+/**
+ * Refuses a certificate that the CRL in the device's folder lists, unless its proof is newer. A CRL has serials and not
+ * words, so the memory of heads cannot hold it.
+ * @param head that of the accepted proof
+ * @param receivedAt a revocation after this time does not count
+ * @throws Refusal `head-rollback`
+ */
+export async function checkStoredCrl(
+  context: CommandContext,
+  trust: MeshTrust,
+  { serial, index, head }: Pick<Accepted, "serial" | "index" | "head">,
+  receivedAt = Infinity,
+): Promise<void> {
+  const device = await deviceFolder(context, trust);
+  if (device === undefined) return;
+  const stored = await storedCrl({ folder: { file: (name) => join(device, name) } }, head.issued);
+  if (stored === undefined) return;
+  const { number, entries } = decodeCrl(stored);
+  if (!entries.some((entry) => equalBytes(entry.serial, serial) && entry.revoked <= receivedAt)) return;
+  throw new Refusal(
+    "head-rollback",
+    `head ${head.number} is older than CRL ${number}, which was seen before, and device ${index} has been revoked or held since`,
+  );
+}
+
+/** Returns the data folder, if it is that of a device of this mesh. */
+async function deviceFolder(context: CommandContext, trust: MeshTrust): Promise<string | undefined> {
+  const folder = context.dataFolder("device");
+  if (!(await hasDataFolder(folder))) return undefined;
+  const { meshId } = (await readDeviceFiles(folder)).provisioning;
+  return equalBytes(meshId, trust.meshId) ? folder : undefined;
 }

@@ -1,10 +1,12 @@
 /** Verifies the public data about revocations that a device fetches, from whichever source. */
 import {
+  type DrlProof,
+  type ProofVerifier,
   type SignedDrlHead,
-  checkNotRevoked,
   decodeDrlProof,
   decodeSignedDrlHead,
   verifyDrlHead,
+  verifyDrlProof,
 } from "../../ca/core/drl.js";
 import type { HeadMemory } from "../../ca/core/head-memory.js";
 import { Refusal } from "../../base/encoding/refusal.js";
@@ -25,7 +27,32 @@ export function proofPath(index: number, algorithm: GroupAlgorithm): string {
   return `${CA_PATH.drlProof}/${index}?alg=${algorithm === COSE_ALG.bls ? "bls" : "ed25519"}`;
 }
 
-/** Each function throws a Refusal for data that is invalid, expired, or older than what the device has seen. */
+/** Same as `verifyDrlProof`, but accepts a proof that shows a revocation, unless the list has changed since. */
+export function verifyFetchedProof(proof: DrlProof, index: number, verifier: ProofVerifier): void {
+  try {
+    verifyDrlProof(proof, index, verifier);
+  } catch (error) {
+    if (!(error instanceof Refusal) || error.code !== "revoked") throw error;
+    verifier.memory.checkShown({ head: proof.head, since: verifier.trust.former?.since });
+  }
+}
+
+/** Returns the stored proof if it is newer than the fetched one and `verify` accepts it, since a source may lag behind. */
+export function newerProof(
+  fetched: Uint8Array,
+  stored: Uint8Array | undefined,
+  verify: (proof: Uint8Array) => Uint8Array,
+): Uint8Array {
+  try {
+    const isNewer = stored !== undefined && decodeDrlProof(stored).head.issued > decodeDrlProof(fetched).head.issued;
+    return isNewer ? verify(stored) : fetched;
+  } catch (error) {
+    if (error instanceof Refusal) return fetched;
+    throw error;
+  }
+}
+
+/** Each function throws a Refusal for data that is invalid, expired, or overtaken by what the device has seen. */
 export interface RevocationReaders {
   head(body: Uint8Array): SignedDrlHead;
   /** Returns the proof, also one that shows a revocation. */
@@ -43,6 +70,7 @@ export function revocationReaders(
       const signed = decodeSignedDrlHead(body);
       const bls = { head: signed.head, algorithm: COSE_ALG.bls, signature: signed.bls };
       verifyDrlHead(bls, mesh.trust, seconds(clock), memory, checks);
+      memory.checkOrder(signed.head, mesh.trust.former?.since);
       return signed;
     },
 
@@ -52,12 +80,7 @@ export function revocationReaders(
         const message = `the revocation proof uses algorithm ${proof.algorithm} instead of ${algorithm}`;
         throw new Refusal("wrong-kind", message);
       }
-      try {
-        checkNotRevoked(proof, index);
-      } catch (error) {
-        if (!(error instanceof Refusal) || error.code !== "revoked") throw error;
-      }
-      verifyDrlHead(proof, mesh.trust, seconds(clock), memory, checks, graceSeconds);
+      verifyFetchedProof(proof, index, { trust: mesh.trust, now: seconds(clock), memory, checks, graceSeconds });
       return body;
     },
 

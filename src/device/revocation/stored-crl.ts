@@ -1,5 +1,6 @@
 /** The last verified revocation list, from which a device writes its TLS files while no validator answers. */
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
+import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { MAXIMUM_CRL_LENGTH, readCrlFrame } from "../../ca/core/x509/x509-crl.js";
 import type { DeviceStore } from "../store.js";
@@ -7,7 +8,10 @@ import type { DeviceStore } from "../store.js";
 const FILE = "crl.der";
 
 /** Returns the list, also if it has expired, unless the device has seen a later one. A damaged file is replaced like a missing one. */
-export async function storedCrl({ folder }: DeviceStore, newestSeen = 0): Promise<Uint8Array | undefined> {
+export async function storedCrl(
+  { folder }: { readonly folder: Pick<DataFolder, "file"> },
+  newestSeen = 0,
+): Promise<Uint8Array | undefined> {
   const list = await readIfPresent(folder.file(FILE), MAXIMUM_CRL_LENGTH);
   try {
     return list !== undefined && readCrlFrame(list).thisUpdate >= newestSeen ? list : undefined;

@@ -167,18 +167,21 @@ describe("head of the revocation list", () => {
     }
   });
 
-  it("refuses a revocation head older than one seen before, also after a restart", () => {
+  it("refuses an older revocation head of another list, also after a restart", () => {
     const stored: HeadMark[] = [];
     const seen = new HeadMemory(undefined, (mark) => stored.push(mark));
     verify(listProof({ ...small, head: { number: 8 } }), NOW, seen);
-    expectRefusal(() => verify(listProof({ ...small, head: { number: 7 } }), NOW, seen), "head-rollback");
+    verify(listProof({ ...small, head: { number: 7 } }), NOW, seen);
+    expectRefusal(() => verify(listProof({ ...small, listed: [], head: { number: 7 } }), NOW, seen), "head-rollback");
     verify(listProof({ ...small, head: { number: 9, issued: NOW - 10 } }), NOW, seen);
-    expect(stored).to.deep.equal([
+    expect(stored.map(({ number, issued }) => ({ number, issued }))).to.deep.equal([
       { number: 8, issued: NOW - 300 },
       { number: 9, issued: NOW - 10 },
     ]);
     const restarted = memory(stored.at(-1));
-    expectRefusal(() => verify(listProof({ ...small, head: { number: 8 } }), NOW, restarted), "head-rollback");
+    verify(listProof({ ...small, head: { number: 8 } }), NOW, restarted);
+    const changed = listProof({ ...small, listed: [], head: { number: 8 } });
+    expectRefusal(() => verify(changed, NOW, restarted), "head-rollback");
     expectRefusal(() => verify(listProof({ ...small, head: { number: 10 } }), NOW, restarted), "head-rollback");
   });
 
@@ -196,6 +199,8 @@ describe("head of the revocation list", () => {
     verifyDrlHead(proof, trust, NOW, seen, checks);
     const garbled = { ...proof, signature: new Uint8Array(proof.signature.length).fill(7) };
     expectRefusal(() => verifyDrlHead(garbled, trust, NOW, seen, checks), "bad-signature");
+    const relabelled = { ...proof, algorithm: COSE_ALG.eddsa };
+    expectRefusal(() => verifyDrlHead(relabelled, trust, NOW, seen, checks), "bad-signature");
     verifyDrlHead(proof, trust, NOW, seen, { ...checks, bls: { ...checks.bls, verify: () => expect.fail("known") } });
   });
 

@@ -137,7 +137,7 @@ describe("the chain of generations", () => {
   describe("revocation heads of the previous keys", () => {
     const over = SINCE + HANDOVER_SECONDS;
     const headOf = (by: Holder, issued: number, { number = issued, expires = NOW + 600 } = {}) => {
-      const head = { number, root: seed("root"), words: 1, issued, expires, blockNumber: 1 };
+      const head = { number, root: seed(`list ${number} at ${issued}`), words: 1, issued, expires, blockNumber: 1 };
       const signature = by.sign(drlHeadToSign(COSE_ALG.bls, head, { externalAad, revocations }));
       return { head, algorithm: COSE_ALG.bls, signature };
     };

@@ -159,6 +159,14 @@ describe("presentation", () => {
     expectRefused(await present({ drlProof: late }), "expired", { now: undefined });
   });
 
+  it("judges a certificate without a clock by the newest head, not by an older one that it comes with", async () => {
+    const memory = new HeadMemory(undefined, () => {});
+    const newer = listProof({ head: { number: 1_000_001, issued: NOW + 100 } });
+    expect(verify(await present({ drlProof: newer }), { now: undefined, memory }).accepted).to.equal(true);
+    expect(verify(await present(), { now: undefined, memory }).accepted).to.equal(true);
+    expectRefused(await present({ certificate: issue({ expires: NOW }) }), "expired", { now: undefined, memory });
+  });
+
   it("refuses a presentation if the verifier's time is not a number", async () => {
     expectRefused(await present(), "not-yet-valid", { now: NaN });
     const lost = new HeadMemory({ number: 5, issued: NaN }, () => {});
