@@ -50,7 +50,10 @@ describe("a device's memory of heads", () => {
 
   before(async () => {
     [tls, folder] = [await startTlsMesh(4), await scratchFolder()];
-    for (const [name, base] of [["verifier", 256], ["neighbour", 260]] as const) {
+    for (const [name, base] of [
+      ["verifier", 256],
+      ["neighbour", 260],
+    ] as const) {
       const secret = keySecret();
       const provisioning = tls.mesh.provision(secret, { validators: [tls.mesh.validator(1).endpoint] }, base);
       neighbour = provisioning.index;

@@ -186,6 +186,8 @@ function checkRevocation(
   }
   const time = Math.max(receivedAt, Math.min(issued, now));
   const verifier = { trust, now: time, memory: memory ?? new HeadMemory(undefined, () => undefined), checks };
-  const grace = verifyDrlProof(proof, index, { ...verifier, graceSeconds, receivedAt });
+  // A head from after `now` shows that the clock is behind, and so is the time of receipt.
+  const lag = Math.max(0, (memory?.mark?.issued ?? now) - now);
+  const grace = verifyDrlProof(proof, index, { ...verifier, graceSeconds, receivedAt: receivedAt + lag });
   return { head: proof.head, ...(grace && { grace }) };
 }

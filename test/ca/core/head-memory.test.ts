@@ -67,7 +67,9 @@ describe("the memory of revocation heads", () => {
     const full = Array.from({ length: MAXIMUM_LISTINGS }, (_, word) =>
       markOfHead(head, { ...proof, index: 256 * (word + 4) }, true),
     ).reduce((all, one) => mergeMarks(all, one), memoryOf(true, shown(20, [1], 0)).mark as HeadMark);
-    expect(full.list?.listings.map(({ position }) => position)).to.have.length(MAXIMUM_LISTINGS).and.not.include(0);
+    expect(full.list?.listings.map(({ position }) => position))
+      .to.have.length(MAXIMUM_LISTINGS)
+      .and.not.include(0);
     const memory = new HeadMemory(full, () => undefined);
     expect(codeOfCall(() => memory.checkShown({ ...shown(10, [], 1), receivedAt: 40 }))).to.equal("head-rollback");
   });

@@ -1,6 +1,6 @@
 /**
  * A seeded model of one verifier among neighbours. The list grows and changes, neighbours show proofs of any age in
- * presentations and messages, and the verifier restarts, loses its clock, and follows a re-key. The model knows the
+ * presentations and messages, and the verifier restarts, loses its clock or has it set back, and follows a re-key. The model knows the
  * whole history, and compares each verdict with what the verifier has been shown.
  */
 import { ed25519 } from "@noble/curves/ed25519.js";
@@ -35,7 +35,15 @@ const step = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("tick"), seconds: fc.constantFrom(1, 40, 250) }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("toggle"), device }) },
   { weight: 6, arbitrary: fc.record({ kind: fc.constant("presentation"), ...shown }) },
-  { weight: 4, arbitrary: fc.record({ kind: fc.constant("message"), ...shown, late: fc.constantFrom(0, 0, 100) }) },
+  {
+    weight: 4,
+    arbitrary: fc.record({
+      kind: fc.constant("message"),
+      ...shown,
+      late: fc.constantFrom(0, 0, 100),
+      isSetBack: fc.boolean(),
+    }),
+  },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("head"), age: fc.nat(2) }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom("restart", "grow", "rekey", "clock") }) },
 );
@@ -90,7 +98,7 @@ class World {
       if (!this.#listed.delete(next.device)) this.#listed.add(next.device);
       this.#sign(10);
     } else if (next.kind === "presentation") await this.#present(next.device, this.#aged(next.age));
-    else if (next.kind === "message") await this.#send(next.device, this.#aged(next.age), next.late);
+    else if (next.kind === "message") await this.#send(next.device, this.#aged(next.age), next);
     else if (next.kind === "head") this.#showHead(this.#aged(next.age));
     else if (next.kind === "restart") this.#memory = this.#open();
     else if (next.kind === "clock") this.#hasClock = !this.#hasClock;
@@ -159,20 +167,23 @@ class World {
     if (accepted || state.listed.has(index)) this.#seen.push({ state, word: wordOf(index) });
   }
 
-  async #send(index: number, state: State, late: number): Promise<void> {
-    const receivedAt = Math.max(state.head.issued, this.#time - late);
+  async #send(index: number, state: State, { late, isSetBack }: { late: number; isSetBack: boolean }): Promise<void> {
+    // A clock that was set back makes a message that arrives now look like one from before a revocation.
+    const now = isSetBack ? state.head.issued : this.#time;
+    const receivedAt = Math.max(state.head.issued, now - late);
     const parts = { certificate: certificates.get(index) as Uint8Array, drlProof: this.#proof(index, state) };
     const claims = { content: "23.5", audience: "telemetry", signedAt: receivedAt, id: new Uint8Array(16) };
     const message = await signMessage({ ...parts, ...claims, externalAad, sign: holder.sign });
-    const setting = { trust: this.#trust, scope: "geo:u33", now: this.#time, memory: this.#memory, checks: unsigned };
+    const setting = { trust: this.#trust, scope: "geo:u33", now, memory: this.#memory, checks: unsigned };
     const { accepted } = verifyMessage({ ...setting, message, audience: "telemetry", receivedAt });
     if (receivedAt >= state.head.expires) return this.#expect("expired is refused", !accepted);
     const newest = this.#newest ?? state;
     const later = this.#seen.filter((seen) => seen.state.head.number > state.head.number);
     const listings = later.filter((seen) => seen.word === wordOf(index) && seen.state.listed.has(index));
-    const isInTime = (seen: { state: State }): boolean => seen.state.head.issued <= receivedAt;
+    const isInTime = (seen: { state: State }): boolean => receivedAt === now || seen.state.head.issued <= receivedAt;
     const direct = later.filter(({ isMessage }) => isMessage !== true);
     if (state.listed.has(index)) this.#expect("a listed device is refused", !accepted);
+    else if (isSetBack && newest.head.issued >= state.head.expires) this.#expect("expired is refused", !accepted);
     else if (later.length === 0 || this.#isKnownClear(index, state, newest)) {
       this.#expect("a message of a device known to be clear is accepted", accepted);
     } else if (newest.listed.has(index) && listings.some(isInTime)) {
