@@ -5,6 +5,7 @@ import { concatBytes, hexToBytes } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
+import type { TrustPins } from "../../../src/ca/core/next-bundle.js";
 
 export interface Case {
   readonly name: string;
@@ -44,6 +45,22 @@ export interface MessageCase extends VerifierCase {
   readonly message: Uint8Array;
 }
 
+export interface Keys {
+  readonly generation: number;
+  readonly bls: Uint8Array;
+  readonly ed25519: Uint8Array;
+}
+export interface UpdateStep extends BundleCase {
+  readonly registry: Uint8Array;
+  readonly revocationList: Uint8Array;
+  readonly laterRoot: Uint8Array | null;
+  readonly groupKeys: (Keys & { readonly former?: Keys & { readonly since: number } }) | null;
+  readonly recovered: Uint8Array | null;
+  readonly isNew?: boolean;
+  readonly hasHandover?: boolean;
+}
+export type MemoryStep = PresentationCase | MessageCase;
+
 type Fields = Readonly<Record<string, unknown>>;
 
 export const TEXT = readFileSync(new URL("../../../docs/protocol/vectors.json", import.meta.url), "utf8");
@@ -57,11 +74,21 @@ function bytesOf(text: string): Uint8Array {
 }
 
 function decoded<T>(fields: Fields): T {
-  const entries = Object.entries(fields).map(([name, value]) => [
-    name,
-    typeof value === "string" && !TEXT_FIELDS.has(name) ? bytesOf(value) : value,
-  ]);
-  return Object.fromEntries(entries) as T;
+  const valueOf = (name: string, value: unknown): unknown => {
+    if (typeof value === "string") return TEXT_FIELDS.has(name) ? value : bytesOf(value);
+    return typeof value === "object" && value !== null && !Array.isArray(value) ? decoded(value as Fields) : value;
+  };
+  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, valueOf(name, value)])) as T;
+}
+
+/** Returns the steps of each sequence. A step's name begins with that of its sequence. */
+function sequencesOf<T>(section: string): T[][] {
+  const { defaults, cases } = file[section] as { defaults: Fields; cases: Fields[] };
+  return cases.map(({ steps, ...common }) =>
+    (steps as Fields[]).map((step) =>
+      decoded<T>({ ...defaults, ...common, ...step, name: `${String(common["name"])}: ${String(step["name"])}` }),
+    ),
+  );
 }
 
 function casesOf<T>(section: string): T[] {
@@ -73,12 +100,14 @@ export const SIGNATURES = casesOf<SignatureCase>("signatures");
 export const BUNDLES = casesOf<BundleCase>("bundles");
 export const PRESENTATIONS = casesOf<PresentationCase>("presentations");
 export const MESSAGES = casesOf<MessageCase>("messages");
+export const UPDATES = sequencesOf<UpdateStep>("updates");
+export const MEMORIES = sequencesOf<MemoryStep>("memories");
 
-/** Runs all cases in order, and fails with those whose result differs. `verify` returns a result, or throws its code. */
-export async function expectResults<T extends Case>(
-  cases: readonly T[],
-  verify: (one: T) => string | Promise<string>,
-): Promise<void> {
+/** Returns a result, or throws an error with its code. */
+type Verifier<T> = (one: T) => string | Promise<string>;
+
+/** Runs all cases in order, and fails with those whose result differs. */
+export async function expectResults<T extends Case>(cases: readonly T[], verify: Verifier<T>): Promise<void> {
   expect(cases).not.to.be.empty;
   const differences: string[] = [];
   for (const one of cases) {
@@ -92,4 +121,36 @@ export async function expectResults<T extends Case>(
     if (result !== one.expect) differences.push(`${one.name}: ${result} instead of ${one.expect}`);
   }
   expect(differences, differences.join("\n")).to.deep.equal([]);
+}
+
+/** As `expectResults`, with a new verifier for each sequence. */
+export async function expectSequences<T extends Case>(
+  sequences: readonly (readonly T[])[],
+  start: (first: T) => Verifier<T> | Promise<Verifier<T>>,
+): Promise<void> {
+  const firsts = new Set(sequences.map(([first]) => first));
+  let verify: Verifier<T>;
+  await expectResults(sequences.flat(), async (step) => {
+    if (firsts.has(step)) verify = await start(step);
+    return verify(step);
+  });
+}
+
+/** Returns the pins of a step in the library's form. */
+export function pinsOf({ chainId, now, laterRoot, groupKeys, recovered, ...step }: UpdateStep): TrustPins {
+  const keysOf = ({ generation, bls, ed25519 }: Keys) => ({ generation, keys: { bls, ed25519 } });
+  const former = groupKeys?.former && { ...keysOf(groupKeys.former), since: groupKeys.former.since };
+  const { rootFingerprint, meshId, anchor, registry, revocationList } = step;
+  return {
+    rootFingerprint,
+    meshId,
+    anchor,
+    registry,
+    revocationList,
+    chainId: BigInt(chainId),
+    now: now ?? undefined,
+    laterRoot: laterRoot ?? undefined,
+    groupKeys: groupKeys === null ? undefined : { ...keysOf(groupKeys), former },
+    recovered: recovered ?? undefined,
+  };
 }

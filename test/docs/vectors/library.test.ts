@@ -15,12 +15,14 @@ import {
   verifyMessage,
   verifyPresentation,
 } from "../../../src/api/verify.js";
+import { type HeadMark, nextBundle } from "../../../src/api/verify.js";
 import { nobleEdwards } from "../../../src/base/crypto/edwards.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { nativeSignatures, rememberingValid } from "../../../src/base/runtime/device-signatures.js";
 import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { COSE_ALG } from "../../../src/base/statements/cose.js";
 import { BUNDLES, type BundleCase, MESSAGES, PRESENTATIONS, SIGNATURES, expectResults } from "./file.js";
+import { MEMORIES, type MemoryStep, UPDATES, expectSequences, pinsOf } from "./file.js";
 
 const resultOf = (result: Accepted | Refused): string => (result.accepted ? "accepted" : result.refusal.code);
 const validity = (isValid: boolean): string => (isValid ? "accepted" : "bad-signature");
@@ -55,16 +57,42 @@ for (const [backend, checks] of Object.entries(BACKENDS)) {
         return "accepted";
       }));
 
-    it("presentations", () =>
-      expectResults(PRESENTATIONS, (one) => {
-        const memory = new HeadMemory(undefined, () => undefined);
-        return resultOf(verifyPresentation({ ...one, now: one.now ?? undefined, trust: trustOf(one), memory, checks }));
+    it("updates", () =>
+      expectSequences(UPDATES, () => {
+        let last: Uint8Array | undefined;
+        return (step) => {
+          const { bundle, trust, isNew } = nextBundle(last, step.bundle, pinsOf(step), checks);
+          last = bundle;
+          const state = { generation: trust.generation, isNew, hasHandover: trust.former !== undefined };
+          if (step.expect === "accepted") expect(step, step.name).to.include(state);
+          return "accepted";
+        };
       }));
 
-    it("messages", () =>
-      expectResults(MESSAGES, (one) =>
-        resultOf(verifyMessage({ ...one, drlProof: one.proof ?? undefined, trust: trustOf(one), checks })),
-      ));
+    /** Returns a verifier that has nothing but its stored mark, or one that keeps running. */
+    function verifier({ restarts = false } = {}): (one: MemoryStep) => string {
+      let stored: string | undefined;
+      const open = () =>
+        new HeadMemory(
+          stored === undefined ? undefined : (JSON.parse(stored) as HeadMark),
+          (mark) => (stored = JSON.stringify(mark)),
+        );
+      const running = open();
+      return (one) => {
+        const state = { trust: trustOf(one), memory: restarts ? open() : running, checks };
+        if ("message" in one) return resultOf(verifyMessage({ ...one, ...state, drlProof: one.proof ?? undefined }));
+        return resultOf(verifyPresentation({ ...one, ...state, now: one.now ?? undefined }));
+      };
+    }
+
+    it("presentations", () => expectResults(PRESENTATIONS, (one) => verifier()(one)));
+
+    it("messages", () => expectResults(MESSAGES, (one) => verifier()(one)));
+
+    it("memories", () => expectSequences(MEMORIES, () => verifier()));
+
+    it("memories, with a restart before each step", () =>
+      expectSequences(MEMORIES, () => verifier({ restarts: true })));
   });
 }
 

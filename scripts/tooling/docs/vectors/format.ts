@@ -17,8 +17,13 @@ export function expecting(expect: RefusalCode | "accepted", name: string, fields
   return { name, expect, ...fields };
 }
 
+/** A case whose steps go to one verifier, which keeps its state. `fields` apply to all steps. */
+export function sequence(name: string, steps: readonly Fields[], fields: Fields = {}): Fields {
+  return { name, ...fields, steps };
+}
+
 /** Marks cases whose result depends on a feature that a small verifier may lack. */
-export function needing(feature: "bls" | "root-history", cases: readonly Fields[]): Fields[] {
+export function needing(feature: "bls" | "root-history" | "known-words", cases: readonly Fields[]): Fields[] {
   return cases.map(({ needs = [], ...fields }) => ({ ...fields, needs: [...(needs as string[]), feature] }));
 }
 

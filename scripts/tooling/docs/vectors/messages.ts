@@ -27,7 +27,7 @@ interface MessageChanges {
   readonly domain?: Uint8Array;
 }
 
-function message(changes: MessageChanges = {}): Uint8Array {
+export function message(changes: MessageChanges = {}): Uint8Array {
   const { device = DEVICE, certificate: own = CERTIFICATE, proof: stapled = PROOF, domain = DOMAIN } = changes;
   const { serial = serialOf(INDEX), audience = AUDIENCE, signedAt = NOW - 10 } = changes;
   const claims = mapOf([3, audience], [6, signedAt], [7, seed("message id").slice(16)]);

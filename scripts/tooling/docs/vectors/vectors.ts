@@ -1,12 +1,14 @@
 /** The published vectors of verifiers (docs/protocol/vectors.md). */
 import { bundles } from "./bundles.js";
 import { formatVectors } from "./format.js";
+import { memories } from "./memories.js";
 import { messages } from "./messages.js";
 import { presentations } from "./presentations.js";
 import { signatures } from "./signatures.js";
+import { updates } from "./updates.js";
 
 export const VECTORS_PATH = "docs/protocol/vectors.json";
 
 export function vectorsText(): string {
-  return formatVectors({ signatures, bundles, presentations, messages });
+  return formatVectors({ signatures, bundles, updates, presentations, messages, memories });
 }

@@ -1,0 +1,252 @@
+/** Vectors of the rule for the next bundle: sequences of bundles that one verifier is offered. */
+import { sha256 } from "@noble/hashes/sha2.js";
+
+import { NEW_CROSS_1, NEW_CROSS_2, NEW_ROOT, RENEWED, RENEWED_ROOT, REPLACED } from "./bundles.js";
+import { THIRD_CROSS_1, THIRD_ROOT, TO_NEW_ROOT } from "./bundles.js";
+import { type Fields, type Section, expecting, needing, part, sequence } from "./format.js";
+import { DAY, FIRST, type Group, MESH, NOW, SECOND, THIRD, seed, stranger } from "./keys.js";
+import { BUNDLE_1, BUNDLE_2, BUNDLE_3, type BundleParts, CROSS_1, CROSS_2, LIST_2, LIST_3 } from "./trust-objects.js";
+import { PINS, RECOVERED, ROOT, SINCE, TO_SECOND, TO_THIRD } from "./trust-objects.js";
+import { bundle, committee, cross, history, renewal, replacement, succession } from "./trust-objects.js";
+
+const keysOf = ({ generation, bls, ed25519 }: Group) => ({
+  generation,
+  bls: bls.publicKey,
+  ed25519: ed25519.publicKey,
+});
+const of = (parts: BundleParts): Fields => ({ bundle: bundle(parts) });
+
+/** A step after which the verifier trusts the offered bundle. */
+function taking(name: string, offered: Uint8Array, generation: number, fields: Fields = {}): Fields {
+  return expecting("accepted", name, { bundle: offered, generation, isNew: true, hasHandover: false, ...fields });
+}
+
+/** A step that is no error, but after which the verifier still trusts its last bundle. */
+function keeping(name: string, offered: Uint8Array, generation: number, fields: Fields = {}): Fields {
+  return taking(name, offered, generation, { isNew: false, ...fields });
+}
+
+const HANDOVER = { hasHandover: true };
+const first = taking("the first bundle", BUNDLE_1, 1);
+const rekey = taking("a re-key", BUNDLE_2, 2, HANDOVER);
+const [THIEF_1, THIEF_2] = [stranger(1), stranger(2)];
+const [THIEF_CROSS_1, THIEF_CROSS_2] = [
+  part("thief-cross-1", cross(ROOT, THIEF_1)),
+  part("thief-cross-2", cross(ROOT, THIEF_2)),
+];
+const [THIEF_LIST_1, THIEF_LIST_2] = [
+  part("thief-committee-1", committee(THIEF_1)),
+  part("thief-committee-2", committee(THIEF_2)),
+];
+const SAME_GENERATION = bundle({ crosses: [THIEF_CROSS_1], list: THIEF_LIST_1 });
+const NEXT_GENERATION = bundle({ crosses: [CROSS_1, THIEF_CROSS_2], list: THIEF_LIST_2 });
+const LATER_LIST_1 = part("later-committee-1", committee(FIRST, { tick: 1_001 }));
+const LATER_LIST_2 = part("later-committee-2", committee(SECOND, { tick: 1_001 }));
+const elsewhere = (changes: Partial<typeof MESH>): Fields => of({ crosses: [cross(ROOT, FIRST, changes)], list: null });
+const OTHER_ADDRESS = seed("other contract").slice(12);
+const OTHER_LIST = elsewhere({ revocationList: OTHER_ADDRESS });
+const confirmed = { recovered: sha256(CROSS_2) };
+
+const underTheRoot = [
+  sequence("a thief of the root key, and a device on the shelf", [
+    expecting("wrong-mesh", "other keys as the same generation", { bundle: SAME_GENERATION }),
+    expecting("wrong-mesh", "other keys as the next generation", { bundle: NEXT_GENERATION }),
+    expecting("wrong-mesh", "another chain", elsewhere({ chainId: 1 })),
+    expecting("wrong-mesh", "another anchor", elsewhere({ anchor: OTHER_ADDRESS })),
+    expecting("wrong-mesh", "another revocation list", OTHER_LIST),
+    first,
+  ]),
+  sequence(
+    "a thief of the root key, and a verifier that pins no group keys",
+    [
+      first,
+      expecting("wrong-mesh", "other keys as the same generation", { bundle: SAME_GENERATION }),
+      expecting("wrong-mesh", "other keys as the next generation", { bundle: NEXT_GENERATION }),
+      expecting(
+        "wrong-mesh",
+        "the true keys as the next generation",
+        of({ crosses: [cross(ROOT, { ...FIRST, generation: 2 })], list: null }),
+      ),
+      expecting("wrong-mesh", "another revocation list", OTHER_LIST),
+      keeping("the true bundle again", BUNDLE_1, 1),
+    ],
+    { groupKeys: null },
+  ),
+  sequence(
+    "without group keys, the root decides the first bundle",
+    [
+      taking("the second generation", RECOVERED, 2),
+      expecting("generation-old", "the first generation", { bundle: BUNDLE_1 }),
+    ],
+    { groupKeys: null },
+  ),
+  sequence("a recovery", [
+    first,
+    expecting("wrong-mesh", "new keys that the owner has not confirmed", { bundle: RECOVERED }),
+    expecting("wrong-mesh", "other keys than the confirmed ones", { bundle: NEXT_GENERATION, ...confirmed }),
+    taking("the confirmed keys", RECOVERED, 2, confirmed),
+    expecting("generation-old", "the previous keys", { bundle: BUNDLE_1 }),
+  ]),
+  sequence(
+    "an expired bundle still names the trusted keys",
+    [
+      taking("a bundle that expires", bundle({ crosses: [cross(ROOT, FIRST, { notAfter: NOW })] }), 1),
+      expecting("wrong-mesh", "other keys", { bundle: SAME_GENERATION, now: NOW + 1 }),
+      taking("the same keys, certified again", BUNDLE_1, 1, { now: NOW + 1 }),
+    ],
+    { groupKeys: null },
+  ),
+];
+
+const CERTIFIED_2 = { crosses: [CROSS_1, CROSS_2], list: LATER_LIST_2 };
+
+const successions = needing("bls", [
+  sequence("committee lists", [
+    first,
+    taking("a later list", bundle({ list: LATER_LIST_1 }), 1),
+    keeping("an earlier list", BUNDLE_1, 1),
+    keeping("no list", bundle({ list: null }), 1),
+  ]),
+  sequence("re-keys, one at a time", [
+    first,
+    rekey,
+    expecting("generation-old", "the bundle from before", { bundle: BUNDLE_1 }),
+    taking("another re-key", BUNDLE_3, 3, HANDOVER),
+  ]),
+  sequence("a device on the shelf follows two re-keys", [taking("the third generation", BUNDLE_3, 3, HANDOVER)]),
+  sequence("a chain that does not begin at the trusted keys", [
+    first,
+    expecting(
+      "wrong-mesh",
+      "a succession from other keys of the trusted generation",
+      of({ crosses: [THIEF_CROSS_1], list: THIEF_LIST_2, successions: [succession(THIEF_1, THIEF_2)] }),
+    ),
+    expecting(
+      "wrong-mesh",
+      "a succession after keys that only the root has certified",
+      of({ crosses: [CROSS_1, CROSS_2], list: LIST_3, successions: [TO_THIRD] }),
+    ),
+  ]),
+  sequence("a thief of retired keys", [
+    rekey,
+    expecting(
+      "wrong-mesh",
+      "another succession from the retired keys",
+      of({ list: THIEF_LIST_2, successions: [succession(FIRST, THIEF_2)] }),
+    ),
+    expecting(
+      "wrong-mesh",
+      "a succession to the true keys that prolongs the handover",
+      of({ list: LATER_LIST_2, successions: [succession(FIRST, SECOND, SINCE + DAY)] }),
+    ),
+  ]),
+  sequence("a bundle without the succession", [
+    rekey,
+    keeping("in the handover period", bundle(CERTIFIED_2), 2, { now: SINCE + DAY - 1, ...HANDOVER }),
+    taking("after it", bundle(CERTIFIED_2), 2, { now: SINCE + DAY }),
+  ]),
+  sequence("a thief of the keys from before a recovery", [
+    taking("the confirmed keys", RECOVERED, 2, confirmed),
+    taking("a succession to them is dropped", bundle({ ...CERTIFIED_2, successions: [TO_SECOND] }), 2),
+  ]),
+  sequence("a recovery after a thief's re-keys", [
+    taking("the thief's keys", bundle({ list: THIEF_LIST_2, successions: [succession(FIRST, THIEF_2)] }), 2, HANDOVER),
+    expecting("wrong-mesh", "the recovered keys, not confirmed", { bundle: RECOVERED }),
+    taking("the recovered keys, confirmed", RECOVERED, 2, confirmed),
+  ]),
+  sequence(
+    "a delivery after a re-key",
+    [expecting("generation-old", "the bundle from before", { bundle: BUNDLE_1 }), rekey],
+    { groupKeys: { ...keysOf(SECOND), former: { ...keysOf(FIRST), since: SINCE } } },
+  ),
+]);
+
+const TO_SPARE = replacement(1, ROOT, NEW_ROOT, { isSpare: true });
+const BY_SPARE = bundle({
+  crosses: [cross(NEW_ROOT, THIEF_1)],
+  list: THIEF_LIST_1,
+  history: history(THIEF_1, [TO_SPARE]),
+});
+
+const histories = needing("root-history", [
+  sequence("a renewal and a replacement of the root", [
+    first,
+    taking("the renewal", RENEWED, 1),
+    expecting("root-old", "the bundle from before the renewal", { bundle: BUNDLE_1 }),
+    taking(
+      "the replacement",
+      bundle({ crosses: [NEW_CROSS_1], history: history(FIRST, [renewal(RENEWED_ROOT), TO_NEW_ROOT]) }),
+      1,
+    ),
+    expecting("root-old", "the bundle from before the replacement", { bundle: RENEWED }),
+  ]),
+  sequence("a thief of the spare key", [
+    expecting("wrong-mesh", "on the shelf", { bundle: BY_SPARE }),
+    first,
+    expecting("wrong-mesh", "with a bundle", { bundle: BY_SPARE }),
+    keeping("the true bundle again", BUNDLE_1, 1),
+  ]),
+  sequence("a thief of a replaced root key", [
+    taking("the replacement", REPLACED, 1),
+    expecting(
+      "root-old",
+      "another replacement of the first key",
+      of({ crosses: [THIRD_CROSS_1], history: history(FIRST, [replacement(1, ROOT, THIRD_ROOT)], { sequence: 9 }) }),
+    ),
+  ]),
+  sequence(
+    "a delivery after a replacement",
+    [expecting("root-old", "the bundle from before", { bundle: BUNDLE_1 }), taking("the replacement", REPLACED, 1)],
+    { laterRoot: sha256(NEW_ROOT.certificate), groupKeys: null },
+  ),
+  ...needing("bls", [
+    sequence("a thief of the spare key and of retired group keys", [
+      rekey,
+      expecting(
+        "root-forged",
+        "a history that the retired keys have signed",
+        of({ crosses: [NEW_CROSS_1], list: LIST_2, successions: [TO_SECOND], history: history(FIRST, [TO_SPARE]) }),
+      ),
+    ]),
+    sequence("a re-key after a replacement", [
+      taking("the replacement", REPLACED, 1),
+      taking(
+        "the known history, under the previous keys",
+        bundle({
+          crosses: [NEW_CROSS_1],
+          list: LIST_2,
+          successions: [TO_SECOND],
+          history: history(FIRST, [TO_NEW_ROOT]),
+        }),
+        2,
+        HANDOVER,
+      ),
+    ]),
+    sequence("a device on the shelf follows a re-key, a replacement and another re-key", [
+      taking(
+        "the newest bundle",
+        bundle({
+          crosses: [NEW_CROSS_2],
+          list: LIST_3,
+          successions: [TO_SECOND, TO_THIRD],
+          history: history(SECOND, [TO_NEW_ROOT], { earlier: [FIRST] }),
+        }),
+        THIRD.generation,
+        HANDOVER,
+      ),
+    ]),
+  ]),
+]);
+
+export const updates: Section = {
+  defaults: {
+    ...PINS,
+    registry: MESH.registry,
+    revocationList: MESH.revocationList,
+    laterRoot: null,
+    groupKeys: keysOf(FIRST),
+    recovered: null,
+    now: NOW,
+  },
+  cases: [...underTheRoot, ...successions, ...histories],
+};
