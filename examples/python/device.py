@@ -89,6 +89,8 @@ class Device:
             return trust
 
         data, trust = self.fetch("/v1/bundle", endpoints, check)
+        if known and trust.group_key != known.group_key:
+            self.heads.forget_number()
         self.write("bundle.cbor", data)
         return trust
 

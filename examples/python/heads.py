@@ -28,6 +28,12 @@ class HeadMemory:
         if not (head.number <= number and head.issued <= issued < head.expires and head.root.hex() == root):
             raise Refused("head-rollback", f"the revocation head {head.number} is superseded by head {number}")
 
+    def forget_number(self):
+        """For new group keys: a thief of the previous ones could have signed any number."""
+        if self.newest is not None:
+            self.newest = [0, *self.newest[1:]]
+            self.store(self.newest)
+
     def remember(self, head):
         if self.is_newer(head):
             newest = [head.number, head.issued, head.root.hex()]

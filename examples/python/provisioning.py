@@ -5,6 +5,8 @@ from dataclasses import dataclass
 
 from encoding import Refused
 
+CONTRACTS = ("registry", "revocationList")
+
 
 @dataclass(frozen=True)
 class Pins:
@@ -14,6 +16,7 @@ class Pins:
     anchor: bytes
     group_key: tuple = None  # generation and Ed25519 key at the delivery
     later_root: bytes = None
+    contracts: tuple = None  # ValidatorRegistry and RevocationList
 
 
 @dataclass(frozen=True)
@@ -42,7 +45,8 @@ def read_provisioning(data):
         keys, later_root = file.get("groupKeys"), file.get("laterRoot")
         pins = Pins(octets["rootFingerprint"], octets["meshId"], int(file["chainId"]), octets["anchor"],
                     keys and (keys["generation"], bytes.fromhex(keys["ed25519"].removeprefix("0x"))),
-                    later_root and bytes.fromhex(later_root.removeprefix("0x")))
+                    later_root and bytes.fromhex(later_root.removeprefix("0x")),
+                    tuple(bytes.fromhex(file[name].removeprefix("0x")) for name in CONTRACTS if name in file))
         manifest = [file["fleetId"], file["batch"], octets["manifestRoot"], file["base"], file["count"], octets["salt"],
                     1, octets["publicKey"], file["class"], bytes.fromhex("".join(file["path"]))]
         return Provisioning(pins, file["validators"], file["index"], file["scope"], file["class"],

@@ -2,6 +2,7 @@
 
 import json
 import unittest
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -10,7 +11,7 @@ from heads import HeadMemory
 from message import verify_message
 from presentation import judge
 from provisioning import Pins
-from trust import read_trust
+from trust import next_trust, read_trust
 
 FILE = json.loads((Path(__file__).parents[2] / "docs" / "protocol" / "vectors.json").read_text(encoding="utf-8"))
 TEXTS = {"name", "expect", "audience", "scope", "scopeRule"}
@@ -30,6 +31,11 @@ def cases(section):
     return [decoded({**FILE[section]["defaults"], **case}) for case in FILE[section]["cases"]]
 
 
+def sequences(section):
+    return [[decoded({**FILE[section]["defaults"], **case, **step, "name": f"{case['name']}: {step['name']}"})
+             for step in case["steps"]] for case in FILE[section]["cases"]]
+
+
 def pins_of(case):
     return Pins(case.rootFingerprint, case.meshId, case.chainId, case.anchor)
 
@@ -43,6 +49,14 @@ def run_signature(case):
 def run_bundle(case):
     trust = read_trust(case.bundle, pins_of(case), case.now)
     assert trust.generation == getattr(case, "generation", trust.generation)
+
+
+def run_update(step, device):
+    keys = step.groupKeys and (step.groupKeys["generation"], to_bytes(step.groupKeys["ed25519"]))
+    pins = replace(pins_of(step), group_key=keys, later_root=step.laterRoot,
+                   contracts=(step.registry, step.revocationList))
+    device.trust = next_trust(device.trust, step.bundle, pins, step.now, step.recovered)
+    assert device.trust.generation == getattr(step, "generation", device.trust.generation)
 
 
 def run_presentation(case, memory):
@@ -59,7 +73,10 @@ def run_message(case, memory):
 
 class Vectors(unittest.TestCase):
     def check(self, case, run, *state):
-        """This device has none of the features in `needs`. It may refuse those cases, but accepts no forgery."""
+        """This device has none of the features in `needs`. It may refuse those cases, but accepts no forgery.
+
+        Returns whether it refused a valid step, after which its state is not that of the sequence.
+        """
         try:
             run(case, *state)
             result = "accepted"
@@ -68,6 +85,7 @@ class Vectors(unittest.TestCase):
         with self.subTest(case.name):
             if not case.needs or result == "accepted":
                 self.assertEqual(result, case.expect)
+        return case.expect == "accepted" != result
 
     def test_signatures(self):
         for case in cases("signatures"):
@@ -85,6 +103,20 @@ class Vectors(unittest.TestCase):
     def test_messages(self):
         for case in cases("messages"):
             self.check(case, run_message, HeadMemory())
+
+    def test_memories(self):
+        for steps in sequences("memories"):
+            memory = HeadMemory()
+            for step in steps:
+                if self.check(step, run_message if hasattr(step, "message") else run_presentation, memory):
+                    break
+
+    def test_updates(self):
+        for steps in sequences("updates"):
+            device = SimpleNamespace(trust=None)
+            for step in steps:
+                if self.check(step, run_update, device):
+                    break
 
 
 if __name__ == "__main__":

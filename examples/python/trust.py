@@ -38,6 +38,7 @@ class Trust:
     fingerprint: bytes
     domain: bytes
     mesh_id: bytes
+    contracts: tuple
     members: tuple
 
 
@@ -62,6 +63,9 @@ def next_trust(last, bundle, pins, now, confirmed=None):
     known = (last.generation, last.group_key) if last else pins.group_key
     if known is None and pins.later_root is not None:
         raise Refused("root-old", "the first root is replaced, and the provisioning file has no group keys")
+    contracts = last.contracts if last else pins.contracts
+    if contracts and trust.contracts != contracts:
+        raise Refused("wrong-mesh", "the bundle names other contracts than the known ones")
     if known is None or trust.fingerprint == confirmed or known == (trust.generation, trust.group_key):
         return trust
     raise Refused("generation-old" if trust.generation < known[0] else "wrong-mesh",
@@ -109,6 +113,7 @@ def read_trust(bundle, pins, now):
         fingerprint=certificate.fingerprint(SHA256()),
         domain=signing_domain(pins.mesh_id, pins.chain_id, pins.anchor),
         mesh_id=pins.mesh_id,
+        contracts=(mesh[5], mesh[6]),
         members=(),
     )
     return replace(trust, members=read_members(content[3], trust)) if 3 in content else trust

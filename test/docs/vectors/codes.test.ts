@@ -6,16 +6,21 @@ import { expect } from "chai";
 
 import { BUNDLES, type Case, MEMORIES, MESSAGES, PRESENTATIONS, SIGNATURES, UPDATES } from "./file.js";
 
-/** Returns the codes that a source file refuses with, and those of the files that it imports, except for types. */
-function codesFrom(path: string, seen = new Set<string>()): string[] {
-  if (seen.has(path)) return [];
-  seen.add(path);
-  const source = readFileSync(path, "utf8").replaceAll(/\/\*\*[^]*?\*\//g, "");
-  const imported = [...source.matchAll(/^import (?!type )[^;]* from "(\.[^"]+)\.js";/gm)];
-  return [
-    ...[...source.matchAll(/new Refusal\(\s*"([a-z-]+)"/g)].map(([, code]) => code as string),
-    ...imported.flatMap(([, target]) => codesFrom(posix.join(posix.dirname(path), `${target}.ts`), seen)),
-  ];
+/** Returns the refusal codes in a top-level declaration, and in all declarations that it names, also in other files. */
+function codesOf(path: string, name: string, seen = new Set<string>()): string[] {
+  if (seen.has(`${path} ${name}`)) return [];
+  seen.add(`${path} ${name}`);
+  const source = readFileSync(path, "utf8").replaceAll(/\/\*\*[^]*?\*\/|\/\/ .*/g, "");
+  const statements = source.split(/^(?=[a-z])/m);
+  const declared = new RegExp(`^(export )?(async )?(function|const|class|interface) ${name}\\b`);
+  const body = statements.find((text) => declared.test(text));
+  if (body === undefined) {
+    const imported = new RegExp(`^(?:import|export) [^"]*\\b${name}\\b[^"]* from "(\\.[^"]+)\\.js"`, "m");
+    const target = imported.exec(source)?.[1];
+    return target === undefined ? [] : codesOf(posix.join(posix.dirname(path), `${target}.ts`), name, seen);
+  }
+  const own = [...body.matchAll(/new Refusal\(\s*"([a-z-]+)"/g)].map(([, code]) => code as string);
+  return [...own, ...[...new Set(body.match(/\w+/g))].flatMap((word) => codesOf(path, word, seen))];
 }
 
 const resultsOf = (cases: readonly Case[]): Set<string> => new Set(cases.map((one) => one.expect));
@@ -23,18 +28,18 @@ const STEPS = MEMORIES.flat();
 
 describe("the vectors", () => {
   const verifiers = {
-    "src/ca/core/next-bundle.ts": [...BUNDLES, ...UPDATES.flat()],
-    "src/ca/core/verify.ts": [...PRESENTATIONS, ...STEPS.filter((step) => "presentation" in step)],
-    "src/ca/core/verify-message.ts": [...MESSAGES, ...STEPS.filter((step) => "message" in step)],
+    nextBundle: [...BUNDLES, ...UPDATES.flat()],
+    verifyPresentation: [...PRESENTATIONS, ...STEPS.filter((step) => "presentation" in step)],
+    verifyMessage: [...MESSAGES, ...STEPS.filter((step) => "message" in step)],
   };
-  for (const [path, cases] of Object.entries(verifiers)) {
-    it(`have exactly the codes of ${path}`, () => {
-      expect([...resultsOf(cases)]).to.have.members([...new Set(["accepted", ...codesFrom(path)])]);
+  for (const [name, cases] of Object.entries(verifiers)) {
+    it(`have exactly the codes of ${name}`, () => {
+      expect([...resultsOf(cases)]).to.have.members([...new Set(["accepted", ...codesOf("src/api/verify.ts", name)])]);
     });
   }
 
   it("have only codes that the pages of the protocol state", () => {
-    const pages = ["verification", "certificates"]
+    const pages = ["verification", "certificates", "root"]
       .map((page) => readFileSync(`docs/protocol/${page}.md`, "utf8"))
       .join();
     const codes = [...resultsOf(Object.values(verifiers).flat())].filter((code) => code !== "accepted");

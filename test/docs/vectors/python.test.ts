@@ -20,6 +20,6 @@ describe("the vectors, in the Python example", () => {
   it("have their results, and no forgery is accepted where it lacks a feature", async () => {
     const { code, stderr } = await run("env", ["-C", FOLDER, PYTHON, "-B", "-m", "unittest", "test_vectors"], "", 300);
     expect(code, stderr).to.equal(0);
-    expect(stderr).to.match(/Ran 4 tests/);
+    expect(stderr).to.match(/Ran 6 tests/);
   });
 });
