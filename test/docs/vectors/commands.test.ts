@@ -8,7 +8,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { BUNDLES, type BundleCase, MESSAGES, type MessageCase, PRESENTATIONS, type PresentationCase } from "./file.js";
-import { type VerifierCase, expectResults } from "./file.js";
+import { MEMORIES, type VerifierCase, expectResults, expectSequences } from "./file.js";
 
 const hasClock = ({ now }: BundleCase): boolean => now !== null;
 
@@ -75,4 +75,13 @@ describe("the vectors, in the commands", () => {
     expectResults(PRESENTATIONS.filter(hasClock), async (one) => verifyPresentation(await scratchFolder(), one)));
 
   it("messages", () => expectResults(MESSAGES, async (one) => verifyMessage(await scratchFolder(), one)));
+
+  it("memories", () =>
+    expectSequences(
+      MEMORIES.filter((steps) => steps.every(hasClock)),
+      async () => {
+        const folder = await scratchFolder();
+        return (step) => ("message" in step ? verifyMessage(folder, step) : verifyPresentation(folder, step));
+      },
+    ));
 });

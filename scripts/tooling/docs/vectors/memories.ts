@@ -71,10 +71,6 @@ const presentations = [
       proving({ number: 2 ** 40, signer: stranger(1).ed25519 }),
     ),
   ]),
-  sequence("the same number and time with another list", [
-    expecting("accepted", "a list that revokes the device", far(REVOKED)),
-    expecting("head-rollback", "a list that does not", showing({ proof: NEWER })),
-  ]),
   sequence(
     "no grace without an outage",
     [

@@ -105,6 +105,17 @@ const forPrograms = [
   expecting("wrong-audience", "order: the audience before the proof", { ...of({ proof: null }), audience: "commands" }),
   expecting("head-stale", "order: the head before the device's bit", { ...of({ proof: REVOKING }), ...at(HEAD_ENDS) }),
 
+  expecting(
+    "not-listed",
+    "order: the word before the head's signature",
+    of({ proof: proof({ index: 0, signer: stranger(1).ed25519 }) }),
+  ),
+  expecting(
+    "bad-signature",
+    "order: the head's signature before the device's bit",
+    of({ proof: proof({ revoked: [INDEX], signer: stranger(1).ed25519 }) }),
+  ),
+
   ...needing("bls", [
     expecting("accepted", "BLS throughout", of({ certificate: BLS_CERTIFICATE, proof: BLS_PROOF })),
     expecting("accepted", "the previous keys, received in the handover period and verified after it", {
