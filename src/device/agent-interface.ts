@@ -32,7 +32,10 @@ export interface AgentOptions {
   readonly checks: SigningChecks;
   /** The machine's clock. If it is wrong, the agent uses the time of a quorum of validators. */
   readonly clock?: Clock;
-  /** Called with `device-clock-wrong` when the agent begins to use the validators' time, and with `mirror-failed`. */
+  /**
+   * Called with `device-clock-wrong` when the agent begins to use the validators' time, with `members-time-differs` when
+   * they do not agree on it, and with `mirror-failed`.
+   */
   readonly onWarning?: ((warning: SwarmkeepError) => void) | undefined;
   readonly random?: () => number;
   /** Provides the machine's attestation evidence, for fleets that require attestation for each certificate. */

@@ -14,6 +14,7 @@ import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { quorumOf } from "../../base/statements/quorum.js";
 import { when } from "../../base/statements/time.js";
 import { GatherError, gather } from "../../committee/core/gather.js";
+import { TIME_TOLERANCE, agreedTime } from "../../ca/core/agreed-time.js";
 import type { MeshTrust } from "../../ca/core/bundle.js";
 import type { CommitteeMember } from "../../ca/core/committee-list.js";
 import { CA_PATH } from "../../ca/core/paths.js";
@@ -25,7 +26,6 @@ import type { ClientAnswer } from "../../base/net/client.js";
 const MILLISECONDS = {
   /** Maximum round trip time. The resulting error is at most half of it, too little to change a correct clock. */
   roundTrip: 30_000,
-  tolerated: 20_000,
   /** Minimum interval between time requests to the same committee. */
   rest: 30_000,
   patience: 1_500,
@@ -84,11 +84,11 @@ export class MeshClock implements Clock {
     const machine = this.#options.machine.now();
     const jump = machine - this.#steady() - this.#lead;
     this.#lead += jump;
-    if (Math.abs(jump) > MILLISECONDS.tolerated) {
+    if (Math.abs(jump) > TIME_TOLERANCE) {
       this.#last = undefined;
       // A jump close to the offset means that the system clock was fixed. Other jumps may come from a suspend, during
       // which the monotonic clock stops.
-      if (Math.abs(jump - this.#offset) <= MILLISECONDS.tolerated + Math.abs(this.#offset) / 100) this.#offset = 0;
+      if (Math.abs(jump - this.#offset) <= TIME_TOLERANCE + Math.abs(this.#offset) / 100) this.#offset = 0;
     }
     return machine + this.#offset;
   }
@@ -113,7 +113,7 @@ export class MeshClock implements Clock {
   }
 
   /**
-   * Asks the committee of a verified bundle, and returns whether a quorum has answered.
+   * Asks the committee of a verified bundle, and returns whether a quorum has agreed on the time.
    * @param isNeeded whether to wait for members that have too many requests. A routine check must not delay a renewal
    * @throws the signal's reason
    */
@@ -141,18 +141,17 @@ export class MeshClock implements Clock {
       this.now();
       const last = this.#last;
       if (last?.committee === committee && this.#steady() < last.at + MILLISECONDS.rest) return last.isAnswered;
-      const time = await this.#timeOfQuorum(trust, signal);
-      if (time !== undefined) this.#correct(time);
-      this.#last = { committee, at: this.#steady(), isAnswered: time !== undefined };
-      return time !== undefined;
+      const error = await this.#errorByQuorum(trust, signal);
+      if (error !== undefined && error !== 0) this.#correct(error);
+      this.#last = { committee, at: this.#steady(), isAnswered: error !== undefined };
+      return error !== undefined;
     });
   }
 
-  #correct(time: number): void {
+  #correct(error: number): void {
     const own = this.now();
-    if (Math.abs(time - own) <= MILLISECONDS.tolerated) return;
-    const machine = own - this.#offset;
-    this.#offset = Math.abs(time - machine) <= MILLISECONDS.tolerated ? 0 : Math.round(time - machine);
+    const [time, machine] = [own - error, own - this.#offset];
+    this.#offset = Math.abs(time - machine) <= TIME_TOLERANCE ? 0 : Math.round(time - machine);
     this.#corrections++;
     if (this.#offset === 0) return;
     const details = { machine: Math.floor(machine / 1000), validators: Math.floor(time / 1000) };
@@ -169,26 +168,41 @@ export class MeshClock implements Clock {
     );
   }
 
-  /** Returns the median of t answers. Since t exceeds 2f, it lies between the times of two honest members. */
-  async #timeOfQuorum(trust: MeshTrust, signal: AbortSignal | undefined): Promise<number | undefined> {
+  /**
+   * Asks further members until t answers agree, and returns the error of this clock in milliseconds. Warns if members
+   * have answered but do not agree.
+   */
+  async #errorByQuorum(trust: MeshTrust, signal: AbortSignal | undefined): Promise<number | undefined> {
     const members = trust.committee?.members;
     if (members === undefined) return undefined;
     const drawn = members.map((member) => ({ member, place: this.#options.random?.() ?? 0 }));
     const shuffled = drawn.sort((a, b) => a.place - b.place).map(({ member }) => member);
+    const { t } = quorumOf(members.length);
+    const leads: number[] = [];
+    const agreedError = (): number | undefined => {
+      const own = this.now() - this.#steady();
+      const agreed = agreedTime(own, leads, members.length);
+      return agreed === undefined ? undefined : own - agreed;
+    };
     try {
-      const { parts } = await gather({
+      await gather({
         members: shuffled.filter(({ endpoint }) => endpoint !== ""),
-        needed: quorumOf(members.length).t,
+        needed: t,
         spare: 0,
-        ask: (member, stop) => this.#leadOf(member, trust, stop),
+        ask: async (member, stop) => leads.push(await this.#leadOf(member, trust, stop)),
+        // Giving up one member makes `gather` ask the next. Its answer stays in `leads`, since it may be an honest one.
+        findInvalid: (parts) =>
+          agreedError() === undefined
+            ? parts.slice(0, 1).map(({ member }) => ({ member, error: differing(leads, t) }))
+            : [],
         patienceMilliseconds: MILLISECONDS.patience,
         ...(signal && { signal }),
       });
-      const leads = parts.map(({ part }) => part).sort((a, b) => a - b);
-      return this.#steady() + (leads[leads.length >> 1] as number);
+      return agreedError();
     } catch (error) {
-      if (error instanceof GatherError && !isCrowded(error)) return undefined;
-      throw error;
+      if (!(error instanceof GatherError) || isCrowded(error)) throw error;
+      if (spanOf(leads) > TIME_TOLERANCE) this.#options.onWarning?.(differing(leads, t));
+      return undefined;
     }
   }
 
@@ -218,4 +232,19 @@ export class MeshClock implements Clock {
     this.#options.onAnswer?.(member.seat, answer);
     return 1000 * time + 500 - (sent + received) / 2;
   }
+}
+
+const spanOf = (leads: readonly number[]): number => Math.max(...leads) - Math.min(...leads);
+
+function differing(leads: readonly number[], needed: number): SwarmkeepError {
+  const spanSeconds = Math.round(spanOf(leads) / 1000);
+  return new SwarmkeepError(
+    `the times of ${leads.length} validators differ by up to ${spanSeconds} s, and fewer than ${needed} agree, so the agent keeps its clock`,
+    {
+      kind: "network",
+      code: "members-time-differs",
+      advice: "Check this machine's clock, and ask the mesh's operators to run `swarmkeep doctor`.",
+      details: { answers: leads.length, needed, spanSeconds },
+    },
+  );
 }
