@@ -251,7 +251,7 @@ export function verifyDrlHead(
 ): GraceUsed | undefined {
   const verifier = { trust, now: clock, memory, checks, graceSeconds };
   const grace = checkTimes(signed.head, verifier);
-  memory.checkShown({ head: signed.head, since: trust.former?.since });
+  memory.checkShown({ head: signed.head });
   memory.remember(signed.head, verifiedStatement(signed, verifier));
   return grace;
 }
@@ -282,12 +282,12 @@ export interface ProofVerifier {
  * ```
  */
 export function verifyDrlProof(proof: DrlProof, index: number, verifier: ProofVerifier): GraceUsed | undefined {
-  const { trust, memory, receivedAt } = verifier;
+  const { memory, receivedAt } = verifier;
   const { head, word, path } = proof;
   const isRevoked = showsListed(proof, index);
   const grace = checkTimes(head, verifier);
   const shown = { index, word, path };
-  if (!isRevoked) memory.checkShown({ head, since: trust.former?.since, proof: shown, receivedAt });
+  if (!isRevoked) memory.checkShown({ head, proof: shown, receivedAt });
   memory.remember(head, verifiedStatement(proof, verifier), shown, receivedAt !== undefined);
   if (isRevoked) throw revoked(index);
   return grace;

@@ -83,7 +83,7 @@ export function listOf({ list, issued }: HeadMark): KnownList {
   return list ?? { proofs: [], listings: [], obtained: issued, dropped: 0 };
 }
 
-/** Compares the time first: the holder of replaced keys could have signed any number. */
+/** Compares the time first: a thief of the group keys could sign a number that no later head reaches. */
 export function compareHeads(a: HeadMark, b: HeadMark): number {
   return a.issued - b.issued || a.number - b.number;
 }

@@ -10,6 +10,7 @@ import {
   type DeviceProof,
   type HeadMark,
   type SeenHead,
+  compareHeads,
   isKnownClear,
   listOf,
   markOfHead,
@@ -22,8 +23,6 @@ export type { DeviceProof, HeadMark, KnownList, KnownListing, KnownProof, SeenHe
 /** A head that is shown to a verifier, with the circumstances that decide whether it may be an older one. */
 export interface ShownHead {
   readonly head: SeenHead & { readonly root: Uint8Array; readonly expires: number };
-  /** As for `checkOrder`. */
-  readonly since?: number | undefined;
   /** A verified proof under the head, in which the device's bit is not set. */
   readonly proof?: DeviceProof | undefined;
   /** The time of receipt, if the proof came in a signed message. */
@@ -74,13 +73,12 @@ export class HeadMemory {
 
   /**
    * Rejects a head that is older than the newest one seen, whatever its list.
-   * @param since time when the current keys replaced others: earlier head numbers do not restrict later heads, since an
-   *   attacker with the old keys could have signed any number
+   * @param _since ignored: the later head is the newer one under any keys
    * @throws Refusal `head-rollback`
    */
-  checkOrder(head: HeadMark, since = Infinity): void {
+  checkOrder(head: HeadMark, _since?: number): void {
     const { mark } = this;
-    if (mark !== undefined && isBehind(head, mark, since)) throw rollback(head, mark, "");
+    if (mark !== undefined && compareHeads(head, mark) < 0) throw rollback(head, mark, "");
   }
 
   /**
@@ -88,16 +86,15 @@ export class HeadMemory {
    * a device that is known not to be in that list.
    * @throws Refusal `head-rollback`
    */
-  checkShown({ head, since = Infinity, proof, receivedAt }: ShownHead): void {
+  checkShown({ head, proof, receivedAt }: ShownHead): void {
     const { mark } = this;
-    if (mark === undefined || !isBehind(head, mark, since)) return;
+    if (mark === undefined || compareHeads(head, mark) >= 0) return;
     const list = listOf(mark);
     const isClear = list.root === bytesToHex(head.root) || (proof !== undefined && isKnownClear(list, proof));
-    const isConsistent = head.number <= mark.number && head.issued <= mark.issued;
     const unknown = ", and it is not known that the list has stayed the same for this device";
     if (receivedAt === undefined || proof === undefined) {
       // A head that had expired when the newest was issued gets no grace: there was no outage.
-      if (!isConsistent || !(mark.issued < head.expires)) throw rollback(head, mark, "");
+      if (!(mark.issued < head.expires)) throw rollback(head, mark, "");
       if (!isClear) throw rollback(head, mark, unknown);
       return;
     }
@@ -127,11 +124,6 @@ export class HeadMemory {
     this.#mark = merged;
     if (!this.isVerified(statement)) this.#verified = [...this.#verified.slice(1 - KEPT), statement];
   }
-}
-
-function isBehind({ number, issued }: HeadMark, mark: HeadMark, since: number): boolean {
-  const isOfNewKeys = mark.issued <= since && since < issued;
-  return issued < mark.issued || (number < mark.number && !isOfNewKeys);
 }
 
 function rollback(head: HeadMark, mark: HeadMark, reason: string): Refusal {

@@ -49,7 +49,7 @@ export function register(group: Command): void {
           const signed = decodeSignedDrlHead(body);
           const bls = { head: signed.head, algorithm: COSE_ALG.bls, signature: signed.bls };
           const grace = verifyDrlHead(bls, trust, nowSeconds(), memory, checks, graceSeconds);
-          if (file === undefined) memory.checkOrder(signed.head, trust.former?.since);
+          if (file === undefined) memory.checkOrder(signed.head);
           return { head: signed.head, grace };
         };
         const { head, grace } =

@@ -33,7 +33,7 @@ export function verifyFetchedProof(proof: DrlProof, index: number, verifier: Pro
     verifyDrlProof(proof, index, verifier);
   } catch (error) {
     if (!(error instanceof Refusal) || error.code !== "revoked") throw error;
-    verifier.memory.checkShown({ head: proof.head, since: verifier.trust.former?.since });
+    verifier.memory.checkShown({ head: proof.head });
   }
 }
 
@@ -70,7 +70,7 @@ export function revocationReaders(
       const signed = decodeSignedDrlHead(body);
       const bls = { head: signed.head, algorithm: COSE_ALG.bls, signature: signed.bls };
       verifyDrlHead(bls, mesh.trust, seconds(clock), memory, checks);
-      memory.checkOrder(signed.head, mesh.trust.former?.since);
+      memory.checkOrder(signed.head);
       return signed;
     },
 

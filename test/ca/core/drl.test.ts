@@ -182,7 +182,10 @@ describe("head of the revocation list", () => {
     verify(listProof({ ...small, head: { number: 8 } }), NOW, restarted);
     const changed = listProof({ ...small, listed: [], head: { number: 8 } });
     expectRefusal(() => verify(changed, NOW, restarted), "head-rollback");
-    expectRefusal(() => verify(listProof({ ...small, head: { number: 10 } }), NOW, restarted), "head-rollback");
+    expectRefusal(
+      () => verify(listProof({ ...small, listed: [], head: { number: 10 } }), NOW, restarted),
+      "head-rollback",
+    );
   });
 
   it("does not store a revocation head whose signature is invalid", () => {

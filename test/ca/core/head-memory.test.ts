@@ -10,15 +10,15 @@ describe("the memory of revocation heads", () => {
   const verdict = (head: HeadMark, since?: number) =>
     codeOfCall(() => new HeadMemory(mark, () => undefined).checkOrder(head, since));
 
-  it("refuses a head with an earlier number or an earlier time", () => {
+  it("refuses a head with an earlier time, or with the same time and an earlier number", () => {
     expect(verdict(mark)).to.equal("done");
-    expect(verdict({ number: 4, issued: 101 })).to.equal("head-rollback");
+    expect(verdict({ number: 4, issued: 100 })).to.equal("head-rollback");
     expect(verdict({ number: 6, issued: 99 })).to.equal("head-rollback");
   });
 
-  it("accepts an earlier number only across a change of the group keys", () => {
-    const verdicts = [99, 100, 101].map((since) => verdict({ number: 4, issued: 101 }, since));
-    expect(verdicts).to.deep.equal(["head-rollback", "done", "head-rollback"]);
+  it("accepts a later head whatever its number, also after a recovery, which has no time of a re-key", () => {
+    const verdicts = [undefined, 99, 100, 101].map((since) => verdict({ number: 4, issued: 101 }, since));
+    expect(verdicts).to.deep.equal(["done", "done", "done", "done"]);
   });
 
   it("stores the mark whenever its number or its time changes", () => {

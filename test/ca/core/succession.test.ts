@@ -169,7 +169,7 @@ describe("the chain of generations", () => {
       expectRefusal(() => verifyDrlHead(headOf(second, SINCE), trust, NOW, seen, checks), "head-rollback");
       verifyDrlHead(headOf(second, SINCE + 1, { number: 8 }), trust, NOW, seen, checks);
       expectRefusal(
-        () => verifyDrlHead(headOf(second, SINCE + 2, { number: 7 }), trust, NOW, seen, checks),
+        () => verifyDrlHead(headOf(second, SINCE + 1, { number: 7 }), trust, NOW, seen, checks),
         "head-rollback",
       );
       expectRefusal(
