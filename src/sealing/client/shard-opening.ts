@@ -14,6 +14,7 @@ import type { Pieces } from "../../shards/keys/pieces.js";
 import { type OpenedData, type SealedData, openSealed } from "../keys/sealed-data.js";
 import { openSharedRegistrar } from "../../fleet/registrar-folder.js";
 import { withFleetLock } from "../../shards/client/registrar/fleet-lock.js";
+import { noteReplacement } from "../../shards/client/registrar/restored-key.js";
 import { openMaster } from "../../shards/client/registrar/shard-master.js";
 import {
   type Retention,
@@ -117,6 +118,7 @@ export async function openSealingMaster(
           if (replace) expectFinished(retention);
           const key = replace ? { ...retention.key, chain: newChain() } : retention.key;
           await saveRetention(access, { ...retention, key });
+          if (replace) await noteReplacement(folder, fleetId);
           return { content: encodeFleetKey(await withRows(access, key, [])), versions: datesOf(key.versions) };
         }),
       ),

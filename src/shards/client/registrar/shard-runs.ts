@@ -29,6 +29,7 @@ import { sealRoot, sealedRootId } from "../../keys/sealed-root.js";
 import { checkSharing } from "../../keys/splitting.js";
 import { type MeshLedger, blockTime, assertNotMoving } from "../../../committee/client/ledger.js";
 import { newestVersion } from "./newest-version.js";
+import { expectCurrentKey } from "./restored-key.js";
 import { type RetentionEnding, giveNotice, readChainMoment } from "./erasure-notices.js";
 import {
   type EntryFile,
@@ -91,8 +92,8 @@ export async function devicesOf(ledger: MeshLedger, fleetId: number): Promise<[n
 /**
  * Creates the next version of a fleet's map, or continues an interrupted one. The caller holds the fleet's lock.
  * @param onEnding called before any shard is created, if retained versions are erased now or soon
- * @throws SwarmkeepError `holder-away`, `too-few-holders`, `no-such-fleet`, `bad-order`, errors from the ledger;
- * ShardError `bad-scheme`
+ * @throws SwarmkeepError `holder-away`, `too-few-holders`, `no-such-fleet`, `bad-order`, `delegated-key-outdated`,
+ * errors from the ledger; ShardError `bad-scheme`
  */
 export async function generateShards(
   generator: Generator,
@@ -108,6 +109,7 @@ export async function generateShards(
   run ??= await newRun(generator, order, version);
   const access = { sealer, folder, source, meshId: ledger.mesh.meshId };
   const now = await readChainMoment(ledger.endpoint);
+  await expectCurrentKey({ ...generator, ...access }, order.fleetId, now.time);
   // Do this before advancing the ratchet and removing old entries. For a version from older software, the keys to its
   // sealed data can be rebuilt only from its ratchet state and entries.
   const key = await beginVersion(access, run, now.time);

@@ -1,0 +1,110 @@
+/**
+ * Keeps a restored folder from reviving a delegated key that was replaced after its backup. The opening keys that
+ * holders store for the newest version show whether that version came from the folder's chain.
+ */
+import { dirname, join } from "node:path";
+
+import { equalBytes } from "../../../base/crypto/bytes.js";
+import { fromHex0x } from "../../../base/encoding/hex.js";
+import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
+import { restoredAt } from "../../../base/runtime/data-folder.js";
+import { SwarmkeepError } from "../../../base/runtime/errors.js";
+import { wipe } from "../../../base/runtime/kdf.js";
+import { ShardError } from "../../core/errors.js";
+import { decodeHolders } from "../../core/shard-map.js";
+import { deviceRoot, deviceShardKeys, shardId } from "../../keys/derivation.js";
+import { type ShardEntry, decodeEntry } from "../../keys/entry.js";
+import { openingKey, wipeFleetKey } from "../../keys/fleet-key.js";
+import { holdersOf } from "../../keys/placement.js";
+import { OPENING_INDEX } from "../../keys/retention.js";
+import { openShard } from "../../keys/shard.js";
+import { type Run, readEntries, runFolder } from "./shard-folder.js";
+import { type HolderAccess, openHolders } from "./shard-holders.js";
+import { type RetentionAccess, readRetention } from "./shard-retention.js";
+
+/** Names the restore after which a fleet's key was last replaced. A later restore makes the note meaningless. */
+const notePath = (folder: string, fleetId: number): string => join(folder, `replaced-${fleetId}.txt`);
+
+/** Records that a fleet's chain is newer than the last restore. @param folder the registrar's folder `shards` */
+export async function noteReplacement(folder: string, fleetId: number): Promise<void> {
+  const restored = await restoredAt(dirname(folder));
+  if (restored !== undefined) await writeAtomically(notePath(folder, fleetId), `${restored}\n`);
+}
+
+/**
+ * Checks a restored folder before it generates a version. It passes if no holder has the newest version any more.
+ * @param now seconds since 1970
+ * @throws SwarmkeepError `delegated-key-outdated`
+ */
+export async function expectCurrentKey(
+  access: RetentionAccess & HolderAccess,
+  fleetId: number,
+  now: number,
+): Promise<void> {
+  const restored = await restoredAt(dirname(access.folder));
+  if (restored === undefined) return;
+  if (Buffer.from((await readIfPresent(notePath(access.folder, fleetId))) ?? []).toString() === `${restored}\n`) return;
+  const { key, runs } = await readRetention(access, fleetId, now);
+  try {
+    const run = runs.at(-1);
+    const retained = key.versions.find(({ version }) => version === run?.version);
+    // An unfinished version has passed this check, and `--replace` would refuse until it is finished.
+    if (run?.retainSeconds === undefined || retained === undefined || key.next > run.version + 1) return;
+    for await (const encoded of readEntries(runFolder(access.folder, run), run)) {
+      const entry = decodeEntry(encoded);
+      const own = openingKey(key.key, retained, entry.device);
+      if (await holdsAnother(access, run, entry, own).finally(() => wipe(own))) throw outdated(run);
+      return;
+    }
+  } finally {
+    wipeFleetKey(key);
+  }
+}
+
+/** Whether a holder has an authentic opening key of the entry's device that differs from `own`. */
+async function holdsAnother(
+  access: RetentionAccess & HolderAccess,
+  run: Run,
+  { device, version, salt }: ShardEntry,
+  own: Uint8Array,
+): Promise<boolean> {
+  const root = await deviceRoot(access.source, access.meshId, device);
+  const keys = deviceShardKeys(root);
+  const holders = openHolders(access, decodeHolders(fromHex0x(run.holders)));
+  const differs = (shown: Uint8Array): boolean => {
+    let stored: Uint8Array | undefined;
+    try {
+      stored = openShard(keys.sealing, { meshId: access.meshId, device, version }, salt, OPENING_INDEX, shown);
+      return !equalBytes(stored, own);
+    } catch (error) {
+      if (error instanceof ShardError) return false;
+      throw error;
+    } finally {
+      wipe(stored);
+    }
+  };
+  try {
+    const id = shardId(keys.naming, version, OPENING_INDEX);
+    const answers = await Promise.allSettled(
+      holdersOf(id, holders.list, run.replicas).map((holder) => holders.sample(holder, run, [id])),
+    );
+    const copies = answers.flatMap((answer) => (answer.status === "fulfilled" ? (answer.value.shards[0] ?? []) : []));
+    return copies.some(differs);
+  } finally {
+    holders.close();
+    keys.wipe();
+    wipe(root);
+  }
+}
+
+function outdated({ fleetId, version }: Run): SwarmkeepError {
+  return new SwarmkeepError(
+    `the delegated key of fleet ${fleetId} was replaced after this folder's backup, and the withdrawn key would open the versions after ${version}`,
+    {
+      kind: "refused",
+      code: "delegated-key-outdated",
+      advice: `Restore a newer backup, or run \`swarmkeep shards delegate --fleet ${fleetId} --replace\` and distribute the new key.`,
+      details: { fleetId, version },
+    },
+  );
+}

@@ -1,0 +1,211 @@
+/** Thieves of each secret of shards and sealing, with everything that the holders ever stored unless a test says otherwise. */
+import { createReadStream } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { getBytes, hexlify } from "ethers";
+
+import { backUp } from "../../../src/commands/folders/backup.js";
+import { restore } from "../../../src/commands/folders/restore.js";
+import { hmac } from "../../../src/base/runtime/kdf.js";
+import { openDeviceKeys } from "../../../src/sealing/keys/device-keys.js";
+import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
+import { openSealed, openWith } from "../../../src/sealing/keys/sealed-data.js";
+import { type Run, storedChain } from "../../../src/shards/client/registrar/shard-folder.js";
+import { readRetention } from "../../../src/shards/client/registrar/shard-retention.js";
+import { decodeHolders } from "../../../src/shards/core/shard-map.js";
+import { deviceRoot, deviceShardKeys, keyStream, nextChain } from "../../../src/shards/keys/derivation.js";
+import { messageKeys } from "../../../src/shards/keys/deterministic-aead.js";
+import type { ShardEntry } from "../../../src/shards/keys/entry.js";
+import { splitKeys, unwrapKeys } from "../../../src/shards/keys/envelope.js";
+import { type FleetKey, decodeFleetKey, openingKey, stepChain } from "../../../src/shards/keys/fleet-key.js";
+import { oneTimeRoot } from "../../../src/shards/keys/one-time-keys.js";
+import { fetchShards, withSeed } from "../../../src/shards/keys/reconstruct.js";
+import { OPENING_INDEX } from "../../../src/shards/keys/retention.js";
+import { openShard } from "../../../src/shards/keys/shard.js";
+import { joinPieces, splitStream, streamLength } from "../../../src/shards/keys/splitting.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { meshId } from "../../ca/core/fixtures.js";
+import { expectFailure } from "../../device/device-fixture.js";
+import { expectNoSecret } from "../../secrets.js";
+import { type SealingWorld, openSealingWorld, textOf } from "./sealing-world.js";
+
+describe("stolen secrets of shards and sealing", () => {
+  let world: SealingWorld;
+  beforeEach(async () => {
+    world = await openSealingWorld();
+  });
+  afterEach(() => world.close());
+  after(removeScratchFolders);
+
+  const held = (): Map<string, Uint8Array> => new Map(world.holders.stores.flatMap((store) => [...store]));
+  const rootOf = (device: number) => world.withGenerator(({ source }) => deviceRoot(source, meshId, device));
+  const delegate = async (replace = false): Promise<FleetKey> =>
+    decodeFleetKey(Buffer.from((await world.withMaster((master) => master.delegate(1, { replace }))).content));
+  const isSeedOf = ({ oneTime }: ShardEntry, seed: Uint8Array): boolean =>
+    hexlify(oneTimeRoot(seed, oneTime.count, oneTime.type)) === hexlify(oneTime.root);
+
+  /** Rebuilds the seed of the world's device from what the holders have, with `root` as its device root. */
+  async function rebuilt(root: Uint8Array, run: Run): Promise<{ seed: Uint8Array; entry: ShardEntry }> {
+    const context = { meshId, device: world.index, version: run.version };
+    const times = { validUntil: 0, rotationSeconds: 1, generation: 1 };
+    const terms = { ...run, ...times, root: getBytes(run.root), holders: decodeHolders(getBytes(run.holders)) };
+    const fetched = await fetchShards(root, context, terms, async (_, id) => held().get(hexlify(id)));
+    return { seed: await withSeed(root, context, fetched, (seed) => Buffer.from(seed)), entry: fetched.entry };
+  }
+
+  /** Counts the holders' items that decrypt as a shard or opening key of `entry`, with `secret` as a root or as its key. */
+  function opened(secret: Uint8Array, { device, version, salt, shards }: ShardEntry): number {
+    let count = 0;
+    for (const key of [secret, deviceShardKeys(secret).sealing]) {
+      for (const bytes of held().values()) {
+        for (const index of [...shards.keys(), OPENING_INDEX]) {
+          try {
+            openShard(key, { meshId, device, version }, salt, index, bytes);
+            count++;
+          } catch (error) {
+            expect(error).to.have.property("code", "shard-damaged");
+          }
+        }
+      }
+    }
+    return count;
+  }
+
+  /** Opens data with each secret as an opening key, as a seed, or as the message keys, whatever its label says. */
+  const openedBy = (secrets: readonly Uint8Array[], sealed: Uint8Array): Promise<string> =>
+    textOf(
+      openSealed([sealed], (data) => {
+        const { envelope = expect.fail("no envelope"), ...origin } = data.label ?? expect.fail("no label");
+        const found = secrets.flatMap((secret) =>
+          secret.length === 64 ? [splitKeys(secret)] : [unwrapKeys(secret, envelope) ?? messageKeys(secret)],
+        );
+        return openWith(
+          data,
+          {},
+          found.map((keys) => ({ ...origin, keys })),
+        );
+      }),
+    );
+
+  /** Returns a delegated key's own secrets, and the opening keys that any of them yields for a version of the device. */
+  function secretsIn({ key, chain, versions }: FleetKey, version: number): Uint8Array[] {
+    const secrets = versions.map(({ secret }) => secret);
+    for (let step = stepChain(chain), i = 0; i < 8; step = stepChain(step.chain), i++) secrets.push(step.secret);
+    return [key, chain, ...secrets, ...secrets.map((secret) => openingKey(key, { version, secret }, world.index))];
+  }
+
+  it("gives all holders together no device root, seed, piece of a seed or opening key", async () => {
+    const run = await world.generate();
+    const { data } = await world.seal("data");
+    const root = await rootOf(world.index);
+    const { seed, entry } = await rebuilt(root, run);
+    const [context, { sealing }] = [{ meshId, device: world.index, version: 1 }, deviceShardKeys(root)];
+    const pieces = entry.shards.map(({ id }, index) =>
+      openShard(sealing, context, entry.salt, index, held().get(hexlify(id)) as Uint8Array),
+    );
+    const opening = secretsIn(await delegate(), 1);
+    expectNoSecret(Buffer.concat([...held().values()]), [root, sealing, seed, ...pieces, ...opening]);
+    const known = [entry.salt, ...entry.shards.flatMap(({ id, hash }) => [id, hash])];
+    for (const secret of known) expect(opened(secret, entry)).to.equal(0);
+    await expectFailure(openedBy(known, data), "not-sealed");
+    expect([opened(root, entry), await openedBy([seed], data)]).to.deep.equal([pieces.length + 1, "data"]);
+  });
+
+  it("opens no shard, retained key or data of one device with all secrets of another", async () => {
+    const run = await world.generate();
+    const { data } = await world.seal("data");
+    const { entry } = await rebuilt(await rootOf(world.index), run);
+    const stolen = await rootOf(world.index + 1);
+    const { content } = await world.withMaster((master) => master.keysOfDevice(1, world.index + 1));
+    const retained = (await openDeviceKeys(stolen, content)).flatMap(({ message, opening }) => [message, opening]);
+    expect(retained.filter(Boolean)).to.have.length(2);
+
+    await expectFailure(rebuilt(stolen, run), "map-mismatch");
+    expect(opened(stolen, entry)).to.equal(0);
+    await expectFailure(openedBy([stolen, ...(retained as Uint8Array[])], data), "not-sealed");
+    const file = await readFile(join(world.device.path, "retained-keys.sealed"));
+    await expectFailure(openDeviceKeys(stolen, file), "not-sealed");
+  });
+
+  it("gives the master and the registrar's folder no signing key or erased data of a version that holders have deleted", async () => {
+    const first = await world.generate({ retainSeconds: 0 });
+    const { data } = await world.seal("old");
+    const root = await rootOf(world.index);
+    // Every one-time signature shows its device's entry.
+    const { entry: old } = await rebuilt(root, first);
+    for (const store of world.holders.stores) store.clear();
+    const { entry: current } = await rebuilt(root, await world.generate());
+    const recent = await world.seal("recent");
+
+    await expectFailure(rebuilt(root, first), "too-few-shards");
+    await world.withGenerator(async (generator) => {
+      const { source, sealer, folder } = generator;
+      const { chain } = await storedChain(sealer, folder, first);
+      const initial = await nextChain(source, meshId, 1);
+      const mixed = await nextChain(source, meshId, 1, hmac(new Uint8Array(32), new Uint8Array(32)));
+      const seedsOf = ({ device, version, salt, sharing }: ShardEntry): Promise<Uint8Array[]> =>
+        Promise.all(
+          [chain, initial, mixed].map(async (guess) => {
+            const context = { meshId, device, version };
+            const stream = await keyStream(source, context, guess, salt, streamLength(sharing));
+            return joinPieces(new Map((await splitStream(stream, sharing)).entries()), sharing, context);
+          }),
+        );
+      expect((await seedsOf(current)).map((seed) => isSeedOf(current, seed))).to.deep.equal([true, false, false]);
+      expect((await seedsOf(old)).some((seed) => isSeedOf(old, seed))).to.equal(false);
+
+      const { key } = await readRetention({ ...generator, meshId }, 1, 0);
+      expect(await openedBy(secretsIn(key, 2), recent.data)).to.equal("recent");
+      await expectFailure(openedBy([...secretsIn(key, 1), ...(await seedsOf(old))], data), "not-sealed");
+    });
+  });
+
+  it("gives a delegated key no shard and no one-time signing key", async () => {
+    const run = await world.generate();
+    const { data } = await world.seal("data");
+    const { seed, entry } = await rebuilt(await rootOf(world.index), run);
+    const stolen = secretsIn(await delegate(), 1);
+    expect([isSeedOf(entry, seed), await openedBy(stolen, data)]).to.deep.equal([true, "data"]);
+    for (const secret of stolen) {
+      await expectFailure(rebuilt(secret, run), "too-few-shards");
+      expect([opened(secret, entry), isSeedOf(entry, secret)]).to.deep.equal([0, false]);
+    }
+  });
+
+  describe("after a restore of the registrar's folder", () => {
+    async function backedUp(): Promise<() => Promise<unknown>> {
+      const file = join(await scratchFolder(), "backup");
+      await backUp(world.registrar, file, false);
+      return () => restore(createReadStream(file), world.registrar, { name: file, replace: true });
+    }
+
+    it("opens no later version with a replaced delegated key, also after a restore of a backup that has it", async () => {
+      await world.generate();
+      const [stolen, goBack] = [await delegate(), await backedUp()];
+      await delegate(true);
+      await world.generate();
+      await goBack();
+      await expectFailure(world.generate(), "delegated-key-outdated");
+      await delegate();
+      await expectFailure(world.generate(), "delegated-key-outdated");
+      const next = await delegate(true);
+      await world.generate();
+      const { data, version } = await world.seal("later");
+      await expectFailure(openedBy(secretsIn(stolen, version), data), "not-sealed");
+      expect(await textOf(openWithFleetKey(next, [data]))).to.equal("later");
+    });
+
+    it("keeps a delegated key that was not replaced, whatever the holders answer", async () => {
+      await world.generate();
+      const [key, goBack] = [await delegate(), await backedUp()];
+      await world.generate();
+      await goBack();
+      await world.generate();
+      expect(await textOf(openWithFleetKey(key, [(await world.seal("later")).data]))).to.equal("later");
+      for (const store of world.holders.stores) for (const id of store.keys()) store.set(id, new Uint8Array(48));
+      expect((await world.generate()).version).to.equal(4);
+    });
+  });
+});
