@@ -29,9 +29,9 @@ import { PASSPHRASE, expectSentence } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { IS_LONG_RUN } from "../../long-run.js";
 import { VERSIONS, unpacked } from "../../releases/archives.js";
-import { expectNoSecret } from "../../secrets.js";
+import { expectNoSecret, expectNoSecretInFolder } from "../../secrets.js";
 import { withTool } from "../../tools.js";
-import { isClassified, secretsOf } from "./folder-secrets.js";
+import { isClassified, secretsOf, unsealedOf } from "./folder-secrets.js";
 import { ROLES, filesOf, json, makeWholeMesh, passphraseFile } from "./roles.js";
 
 const OFFERED = [...new Set(withRoleOption(new Command()).options[0]?.argChoices?.map(storedRole))];
@@ -124,7 +124,7 @@ describe("a stolen backup", function () {
 
   /** Searches a backup as its thief would, and restores it as its owner would. */
   async function expectSafe(passphrase: string, words: readonly string[], atBackup?: string): Promise<void> {
-    const secrets = await secretsOf(folder, passphrase);
+    const secrets = [passphrase, ...(await secretsOf(folder, passphrase))];
     const { code, stdout, stderr } = await backUp(words, atBackup);
     expect([code, stderr]).to.deep.equal([0, ""]);
     const tar = gunzipSync(await readFile(file));
@@ -160,9 +160,28 @@ describe("a stolen backup", function () {
   });
 
   withTool("xz", "a released mesh", () => {
+    let [mesh, passphrase] = ["", ""];
+    before(async () => {
+      mesh = join(await unpacked(VERSIONS.at(-1) ?? expect.fail("no release"), "up"), "up");
+      passphrase = (await readFile(join(mesh, "passphrase"), "utf8")).trim();
+    });
+
+    it("has no share of the group keys or the P-256 issuer, and no recovery file, even for a thief of its passphrase", async () => {
+      const omitted = { "validators/1": /^ceremonies\/|\.share$/, customer: /\.recovery$/ };
+      for (const [role, files] of Object.entries(omitted)) {
+        folder = join(mesh, role);
+        const secrets = await secretsOf(folder, passphrase, (path) => files.test(path));
+        const all = await unsealedOf(folder, passphrase);
+        for (const secret of secrets) expect(() => expectNoSecret(all, [secret])).to.throw("contains secret");
+        await backUp([], passphrase);
+        await rm(target, { recursive: true, force: true });
+        await restore(passphrase);
+        await expectNoSecretInFolder(target, secrets);
+        expectNoSecret(await unsealedOf(target, passphrase), secrets);
+      }
+    });
+
     it("reveals no secret of any folder of a mesh that the newest release has used", async () => {
-      const mesh = join(await unpacked(VERSIONS.at(-1) ?? expect.fail("no release"), "up"), "up");
-      const passphrase = (await readFile(join(mesh, "passphrase"), "utf8")).trim();
       for (const path of OFFERED.flatMap((role) => FOLDERS[role]?.stored ?? [])) {
         folder = join(mesh, path);
         await expectSafe(passphrase, path === "" ? ["--seal-all"] : ["--with-shares"], passphrase);

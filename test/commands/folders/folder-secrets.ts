@@ -1,5 +1,5 @@
 /** The secrets of a data folder, found with its passphrase, and what each file of a backup is. */
-import { createPrivateKey } from "node:crypto";
+import { KeyObject, createPrivateKey } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -13,6 +13,7 @@ import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
 import { type Sealer, openSealer } from "../../../src/base/runtime/sealed-file.js";
 import { openNodeFolder } from "../../../src/chain/node-folder.js";
 import { rolesWithin } from "../../../src/commands/folders/backup.js";
+import { decodeState } from "../../../src/committee/core/ceremony/state.js";
 import { readRecoveryFile } from "../../../src/custody/client/recovery-files.js";
 import { ShareVault } from "../../../src/custody/node/share-vault.js";
 import type { Secret } from "../../secrets.js";
@@ -41,7 +42,11 @@ const PLAIN: readonly (readonly [RegExp, (text: string, path: string) => Secret[
 ];
 
 /** Returns every key, share and token of a folder and of the folders inside it, and the content of each sealed file. */
-export async function secretsOf(root: string, passphrase: string): Promise<Secret[]> {
+export async function secretsOf(
+  root: string,
+  passphrase: string,
+  isWanted: (path: string) => boolean = () => true,
+): Promise<Secret[]> {
   const sealers = new Map<string, Promise<Sealer>>();
   const sealerAt = async (folder: string): Promise<Sealer> => {
     const path = ["seal.json", "kdf.json"].map((name) => join(folder, name)).find((one) => existsSync(one));
@@ -50,13 +55,14 @@ export async function secretsOf(root: string, passphrase: string): Promise<Secre
     if (!sealers.has(header)) sealers.set(header, openSealer(path, passphrase));
     return sealers.get(header) as Promise<Sealer>;
   };
-  const secrets: Secret[] = [passphrase];
-  for (const name of Object.keys(await filesOf(root))) {
+  const secrets: Secret[] = [];
+  for (const name of Object.keys(await filesOf(root)).filter(isWanted)) {
     const path = join(root, name);
     const text = await readFile(path, "latin1");
     const purpose = SEALED.exec(text)?.[1];
     if (purpose !== undefined) {
-      secrets.push(...partsOf(await (await sealerAt(dirname(path))).read(path, JSON.parse(purpose))));
+      const content = await (await sealerAt(dirname(path))).read(path, JSON.parse(purpose));
+      secrets.push(...partsOf(purpose, content));
     } else if (KEYSTORE.test(text) && basename(path) === "identity.json") {
       secrets.push((await readBlsKeystore(path, passphrase)).secretKey);
     } else if (KEYSTORE.test(text)) {
@@ -64,7 +70,8 @@ export async function secretsOf(root: string, passphrase: string): Promise<Secre
     } else secrets.push(...((await PLAIN.find(([pattern]) => pattern.test(name))?.[1](text, path)) ?? []));
   }
   for (const [inner, role] of await rolesWithin(root)) {
-    if (!existsSync(join(root, inner, "custody", "keys"))) continue;
+    const keys = join(inner, "custody", "keys");
+    if (!existsSync(join(root, keys)) || !isWanted(keys)) continue;
     const folder = await openDataFolder(join(root, inner), role);
     const vault = await ShareVault.open(folder, await sealerAt(folder.path));
     for (const id of await vault.keys()) {
@@ -76,8 +83,18 @@ export async function secretsOf(root: string, passphrase: string): Promise<Secre
   return secrets;
 }
 
+/** Returns all that the passphrase opens in a folder, as one text to search. */
+export async function unsealedOf(root: string, passphrase: string): Promise<Buffer> {
+  const bytesOf = (secret: Secret): Buffer =>
+    secret instanceof KeyObject ? secret.export({ format: "der", type: "pkcs8" }) : Buffer.from(secret);
+  return Buffer.concat((await secretsOf(root, passphrase)).map(bytesOf));
+}
+
 /** Short contents are keys, or end with one. Longer ones have public parts too, and are searched for as a whole. */
-function partsOf(content: Uint8Array): Secret[] {
+function partsOf(purpose: string, content: Uint8Array): Secret[] {
+  const held = purpose.startsWith('"ceremony ') ? decodeState(content).held?.shares : undefined;
+  if (held !== undefined) return [held.g1, held.ed25519];
+  if (purpose.endsWith('.share"')) return [content.subarray(0, 32)];
   if (content[0] === 0x30 && content.length > 40 && content.length < 200) {
     return [createPrivateKey({ key: Buffer.from(content), format: "der", type: "pkcs8" })];
   }
@@ -103,6 +120,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
   registrar: [
     /^batches\/[^/]+\/(batch\.json|devices\.bin|inventory\.bin|devices\/\d+\/provisioning\.json)$/,
     /^shards\/[\d-]+\/(devices\.bin|run\.json)$/,
+    /^shards\/replaced-\d+\.txt$/,
   ],
   keys: [
     /^(audits|keys|directories)\/.+\.(cbor|short)$/,

@@ -5,19 +5,23 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { encodeEvidenceFile } from "../../../src/attestation/evidence/evidence-file.js";
-import { encodePolicy } from "../../../src/attestation/evidence/policy.js";
+import { encodePolicy, policyDigest } from "../../../src/attestation/evidence/policy.js";
 import { formatPolicyFile, parsePolicyFile } from "../../../src/attestation/evidence/policy-file.js";
 import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
 import {
   ATTESTATION_REASON,
   MAXIMUM_RECORD_LENGTH,
+  attestationPayload,
+  attestationToSign,
   decodeAttestationRecord,
+  encodeAttestationRecord,
   verifyAttestationRecord,
 } from "../../../src/ca/core/attestation-record.js";
 import {
   type AttestationClaim,
   MAXIMUM_EVIDENCE_LENGTH,
+  attestationNonce,
   decodeAttestationClaim,
   decodeAttestationRequest,
   encodeAttestationRequest,
@@ -28,11 +32,13 @@ import { storeEvidenceSettings } from "../../../src/attestation/client/collector
 import { softwareSource } from "../../../src/attestation/client/collectors/software.js";
 import { generateDeviceKey, softwareIdentity } from "../../../src/ca/client/provisioning/identity.js";
 import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
+import { sha256 } from "../../../src/base/runtime/kdf.js";
 import { JOIN_METHOD, KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { letMembersAttest } from "../../attestation/evidence/attesting-members.js";
 import { NONCE, snpMachine } from "../../attestation/evidence/made-evidence.js";
 import { NOW, meshId } from "../../ca/core/fixtures.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { codeOfCall } from "../../errors.js";
 import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "../device-fixture.js";
 import { TestMesh, checks } from "../mesh-fixture.js";
 import type { EvidenceSource } from "../../../src/attestation/client/evidence-source.js";
@@ -167,6 +173,20 @@ describe("attestation of a device", () => {
     await expectFailure(device.agent.attest(source, { policy, attempts: 1 }), "too-few-validators");
   });
 
+  it("gives no record to fewer than t members that combine their shares", () => {
+    const [hash, issued] = [new Uint8Array(32), Math.floor(mesh.clock.now() / 1_000)];
+    const subject = { generation: 1, index: 257, key: device.keystore.identity.key, kind: SOFTWARE.number };
+    const verdict = { reason: 0, detail: "", measurements: hash, policy: hash, nonce: hash } as const;
+    const payload = attestationPayload({ ...subject, ...verdict, issued, expires: issued + AGE });
+    const forgedBy = (t: number): string => {
+      const keys = { ...mesh.keys, bls: { ...mesh.keys.bls, t } };
+      const signature = mesh.groupSign(attestationToSign(mesh.trust.externalAad, payload), keys);
+      const record = encodeAttestationRecord(payload, signature);
+      return codeOfCall(() => verifyAttestationRecord(record, mesh.trust, issued, checks.bls));
+    };
+    expect([1, 2, 3].map(forgedBy)).to.deep.equal(["bad-signature", "bad-signature", "done"]);
+  });
+
   it("uses the stored policy after a restart, and asks for one before", async () => {
     await expectFailure(device.agent.attest(source), "no-attestation-policy");
     await device.agent.attest(source, { policy });
@@ -253,6 +273,35 @@ describe("attestation of a device", () => {
       const { evidence } = await source(new Uint8Array(32).fill(1));
       changed((body) => encodeAttestationRequest({ ...decodeAttestationRequest(body), evidence }));
       await expectFailure(device.agent.attest(source, { policy }), "bad-signature");
+    });
+
+    it("with approved evidence that was recorded earlier, or for another device or key", async () => {
+      const { key } = device.keystore.identity;
+      const policyHash = policyDigest(encodePolicy(parsePolicyFile(policy, "policy.json")));
+      const [earlier, other] = [{ bls: new Uint8Array(96) }, softwareIdentity(generateDeviceKey(KEY_TYPE.ed25519))];
+      let recorded: { head?: typeof earlier; index?: number; key?: typeof key } = {};
+      for (const member of mesh.validators) {
+        const { holder } = member;
+        member.holder = async (call) => {
+          const request = decodeAttestationRequest(call.body);
+          const { claim: honest } = decodeAttestationClaim(request.claim);
+          if (Object.keys(recorded).length === 0) earlier.bls = Uint8Array.from(honest.head.bls);
+          const subject = { index: 257, key, policyHash, ...recorded };
+          const { evidence } = await source(
+            attestationNonce(recorded.head ?? honest.head, subject, mesh.trust.externalAad),
+          );
+          const swapped = { ...honest, evidenceHash: sha256(evidence) };
+          const claim = await signAttestationClaim(swapped, device.keystore.identity, mesh.trust.externalAad);
+          const body = encodeAttestationRequest({ ...request, claim, evidence });
+          return holder?.({ ...call, body }) as Promise<Uint8Array>;
+        };
+      }
+      expect((await device.agent.attest(source, { policy })).reason).to.equal(0);
+      mesh.clock.milliseconds += 60_000;
+      mesh.nextHead();
+      for (recorded of [{ head: earlier }, { index: 258 }, { key: other.key }]) {
+        await expectFailure(device.agent.attest(source, { policy }), "evidence-unbound");
+      }
     });
 
     it("over another connection", async () => {

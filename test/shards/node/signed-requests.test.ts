@@ -23,7 +23,7 @@ const binding = seed("connection");
 /** Returns the index of the device that gets shards, or the code of the refusal. */
 async function askAs(
   signer: typeof device,
-  { expires = NOW + 60, signed = binding }: { readonly expires?: number; readonly signed?: Uint8Array } = {},
+  { expires = NOW + 60, signed = binding, projection = new Projection().register(ShardMapState) } = {},
 ): Promise<number | string> {
   const certified = certificateFields({ index: INDEX, key: device.key, notBefore: NOW - 100, expires });
   const certificate = signX509(deviceCertificateToSign(certified, [], authority));
@@ -37,7 +37,7 @@ async function askAs(
     },
   } as unknown as Holding;
   const ledger = {
-    projection: new Projection().register(ShardMapState),
+    projection,
     finalised: undefined,
     committee: { generation: 1, keys: trust.keys },
   };
@@ -58,6 +58,15 @@ describe("a signed request for shards", () => {
     expect(await askAs(device)).to.equal(INDEX);
     expect(await askAs(device, { signed: seed("another connection") })).to.equal("bad-signature");
     expect(await askAs(p256Holder("other"))).to.equal("bad-signature");
+  });
+
+  it("serves no shards to the keys of a revoked or held device", async () => {
+    const entries = `0x00000002${(1n << BigInt(INDEX % 256)).toString(16).padStart(64, "0")}`;
+    for (const listing of ["revoked", "held"]) {
+      const projection = new Projection().register(ShardMapState);
+      projection.bitmap.change(0, entries, (word, mask) => ({ ...word, [listing]: mask }));
+      expect(await askAs(device, { projection }), listing).to.equal("revoked");
+    }
   });
 
   it("refuses a shard request with an expired certificate", async () => {
