@@ -4,7 +4,7 @@
  *
  * The memory is the merger of all marks in the folder `PATH.d`. A process adds a file with what it knows, and then
  * removes the files that it has merged into it, so neither a crash nor a concurrent writer loses a mark. The file `PATH`
- * has the newest head's number and time, which is all that versions up to 0.4.0 read and write.
+ * has the newest head's number and time, which is all that older versions read and write.
  */
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
@@ -79,7 +79,7 @@ export function joinHeadMemories(paths: readonly string[], former: readonly stri
   return new HeadMemory(mark, store, load);
 }
 
-/** Returns the name of a mesh's memory in the folder of a verifier. Versions up to 0.4.0 also used it in a device's. */
+/** Returns the name of a mesh's memory in the folder of a verifier. Older versions also used it in a device's. */
 export function verifierHeadFile(meshId: Uint8Array): string {
   return `heads-${bytesToHex(meshId.subarray(0, 8))}.json`;
 }
