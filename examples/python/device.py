@@ -52,8 +52,8 @@ class Device:
     def heads(self):
         path = self.folder / "head"
         newest = json.loads(path.read_text()) if path.exists() else None
-        if type(newest) is int:  # Swarmkeep 0.4.0 and earlier stored only the number.
-            newest = [newest, 0, None]
+        if type(newest) is int:  # Swarmkeep 0.4.0 and earlier stored only the number; the head is older than the file.
+            newest = [newest, int(path.stat().st_mtime), None]
         return HeadMemory(newest, lambda value: self.write("head", json.dumps(value).encode()))
 
     def trust(self):
@@ -89,8 +89,6 @@ class Device:
             return trust
 
         data, trust = self.fetch("/v1/bundle", endpoints, check)
-        if known and trust.group_key != known.group_key:
-            self.heads.forget_number()
         self.write("bundle.cbor", data)
         return trust
 

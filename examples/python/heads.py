@@ -14,28 +14,16 @@ class HeadMemory:
         """A lower bound of the time, for a device without a clock."""
         return self.newest[1] if self.newest else 0
 
-    def is_newer(self, head):
-        if self.newest is None:
-            return True
-        number, issued, _ = self.newest
-        return head.number >= number and head.issued >= issued and (head.number, head.issued) != (number, issued)
-
     def check(self, head):
-        """Permits a newer head, or one with the newest head's list that was still valid when that was issued."""
-        if self.is_newer(head):
+        """Permits an older head only if it has the newest list, and was still valid when that was issued."""
+        if self.newest is None:
             return
         number, issued, root = self.newest
-        if not (head.number <= number and head.issued <= issued < head.expires and head.root.hex() == root):
-            raise Refused("head-rollback", f"the revocation head {head.number} is superseded by head {number}")
-
-    def forget_number(self):
-        """For new group keys: a thief of the previous ones could have signed any number."""
-        if self.newest is not None:
-            self.newest = [0, *self.newest[1:]]
-            self.store(self.newest)
+        if (head.issued, head.number) < (issued, number) and not (issued < head.expires and head.root.hex() == root):
+            raise Refused("head-rollback", f"the revocation head {head.number} is older than head {number}")
 
     def remember(self, head):
-        if self.is_newer(head):
+        if self.newest is None or (head.issued, head.number) > (self.newest[1], self.newest[0]):
             newest = [head.number, head.issued, head.root.hex()]
             self.store(newest)
             self.newest = newest

@@ -4,10 +4,16 @@ import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { toBytes } from "../../base/crypto/bytes.js";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, tuple, uint } from "../../base/encoding/reader.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import type { SwarmSignatures } from "../../base/encoding/signatures.js";
 import { TAG } from "../../base/statements/tags.js";
+import type { CommitteeMember } from "./committee-list.js";
 
 export const TIME_NONCE_LENGTH = 32;
 export const TIME_LIMITS = { maximumLength: 128, maximumDepth: 1 } as const;
+
+/** Maximum round trip in milliseconds. The resulting error is at most half of it, too little to change a correct clock. */
+const MAXIMUM_ROUND_TRIP = 30_000;
 
 export interface SignedTime {
   /** Seconds since 1970. */
@@ -39,4 +45,28 @@ const readSignedTime = tuple<SignedTime>({ time: uint(), signature: bytes(96) })
 /** Decodes a CBOR-encoded `SignedTime`. @throws Refusal `malformed` */
 export function decodeSignedTime(encoded: Uint8Array): SignedTime {
   return readSignedTime(decodeCbor(encoded, "signedTime", TIME_LIMITS), "signedTime");
+}
+
+export interface TimeRequest {
+  readonly member: Pick<CommitteeMember, "seat" | "blsKey">;
+  readonly externalAad: Uint8Array;
+  readonly nonce: Uint8Array;
+  /** Milliseconds from the request to the answer. */
+  readonly roundTrip: number;
+}
+
+/**
+ * Verifies an answer, and returns the member's time at its arrival, in milliseconds.
+ * @throws Refusal `malformed`, `message-stale` or `bad-signature`
+ */
+export function verifySignedTime(encoded: Uint8Array, request: TimeRequest, bls: SwarmSignatures): number {
+  const { member, externalAad, nonce, roundTrip } = request;
+  const { time, signature } = decodeSignedTime(encoded);
+  if (roundTrip > MAXIMUM_ROUND_TRIP) {
+    throw new Refusal("message-stale", `the time of seat ${member.seat} arrived too late`);
+  }
+  if (!bls.verify(member.blsKey, timeToSign(externalAad, nonce, time), signature)) {
+    throw new Refusal("bad-signature", `the time of seat ${member.seat} is not signed for this nonce`);
+  }
+  return 1000 * time + 500 + roundTrip / 2;
 }

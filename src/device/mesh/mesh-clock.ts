@@ -5,7 +5,6 @@
 import { randomBytes } from "@noble/hashes/utils.js";
 
 import { encodeCbor } from "../../base/encoding/cbor.js";
-import { Refusal } from "../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -18,14 +17,12 @@ import { TIME_TOLERANCE, agreedTime } from "../../ca/core/agreed-time.js";
 import type { MeshTrust } from "../../ca/core/bundle.js";
 import type { CommitteeMember } from "../../ca/core/committee-list.js";
 import { CA_PATH } from "../../ca/core/paths.js";
-import { TIME_NONCE_LENGTH, decodeSignedTime, timeToSign } from "../../ca/core/signed-time.js";
+import { TIME_NONCE_LENGTH, verifySignedTime } from "../../ca/core/signed-time.js";
 import { isCrowded } from "./refusals.js";
 import type { Transport } from "./transport.js";
 import type { ClientAnswer } from "../../base/net/client.js";
 
 const MILLISECONDS = {
-  /** Maximum round trip time. The resulting error is at most half of it, too little to change a correct clock. */
-  roundTrip: 30_000,
   /** Minimum interval between time requests to the same committee. */
   rest: 30_000,
   patience: 1_500,
@@ -222,15 +219,10 @@ export class MeshClock implements Clock {
       .request({ method: "POST", path: CA_PATH.time, body, signal })
       .finally(() => client.close());
     const received = this.#steady();
-    const { time, signature } = decodeSignedTime(answer.body);
-    if (sent === undefined || received - sent > MILLISECONDS.roundTrip) {
-      throw new Refusal("message-stale", `the time of seat ${member.seat} arrived too late`);
-    }
-    if (!checks.bls.verify(member.blsKey, timeToSign(externalAad, nonce, time), signature)) {
-      throw new Refusal("bad-signature", `the time of seat ${member.seat} is not signed for this nonce`);
-    }
+    const roundTrip = received - (sent ?? -Infinity);
+    const time = verifySignedTime(answer.body, { member, externalAad, nonce, roundTrip }, checks.bls);
     this.#options.onAnswer?.(member.seat, answer);
-    return 1000 * time + 500 - (sent + received) / 2;
+    return time - received;
   }
 }
 

@@ -4,7 +4,7 @@ import { posix } from "node:path";
 
 import { expect } from "chai";
 
-import { BUNDLES, type Case, MEMORIES, MESSAGES, PRESENTATIONS, SIGNATURES, UPDATES } from "./file.js";
+import { BUNDLES, type Case, MEMORIES, MESSAGES, PRESENTATIONS, SIGNATURES, TIMES, UPDATES } from "./file.js";
 
 /** Returns the refusal codes in a top-level declaration, and in all declarations that it names, also in other files. */
 function codesOf(path: string, name: string, seen = new Set<string>()): string[] {
@@ -31,10 +31,12 @@ describe("the vectors", () => {
     nextBundle: [...BUNDLES, ...UPDATES.flat()],
     verifyPresentation: [...PRESENTATIONS, ...STEPS.filter((step) => "presentation" in step)],
     verifyMessage: [...MESSAGES, ...STEPS.filter((step) => "message" in step)],
+    verifySignedTime: TIMES.flat(),
   };
   for (const [name, cases] of Object.entries(verifiers)) {
     it(`have exactly the codes of ${name}`, () => {
-      expect([...resultsOf(cases)]).to.have.members([...new Set(["accepted", ...codesOf("src/api/verify.ts", name)])]);
+      const path = name === "verifySignedTime" ? "src/ca/core/signed-time.ts" : "src/api/verify.ts";
+      expect([...resultsOf(cases)]).to.have.members([...new Set(["accepted", ...codesOf(path, name)])]);
     });
   }
 
@@ -47,7 +49,7 @@ describe("the vectors", () => {
   });
 
   it("have unique names within each section", () => {
-    for (const cases of [SIGNATURES, BUNDLES, UPDATES.flat(), PRESENTATIONS, MESSAGES, STEPS]) {
+    for (const cases of [SIGNATURES, BUNDLES, UPDATES.flat(), PRESENTATIONS, MESSAGES, STEPS, TIMES.flat()]) {
       const names = cases.map(({ name }) => name);
       expect(names.filter((name, at) => names.indexOf(name) !== at)).to.deep.equal([]);
     }

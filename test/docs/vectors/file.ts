@@ -59,6 +59,15 @@ export interface UpdateStep extends BundleCase {
   readonly isNew?: boolean;
   readonly hasHandover?: boolean;
 }
+export interface TimeStep extends Omit<BundleCase, "now"> {
+  readonly nonce: Uint8Array;
+  readonly clock: number;
+  readonly isAgreed: boolean;
+  readonly clockAfter: number;
+  readonly seat: number;
+  readonly answer: Uint8Array;
+  readonly roundTrip: number;
+}
 export type MemoryStep = PresentationCase | MessageCase;
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -102,6 +111,7 @@ export const PRESENTATIONS = casesOf<PresentationCase>("presentations");
 export const MESSAGES = casesOf<MessageCase>("messages");
 export const UPDATES = sequencesOf<UpdateStep>("updates");
 export const MEMORIES = sequencesOf<MemoryStep>("memories");
+export const TIMES = sequencesOf<TimeStep>("times");
 
 /** Returns a result, or throws an error with its code. */
 type Verifier<T> = (one: T) => string | Promise<string>;

@@ -15,27 +15,40 @@ import {
   verifyMessage,
   verifyPresentation,
 } from "../../../src/api/verify.js";
-import { type HeadMark, nextBundle } from "../../../src/api/verify.js";
+import { type CommitteeMember, type HeadMark, nextBundle } from "../../../src/api/verify.js";
 import { nobleEdwards } from "../../../src/base/crypto/edwards.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { nativeSignatures, rememberingValid } from "../../../src/base/runtime/device-signatures.js";
 import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { COSE_ALG } from "../../../src/base/statements/cose.js";
+import { verifySignedTime } from "../../../src/ca/core/signed-time.js";
 import { BUNDLES, type BundleCase, MESSAGES, PRESENTATIONS, SIGNATURES, expectResults } from "./file.js";
-import { MEMORIES, type MemoryStep, UPDATES, expectSequences, pinsOf } from "./file.js";
+import { MEMORIES, type MemoryStep, TIMES, UPDATES, expectSequences, pinsOf } from "./file.js";
 
 const resultOf = (result: Accepted | Refused): string => (result.accepted ? "accepted" : result.refusal.code);
 const validity = (isValid: boolean): string => (isValid ? "accepted" : "bad-signature");
 
+/** Many cases share signatures, and a pairing in JavaScript is slow. */
+function once({ verify }: SignatureChecks["bls"]): SignatureChecks["bls"] {
+  const results = new Map<string, boolean>();
+  return {
+    verify(...input) {
+      const name = input.map((bytes) => bytes.join()).join(" ");
+      if (!results.has(name)) results.set(name, verify(...input));
+      return results.get(name) as boolean;
+    },
+  };
+}
+
 const BACKENDS: Readonly<Record<string, SignatureChecks>> = {
-  noble: { bls: nobleBls, device: nobleSignatures },
+  noble: { bls: once(nobleBls), device: nobleSignatures },
   "blst and OpenSSL": { bls: blstBls, device: rememberingValid(nativeSignatures) },
 };
 
 for (const [backend, checks] of Object.entries(BACKENDS)) {
   describe(`the vectors, in the library with ${backend}`, () => {
     const trusted = new Map<string, MeshTrust>();
-    function trustOf({ bundle, rootFingerprint, meshId }: BundleCase): MeshTrust {
+    function trustOf({ bundle, rootFingerprint, meshId }: Omit<BundleCase, "now">): MeshTrust {
       const name = bundle.join();
       if (!trusted.has(name))
         trusted.set(name, verifyBundle(bundle, { rootFingerprint, meshId, now: undefined }, checks));
@@ -88,6 +101,14 @@ for (const [backend, checks] of Object.entries(BACKENDS)) {
     it("presentations", () => expectResults(PRESENTATIONS, (one) => verifier()(one)));
 
     it("messages", () => expectResults(MESSAGES, (one) => verifier()(one)));
+
+    it("answers with the time", () =>
+      expectResults(TIMES.flat(), (step) => {
+        const { externalAad, committee } = trustOf(step);
+        const member = committee?.members[step.seat - 1] as CommitteeMember;
+        verifySignedTime(step.answer, { ...step, member, externalAad }, checks.bls);
+        return "accepted";
+      }));
 
     it("memories", () => expectSequences(MEMORIES, () => verifier()));
 

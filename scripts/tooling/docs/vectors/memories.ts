@@ -7,8 +7,8 @@ import { type Fields, type Section, expecting, needing, part, sequence } from ".
 import { DAY, FIRST, NOW, SECOND, stranger } from "./keys.js";
 import { message } from "./messages.js";
 import { HANDOVER_ENDS, LATE_PROOF, LONG_CERTIFICATE, SECOND_CERTIFICATE, VERIFIER } from "./presentations.js";
-import { proving, showing } from "./presentations.js";
-import { BUNDLE_2 } from "./trust-objects.js";
+import { SECOND_PROOF, proving, showing } from "./presentations.js";
+import { BUNDLE_2, RECOVERED } from "./trust-objects.js";
 
 const LATER = ISSUED + 40;
 const [NEIGHBOUR, FAR] = [INDEX + 1, 600];
@@ -61,15 +61,19 @@ const presentations = [
     expecting("head-future", "a head from the future", far({ ...REVOKED, issued: NOW + 61 })),
     expecting("accepted", "an older head with another list", USUAL),
   ]),
-  sequence("heads that contradict the newest", [
-    newer,
-    expecting("head-rollback", "a lower number at a later time", proving({ issued: LATER + 10, number: 1 })),
+  sequence("the time orders heads, and then the number", [
+    expecting("accepted", "a list that revokes the device", far(REVOKED)),
     expecting("head-rollback", "a higher number at an earlier time", proving({ number: 2 ** 40 })),
-    expecting(
-      "head-rollback",
-      "order: the memory before the signature",
-      proving({ number: 2 ** 40, signer: stranger(1).ed25519 }),
-    ),
+    expecting("head-rollback", "a lower number at the same time", proving({ issued: LATER, number: 1 })),
+    expecting("head-rollback", "order: the memory before the signature", proving({ signer: stranger(1).ed25519 })),
+    expecting("accepted", "a lower number at a later time", proving({ issued: LATER + 1, number: 1 })),
+  ]),
+  sequence("a number that a thief of the group keys has inflated", [
+    expecting("accepted", "the highest number", proving({ number: Number.MAX_SAFE_INTEGER })),
+    expecting("accepted", "an ordinary number after the recovery", {
+      ...showing({ certificate: SECOND_CERTIFICATE, proof: SECOND_PROOF }),
+      bundle: RECOVERED,
+    }),
   ]),
   sequence(
     "no grace without an outage",
@@ -110,7 +114,7 @@ const presentations = [
     sequence("a number that the previous keys have inflated", [
       expecting("accepted", "the highest number", proving({ number: Number.MAX_SAFE_INTEGER })),
       expecting("accepted", "an ordinary number after the re-key", {
-        ...showing({ certificate: SECOND_CERTIFICATE, proof: proof({ signer: SECOND.ed25519, issued: NOW }) }),
+        ...showing({ certificate: SECOND_CERTIFICATE, proof: SECOND_PROOF }),
         bundle: BUNDLE_2,
       }),
     ]),

@@ -5,10 +5,11 @@ import { memories } from "./memories.js";
 import { messages } from "./messages.js";
 import { presentations } from "./presentations.js";
 import { signatures } from "./signatures.js";
+import { times } from "./times.js";
 import { updates } from "./updates.js";
 
 export const VECTORS_PATH = "docs/protocol/vectors.json";
 
 export function vectorsText(): string {
-  return formatVectors({ signatures, bundles, updates, presentations, messages, memories });
+  return formatVectors({ signatures, bundles, updates, presentations, messages, memories, times });
 }

@@ -1,0 +1,53 @@
+/** The agent runs the published vectors. */
+import { mock } from "node:test";
+
+import { expect } from "chai";
+
+import { blstBls } from "../../../src/base/runtime/blst.js";
+import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../../src/base/runtime/errors.js";
+import { verifyBundle } from "../../../src/ca/core/bundle.js";
+import { MeshClock } from "../../../src/device/mesh/mesh-clock.js";
+import type { Transport } from "../../../src/device/mesh/transport.js";
+import { TIMES, type TimeStep } from "./file.js";
+
+const checks = { bls: blstBls, device: nativeSignatures };
+
+describe("the vectors, in the agent", () => {
+  afterEach(() => mock.restoreAll());
+
+  it("times", async () => {
+    for (const steps of TIMES) {
+      const { name, bundle, rootFingerprint, nonce, clock, isAgreed, clockAfter } = steps[0] as TimeStep;
+      const trust = verifyBundle(bundle, { rootFingerprint, now: undefined }, checks);
+      mock.restoreAll();
+      mock.method(crypto, "getRandomValues", () => nonce);
+      // The monotonic clock stands at 0, except while a request is sent.
+      let steady = 0;
+      const transport = (endpoint: string) => ({
+        close: () => undefined,
+        async request({ body }: { body: () => Promise<Uint8Array> }) {
+          const step = steps.find(({ seat }) => trust.committee?.members[seat - 1]?.endpoint === endpoint);
+          if (step === undefined)
+            throw new SwarmkeepError("no answer", { kind: "network", code: "unreachable", advice: "" });
+          steady = -step.roundTrip;
+          const sending = body();
+          steady = 0;
+          await sending;
+          return { body: step.answer };
+        },
+      });
+      const machine = { now: () => clock, sleep: () => new Promise<void>(() => undefined) };
+      const agent = new MeshClock({
+        machine,
+        checks,
+        steady: () => steady,
+        transport: transport as unknown as Transport,
+      });
+      expect({ isAgreed: await agent.check(trust), clockAfter: agent.now() }, name).to.deep.equal({
+        isAgreed,
+        clockAfter,
+      });
+    }
+  });
+});
