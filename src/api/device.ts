@@ -159,6 +159,7 @@ export type { ClientCredentials, Trust } from "../base/net/connection.js";
 export type { HttpError, HttpErrorOptions } from "../base/net/error-body.js";
 export type { Clock } from "../base/runtime/clock.js";
 export type { DataFolder } from "../base/runtime/data-folder.js";
+export type { DeliveredTrust } from "../ca/client/provisioning/delivered-trust.js";
 export type { HighMark } from "../base/runtime/high-mark.js";
 export type { KdfCost, Sealer } from "../base/runtime/sealed-file.js";
 export {

@@ -22,6 +22,7 @@ import type { Logger } from "../base/runtime/log.js";
 import type { GatewayFacts } from "./folder.js";
 import type { GatewayRoots } from "./gateway-roots.js";
 import { equalBytes } from "../base/crypto/bytes.js";
+import { decodeX509Certificate } from "../base/encoding/x509/x509.js";
 import { rootsPem } from "../ca/client/roots/device-roots.js";
 import { createClient } from "../base/net/client.js";
 import { WHOLE_BUNDLE } from "../ca/core/paths.js";
@@ -75,7 +76,11 @@ export class EstServers implements EstUpstream {
     const chain = this.askAny({ path: `${EST_PREFIX}/cacerts` }, async (body, from) => {
       const found = certificatesOf(body);
       const isKnown = found.some((one) => equalBytes(one, this.#trusted[0] as Uint8Array));
-      if (!isKnown || this.#options.roots?.hasBundle === false) await this.#followRoots(from);
+      // Follow re-keys too: a gateway that kept retired keys would accept a change of the root that they have signed.
+      const key = this.#options.roots?.trust?.keys.ed25519;
+      const hasKey = (one: Uint8Array): boolean =>
+        key !== undefined && equalBytes(decodeX509Certificate(one, "cacerts").key.bytes, key);
+      if (!isKnown || !found.some(hasKey)) await this.#followRoots(from);
       return this.#checkedAuthorities(found);
     });
     this.#authorities = { until: performance.now() + AUTHORITIES_MILLISECONDS, chain };
@@ -113,6 +118,9 @@ export class EstServers implements EstUpstream {
     if (cross === undefined || !isSignedBy(cross, root) || !own.every((one) => isSignedBy(one, cross))) {
       throw new Error("its certificate authorities are not certified by the root");
     }
+    if (roots?.acceptsKey(decodeX509Certificate(cross, "cacerts").key.bytes) === false) {
+      throw new Error("its group keys do not follow from those that the gateway knows");
+    }
     // A constrained device expects exactly the root certificate that it has pinned, directly after the
     // cross-certificate that this root's key signed. So that position gets the pinned certificate, even if the root was
     // renewed since.
@@ -143,7 +151,7 @@ export class EstServers implements EstUpstream {
     }));
   }
 
-  /** Asks a validator for a newer root, at most every `BUNDLE_MILLISECONDS`. @returns whether the root changed */
+  /** Asks a validator for a newer bundle, at most every `BUNDLE_MILLISECONDS`. @returns whether the root changed */
   async #followRoots(endpoint: Endpoint): Promise<boolean> {
     const { roots, log } = this.#options;
     if (roots === undefined || performance.now() < (this.#nextBundle.get(endpoint) ?? 0)) return false;
@@ -156,7 +164,7 @@ export class EstServers implements EstUpstream {
     } catch (error) {
       const fields = { validator: formatEndpoint(endpoint), error };
       if (error instanceof SwarmkeepError && error.code === "wrong-mesh") {
-        log.warn(fields, "a bundle was refused; if the mesh was recovered, remove bundle.cbor and restart the gateway");
+        log.warn(fields, "a bundle was refused; if the mesh was recovered, stop the gateway and run `coap recover`");
       } else log.debug(fields, "has no bundle with a later root");
       return false;
     } finally {

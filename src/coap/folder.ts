@@ -2,7 +2,8 @@
  * The data folder of a CoAP gateway, which a registrar creates.
  *
  * ```
- * gateway.json              its name, the mesh id and the root certificate
+ * gateway.json              its name, the mesh id, the root certificate, and the group keys at its delivery
+ * bundle.cbor               the last trust bundle
  * seal.json                 derivation of the sealing key
  * keys/<base>.sealed        channel keys of one batch: 6-byte index | 32-byte key, repeated
  * certificates/<index>.der  the newest certificate that a device got through this gateway
@@ -14,6 +15,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import * as v from "../base/encoding/schema.js";
 import { MAXIMUM_X509_LENGTH } from "../base/encoding/x509/x509.js";
+import { DELIVERED_TRUST, formatDeliveredTrust } from "../ca/client/provisioning/delivered-trust.js";
 import { KEY_LENGTH } from "./dtls/engine.js";
 import { readIfPresent, readLimited, sweepTemporaries, writeAtomically } from "../base/runtime/atomic-file.js";
 import { type DataFolder, hasDataFolder, openDataFolder } from "../base/runtime/data-folder.js";
@@ -31,6 +33,8 @@ const FACTS = v.object({
   meshId: v.bytes(32),
   /** DER. */
   rootCertificate: v.bytes(),
+  laterRoot: v.optional(v.bytes(32)),
+  ...DELIVERED_TRUST,
 });
 export type GatewayFacts = v.InferOutput<typeof FACTS>;
 
@@ -85,7 +89,16 @@ export async function writeGatewayKeys(
     const sealer = await openSealer(folder.file(FILE.seal), passphrase, cost);
     const sealed = sealer.seal(PURPOSE, list);
     sealer.wipe();
-    const fields = { name, meshId: bytesToHex(meshId), rootCertificate: bytesToHex(rootCertificate) };
+    // Keep the newest group keys, in whichever order the batches are added.
+    const isOlder = (facts.groupKeys?.generation ?? 0) < (before?.groupKeys?.generation ?? 0);
+    const { laterRoot, ...delivered } = isOlder && before !== undefined ? before : facts;
+    const fields = {
+      name,
+      meshId: bytesToHex(meshId),
+      rootCertificate: bytesToHex(rootCertificate),
+      laterRoot: laterRoot && bytesToHex(laterRoot),
+      ...formatDeliveredTrust(delivered),
+    };
     await writeAtomically(folder.file(FILE.facts), `${JSON.stringify(fields, undefined, 2)}\n`);
     await writeAtomically(folder.file(FILE.keys, `${base}.sealed`), sealed);
   } finally {

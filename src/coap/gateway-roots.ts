@@ -1,51 +1,52 @@
-/** The root certificates that a gateway trusts. It follows replacements of its initial root, and never rolls back. */
+/** The trust bundle of a gateway, and the root certificates that follow from it. */
 import { equalBytes } from "../base/crypto/bytes.js";
 import { nobleBls } from "../base/crypto/bls.js";
 import { type X509Certificate, decodeX509Certificate } from "../base/encoding/x509/x509.js";
-import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
+import { writeAtomically } from "../base/runtime/atomic-file.js";
 import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { fingerprintOf } from "../base/runtime/mesh-file.js";
 import { WorkQueue } from "../base/runtime/work-queue.js";
-import { expectRootSuccession, expectSuccession } from "../ca/client/bundle-rules.js";
-import { rootFileDamaged } from "../ca/client/roots/root-mark-file.js";
-import { type MeshTrust, verifyBundle } from "../ca/core/bundle.js";
+import { readBundleFile } from "../ca/client/bundle-file.js";
+import type { DeliveredTrust } from "../ca/client/provisioning/delivered-trust.js";
+import type { MeshTrust } from "../ca/core/bundle.js";
 import type { ChainTrust } from "../ca/core/issuer/chain.js";
+import { type TrustedBundle, nextBundle } from "../ca/core/next-bundle.js";
 import { trustedRoots } from "../ca/core/roots/root-history.js";
 import { hasSameKey } from "../ca/core/roots/root-steps.js";
+import { isHandover } from "../committee/core/succession.js";
+
+/** Name of the file with the last bundle, in a gateway's folder. */
+export const GATEWAY_BUNDLE = "bundle.cbor";
+const CHECKS = { bls: nobleBls, device: nativeSignatures };
+
+type Delivery = ChainTrust & DeliveredTrust & { readonly laterRoot?: Uint8Array | undefined };
 
 export class GatewayRoots implements ChainTrust {
   readonly meshId: Uint8Array;
-  readonly #first: Uint8Array;
+  readonly #delivery: Delivery;
   readonly #path: string;
   readonly #clock: Clock;
   readonly #adopting = new WorkQueue();
-  #trust: MeshTrust | undefined;
+  #last: TrustedBundle | undefined;
 
-  private constructor({ meshId, rootCertificate }: ChainTrust, path: string, clock: Clock) {
-    [this.meshId, this.#first, this.#path, this.#clock] = [meshId, rootCertificate, path, clock];
+  private constructor(delivery: Delivery, path: string, clock: Clock) {
+    [this.meshId, this.#delivery, this.#path, this.#clock] = [delivery.meshId, delivery, path, clock];
   }
 
   /**
-   * @param path file of the first bundle, or of the last that changed the root.
+   * @param path file of the last bundle
    * @throws SwarmkeepError `root-file-damaged`
    */
-  static async open(first: ChainTrust, path: string, clock = systemClock): Promise<GatewayRoots> {
-    const [roots, stored] = [new GatewayRoots(first, path, clock), await readIfPresent(path)];
-    try {
-      roots.#trust = stored && roots.#verify(stored, undefined);
-    } catch (cause) {
-      throw rootFileDamaged(path, cause);
-    }
+  static async open(delivery: Delivery, path: string, clock = systemClock): Promise<GatewayRoots> {
+    const roots = new GatewayRoots(delivery, path, clock);
+    roots.#last = await readBundleFile(path, CHECKS, fingerprintOf(delivery.rootCertificate));
     return roots;
   }
 
-  /**
-   * Whether a trust bundle is stored. Until then the gateway knows no group keys, and cannot require the committee's
-   * signature on a new root: the root key alone could designate one.
-   */
-  get hasBundle(): boolean {
-    return this.#trust !== undefined;
+  /** The content of the last bundle; undefined before the first. */
+  get trust(): MeshTrust | undefined {
+    return this.#last?.trust;
   }
 
   get rootCertificate(): Uint8Array {
@@ -54,39 +55,41 @@ export class GatewayRoots implements ChainTrust {
 
   /** The root in force, and the previous one during an overlap. */
   get trusted(): readonly Uint8Array[] {
-    return this.#trust?.roots ? trustedRoots(this.#trust.roots, seconds(this.#clock)) : [this.#first];
+    return this.trust?.roots ? trustedRoots(this.trust.roots, seconds(this.#clock)) : [this.#delivery.rootCertificate];
+  }
+
+  /**
+   * Whether certificates under this Ed25519 group key may be passed on: devices can check only the root's signature on
+   * it. A gateway of a released version knows no keys before its first bundle.
+   */
+  acceptsKey(ed25519: Uint8Array): boolean {
+    const known = this.trust ?? this.#delivery.groupKeys;
+    if (known === undefined || equalBytes(known.keys.ed25519, ed25519)) return true;
+    const { former } = known;
+    return former !== undefined && isHandover(former, seconds(this.#clock)) && equalBytes(former.keys.ed25519, ed25519);
   }
 
   /** Returns the earliest certificate for a root's key, since devices have pinned that certificate's fingerprint. */
   pinnedFor(root: Uint8Array): Uint8Array {
     const isOfKey = (one: X509Certificate): boolean => hasSameKey(one, decodeX509Certificate(root, "root"));
-    return this.#trust?.roots?.certificates.find(isOfKey)?.encoded ?? root;
+    return this.trust?.roots?.certificates.find(isOfKey)?.encoded ?? root;
   }
 
-  /** Verifies and adopts a bundle from an untrusted source. @returns whether the root changed @throws Refusal */
-  adopt(bundle: Uint8Array): Promise<boolean> {
+  /**
+   * Stores a bundle from an untrusted source if `nextBundle` prefers it.
+   * @param recovered fingerprint by which the gateway's owner confirms a recovery
+   * @returns whether the root changed
+   * @throws Refusal
+   */
+  adopt(offered: Uint8Array, recovered?: Uint8Array): Promise<boolean> {
     return this.#adopting.run(async () => {
-      const trust = this.#verify(bundle, seconds(this.#clock));
-      const root = trust.roots?.certificates.at(-1);
-      const isChanged = root !== undefined && !equalBytes(root.encoded, this.rootCertificate);
-      if (this.#trust !== undefined) {
-        if (!isChanged) return false;
-        expectSuccession(trust, this.#trust);
-        expectRootSuccession(trust, this.#trust);
-      }
-      await writeAtomically(this.#path, bundle);
-      this.#trust = trust;
-      return isChanged;
+      const { meshId, rootCertificate, laterRoot, registry, revocationList, groupKeys } = this.#delivery;
+      const delivered = { meshId, laterRoot, registry, revocationList, groupKeys };
+      const pins = { ...delivered, rootFingerprint: fingerprintOf(rootCertificate), now: seconds(this.#clock) };
+      const [before, next] = [this.rootCertificate, nextBundle(this.#last, offered, { ...pins, recovered }, CHECKS)];
+      if (next.isNew) await writeAtomically(this.#path, next.bundle);
+      this.#last = next;
+      return !equalBytes(before, this.rootCertificate);
     });
-  }
-
-  #verify(bundle: Uint8Array, now: number | undefined): MeshTrust {
-    const pins = {
-      rootFingerprint: fingerprintOf(this.#first),
-      meshId: this.meshId,
-      minimumRoot: this.#trust?.rootMark,
-      now,
-    };
-    return verifyBundle(bundle, pins, { bls: nobleBls, device: nativeSignatures });
   }
 }

@@ -13,7 +13,7 @@ import { EstCoaps, type GatewayIssuer } from "./est-coaps.js";
 import { EstServers } from "./est-servers.js";
 import type { GatewayFolder } from "./folder.js";
 import { TwinServers } from "./twin-servers.js";
-import { GatewayRoots } from "./gateway-roots.js";
+import { GATEWAY_BUNDLE, GatewayRoots } from "./gateway-roots.js";
 
 /** Rate of log lines about failed handshakes, which anybody can cause. */
 const FAILURE_LINES = { perSecond: 0.2, burst: 20 } as const;
@@ -35,7 +35,7 @@ export interface GatewayOptions {
 export async function startGateway(options: GatewayOptions): Promise<DtlsServer> {
   const { folder, listen, validators, program, issuer = "ed25519", log } = options;
   const { meshId, rootCertificate, keys, certificates } = folder;
-  const roots = await GatewayRoots.open(folder, folder.folder.file("bundle.cbor"));
+  const roots = await GatewayRoots.open(folder, folder.folder.file(GATEWAY_BUNDLE));
   const upstream = new EstServers({ meshId, rootCertificate, roots, endpoints: validators, log });
   const twins = new TwinServers(upstream, roots);
   const resources = new EstCoaps({ meshId, upstream, twins, issuer, certificates, log });

@@ -10,6 +10,7 @@ import { readDelivery, readShardRoot } from "../ca/client/provisioning/keystore.
 import { initDevice, openDevice } from "../device/open.js";
 import { readProvisioning } from "../device/store.js";
 import { setAppraisalPolicy } from "../attestation/client/attestation-log.js";
+import { readDeliveredTrust } from "../ca/client/provisioning/delivered-keys.js";
 import { provisionBatch, range, writeProvisioning } from "../fleet/factory.js";
 import { nextBase, registerFleet } from "../fleet/registrar.js";
 import { batchesFolder } from "../fleet/registrar-folder.js";
@@ -111,7 +112,12 @@ async function registerKiosk(local: LocalMesh, registrar: Fleet["registrar"], ma
   const { wallet, sealer, folder } = registrar;
   const { certificatePeriodSeconds } = await ledger.contracts.anchor.parameters();
   const validators = (await local.validators()).members.map(({ endpoint }) => endpoint);
-  const context = { mesh, periodSeconds: Number(certificatePeriodSeconds), validators };
+  const context = {
+    mesh,
+    ...(await readDeliveredTrust(ledger)),
+    periodSeconds: Number(certificatePeriodSeconds),
+    validators,
+  };
   const base = await nextBase(ledger);
   const master = await openMaster(registrar);
   try {

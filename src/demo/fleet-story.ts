@@ -13,6 +13,7 @@ import { type SealedKeystore, readDelivery, readShardRoot } from "../ca/client/p
 import { JOIN_METHOD_BITS } from "../ca/client/provisioning/provisioning.js";
 import { readProvisioning } from "../device/store.js";
 import { type BatchFolder, openBatchFolder } from "../fleet/batch-folder.js";
+import { readDeliveredTrust } from "../ca/client/provisioning/delivered-keys.js";
 import { type DeviceLot, provisionBatch, range, writeProvisioning } from "../fleet/factory.js";
 import { RELEASES } from "../ledger/compat/release.js";
 import { blockTime, withSender } from "../committee/client/ledger.js";
@@ -116,6 +117,7 @@ async function registerBatch(
     const validators = await local.validators();
     const context = {
       mesh,
+      ...(await readDeliveredTrust(ledger)),
       periodSeconds: Number(certificatePeriodSeconds),
       validators: validators.members.map(({ endpoint }) => endpoint),
     };

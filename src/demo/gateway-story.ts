@@ -10,6 +10,7 @@ import { readProvisioning } from "../device/store.js";
 import { openBatchFolder } from "../fleet/batch-folder.js";
 import { applyAsCandidate } from "../device/candidate.js";
 import { fundFromNode } from "../committee/client/dev-account.js";
+import { readDeliveredTrust } from "../ca/client/provisioning/delivered-keys.js";
 import { provisionBatch, range, writeProvisioning } from "../fleet/factory.js";
 import { withSender } from "../committee/client/ledger.js";
 import { nextBase, registerFleet } from "../fleet/registrar.js";
@@ -44,6 +45,7 @@ export async function enrolGateway(local: LocalMesh, { registrar }: Fleet, progr
       const validators = await local.validators();
       const told = {
         mesh,
+        ...(await readDeliveredTrust(ledger)),
         periodSeconds: Number(certificatePeriodSeconds),
         validators: validators.members.map(({ endpoint }) => endpoint),
       };

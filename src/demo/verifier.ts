@@ -8,7 +8,7 @@ import { spawn } from "node:child_process";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { HeadMemory, type HeadMark, nobleSignatures, verifyBundle, verifyPresentation } from "../api/verify.js";
+import { HeadMemory, type HeadMark, nextBundle, nobleSignatures, verifyPresentation } from "../api/verify.js";
 import { type Bls, nobleBls } from "../base/crypto/bls.js";
 import * as v from "../base/encoding/schema.js";
 
@@ -72,7 +72,8 @@ function judge(input: string, bls: Bls): Verdict {
   const begun = performance.now();
   const checks = { bls, device: nobleSignatures };
   const now = Math.floor(Date.now() / 1000);
-  const trust = verifyBundle(bundle, { rootFingerprint, now }, checks);
+  // The bundle is the one that the device has stored.
+  const { trust } = nextBundle(bundle, bundle, { rootFingerprint, now }, checks);
   const result = verifyPresentation({
     trust,
     ...asked,

@@ -100,6 +100,9 @@ function* keys(projection: Projection): Generator<Fact> {
   for (const [generation, certificate] of projection.certificates) {
     yield ["anchor", "KeysCertified", { generation, certificate }, generationBlocks.get(generation) ?? 0];
   }
+  for (const [generation, link] of projection.successions) {
+    yield ["generations", "KeysSucceeded", link, generationBlocks.get(generation) ?? 0];
+  }
   for (const change of projection.rootChanges)
     yield ["anchor", "isSpare" in change ? "RootReplaced" : "RootRenewed", change, 0];
   if (successor !== undefined) yield ["anchor", "SuccessorNamed", successor, successorNamedIn ?? 0];

@@ -22,6 +22,7 @@ import {
   type Provisioning,
   encodeProvisioning,
 } from "../ca/client/provisioning/provisioning.js";
+import type { DeliveredTrust } from "../ca/client/provisioning/delivered-trust.js";
 import { PRE_SHARED_KEY_LENGTH, validatorPreSharedKey } from "../ca/core/pre-shared-key.js";
 import { readIfPresent, readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
@@ -61,7 +62,7 @@ export type DeviceLot =
   /** The keys were generated elsewhere. */
   | { readonly join: "identity-key" | "csr"; readonly publicKeys: Pick<readonly DeviceKey[], "length" | "at"> };
 
-export interface BatchOptions extends Pick<BatchFacts, "lastingNames" | "firstBoot"> {
+export interface BatchOptions extends Pick<BatchFacts, "lastingNames" | "firstBoot">, DeliveredTrust {
   readonly mesh: MeshFile;
   /** Fingerprint of the current root certificate, if the mesh's original root key has been replaced. */
   readonly laterRoot?: Uint8Array | undefined;
@@ -282,7 +283,10 @@ function secretOf({ privateKeys, preSharedKeys }: Made, position: number): Devic
 }
 
 /** The values in a provisioning file that do not come from the batch. */
-export type ProvisioningContext = Pick<BatchOptions, "mesh" | "laterRoot" | "periodSeconds" | "validators">;
+export type ProvisioningContext = Pick<
+  BatchOptions,
+  "mesh" | "laterRoot" | "periodSeconds" | "validators" | keyof DeliveredTrust
+>;
 
 /**
  * Replaces the provisioning files of devices by position, in their folders of the batch. After a crash, some may be
@@ -322,6 +326,9 @@ function provisioningFile(
     anchor: fromHex0x(context.mesh.anchor),
     rootFingerprint: context.mesh.rootFingerprint,
     laterRoot: context.laterRoot,
+    registry: context.registry,
+    revocationList: context.revocationList,
+    groupKeys: context.groupKeys,
     validators: [...new Set([...context.validators, ...(facts.lastingNames ?? [])])],
     periodSeconds: context.periodSeconds,
     lifetimeSeconds: facts.lifetimeSeconds,

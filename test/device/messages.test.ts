@@ -187,6 +187,8 @@ describe("messages of a device's agent", () => {
       openDevice: async () => ({ agent }),
       passphrase: PASSPHRASE,
       bundle: mesh.bundle,
+      lastBundle: undefined,
+      saveBundle: (bundle: Uint8Array) => expect(bundle).to.deep.equal(mesh.bundle),
       rootFingerprint: mesh.rootFingerprint,
       receivedAt: now(),
       Date: { now: () => 1000 * (now() + 6 * 3_600) },

@@ -14,6 +14,7 @@ import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { proofOfCode } from "../../src/ca/client/provisioning/code-proof.js";
 import { openSealedKeystore } from "../../src/ca/client/provisioning/keystore.js";
 import { openDeviceStore, readProvisioning } from "../../src/device/store.js";
+import { decodeProvisioning } from "../../src/ca/client/provisioning/provisioning.js";
 import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
 import { createAgent } from "../../src/device/agent.js";
 import { loadChecks, tlsTransport } from "../../src/device/open.js";
@@ -73,6 +74,11 @@ describe("devices that make their key at first boot", () => {
     await done("registrar", "fleet", "code", "lamps", "--all", `--out=${path("codes.csv")}`);
     codes = parse(await readFile(path("codes.csv")), { columns: true });
     for (const { serial, code } of codes) await writeFile(path(serial), `${code}\n`);
+  });
+
+  it("names the group keys in the file that all devices of the batch get", async () => {
+    const { generation, keys } = (await mesh.clients()).trust;
+    expect(decodeProvisioning(await readFile(shared()), shared()).groupKeys).to.deep.include({ generation, keys });
   });
 
   it("enrols one key with a code, and another only with a new code", async () => {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { Wallet } from "ethers";
 
+import { readDeliveredTrust } from "../../src/ca/client/provisioning/delivered-keys.js";
 import { openDevice } from "../../src/device/open.js";
 import { newestCeremony } from "../../src/ledger/newest-ceremony.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
@@ -113,6 +114,9 @@ describe("governance of a swarm of processes", () => {
         await back.agent.refreshBundle();
         return back.agent.trust?.generation === old.generation + 1 ? back.agent.trust : undefined;
       });
+      const { generation, keys, former, registry, revocationList } = known;
+      const delivered = { registry, revocationList, groupKeys: { generation, keys, former } };
+      expect(await readDeliveredTrust(mesh.ledger), "a delivery of now").to.deep.equal(delivered);
       const verifier = new OfflineVerifier(known);
       const before = new OfflineVerifier(old);
       // Certificates of the old keys remain valid until they expire, and a device that does not know the new keys

@@ -145,13 +145,24 @@ function parameterRow([name, meaning]: [string, string]): [string, Row] {
   return [name, ["number", usual === local ? `${usual}` : `${usual} (${local})`, meaning]];
 }
 
+const DELIVERED = {
+  laterRoot: [HEX, "none", "SHA-256 of the root in force at the delivery, if the first was replaced; pinned too"],
+  registry: ["address", "none", "the mesh's first ValidatorRegistry, which the first trust bundle has to name"],
+  revocationList: ["address", "none", "the same for its first RevocationList"],
+  groupKeys: [
+    "object",
+    "none",
+    "`generation`, `bls` and `ed25519` of the keys in office, from which the first trust bundle has to follow; after a re-key also `former`, with `bls`, `ed25519` and `since`",
+  ],
+} as const;
+
 export const PROVISIONING = {
   format: ["text", REQUIRED, `\`${PROVISIONING_FORMAT}\``],
   meshId: [HEX, REQUIRED, "as in `mesh.json`"],
   chainId: ["number", REQUIRED, "as in `mesh.json`"],
   anchor: ["address", REQUIRED, "as in `mesh.json`"],
-  rootFingerprint: [HEX, REQUIRED, "SHA-256 of the root certificate, from which all the device's trust follows"],
-  laterRoot: [HEX, "none", "the same for the root in force at the delivery, if the first was replaced; pinned too"],
+  rootFingerprint: [HEX, REQUIRED, "SHA-256 of the root certificate"],
+  ...DELIVERED,
   validators: [TEXTS, REQUIRED, "up to 64 `host:port` for the first contact"],
   periodSeconds: ["number", REQUIRED, "the mesh's `certificatePeriodSeconds`"],
   lifetimeSeconds: ["number", REQUIRED, "validity that the device requests for its certificates"],
@@ -342,6 +353,7 @@ export const FILES: readonly SettingsFile[] = [
       name: ["text", REQUIRED, "the gateway's name, without spaces"],
       meshId: [HEX, REQUIRED, "as in `mesh.json`"],
       rootCertificate: [HEX, REQUIRED, "certificate of the root CA, DER"],
+      ...DELIVERED,
     } satisfies Rows<GatewayFacts>,
   },
   {

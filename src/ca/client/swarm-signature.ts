@@ -7,7 +7,7 @@ import { ZeroAddress } from "ethers";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
-import { type MeshTrust, verifyBundle } from "../core/bundle.js";
+import type { MeshTrust } from "../core/bundle.js";
 import { type CommitteeMember, listedEndpoint } from "../core/committee-list.js";
 import { CryptoError } from "../../base/crypto/errors.js";
 import { type SharedBlsKey, assembleSignature, verifyPartial } from "../../base/crypto/threshold-bls.js";
@@ -24,8 +24,8 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";
 import { type Quorum, quorumOf } from "../../base/statements/quorum.js";
-import { type MeshLedger, rootNumber } from "../../committee/client/ledger.js";
-import { blsPublicKey } from "../../ledger/points.js";
+import type { MeshLedger } from "../../committee/client/ledger.js";
+import { keysInOffice, trustUnderLedger } from "./ledger-trust.js";
 
 const MAXIMUM_BUNDLE_BYTES = 100_000;
 /**
@@ -81,23 +81,27 @@ export function listedMember(members: readonly CommitteeMember[], contact: Conta
  * one member must not hide the others behind an earlier list.
  * @throws SwarmkeepError `no-committee`
  */
-export async function openValidators(ledger: MeshLedger): Promise<Validators> {
+export function openValidators(ledger: MeshLedger): Promise<Validators> {
+  const delayAfter = (error: unknown): number | undefined =>
+    error instanceof SwarmkeepError && isBehind(error.cause) ? HANDOVER.pauseMilliseconds : undefined;
+  return retry(() => openOnce(ledger), { attempts: HANDOVER.attempts, delayAfter });
+}
+
+/** Whether a bundle has the keys before those in office, as all have until a new generation signs its first list. */
+function isBehind(problem: unknown): boolean {
+  return problem instanceof SwarmkeepError && problem.code === "generation-old";
+}
+
+async function openOnce(ledger: MeshLedger): Promise<Validators> {
   const problems = new Set<string>();
-  const [contacts, replaced] = await Promise.all([contactsOf(ledger), rootNumber(ledger)]);
+  let cause: unknown;
+  const [contacts, office] = await Promise.all([contactsOf(ledger), keysInOffice(ledger)]);
   let best: { readonly validators: Validators; readonly listed: number } | undefined;
   for (const contact of contacts) {
+    if (office === undefined) break;
     try {
       const bundle = await fetchBundle(contact);
-      const { rootFingerprint, meshId } = ledger.mesh;
-      // Skip the time check: an expired root must block neither its own replacement nor the use of keys in custody.
-      const pins = { rootFingerprint, meshId, now: undefined };
-      const trust = verifyBundle(bundle, pins, { bls: blstBls, device: nativeSignatures });
-      // After a root replacement, compare the group keys with the ledger. The old root key can certify any keys, and
-      // even honest bundles show the replacement only from the next head on.
-      if (replaced > 0 && !equalBytes(trust.keys.bls, blsPublicKey(await ledger.contracts.groupKeys.blsKey()))) {
-        problems.add("its group keys are not those of the ledger");
-        continue;
-      }
+      const trust = trustUnderLedger(bundle, ledger.mesh, office, { bls: blstBls, device: nativeSignatures });
       const members = trust.committee?.members;
       if (members === undefined) {
         problems.add("the committee has not signed its list yet");
@@ -109,6 +113,7 @@ export async function openValidators(ledger: MeshLedger): Promise<Validators> {
       if (listed > (best?.listed ?? -1)) best = { validators: validatorsOf(trust, members), listed };
       if (listed === contacts.length) break;
     } catch (error) {
+      if (isBehind(error)) cause = error;
       problems.add(error instanceof Error ? error.message : String(error));
     }
   }
@@ -118,6 +123,7 @@ export async function openValidators(ledger: MeshLedger): Promise<Validators> {
     kind: "network",
     code: "no-committee",
     advice: "Start the validators, wait for their key ceremony, and run `swarmkeep mesh certify`.",
+    cause,
   });
 }
 

@@ -28,6 +28,7 @@ import { MAXIMUM_X509_LENGTH, type X509Certificate, decodeX509Certificate } from
 import {
   type MeshFacts,
   type Validity,
+  readMeshFacts,
   verifyCrossCertificate,
   verifyRootCertificate,
 } from "../../base/encoding/x509/x509-root.js";
@@ -109,6 +110,17 @@ export function decodeBundle(encoded: Uint8Array): TrustBundle {
 export function rootsIn(bundle: Uint8Array): readonly X509Certificate[] {
   const { root, rootHistory } = decodeBundle(bundle);
   return rootHistory ? decodeRootHistory(rootHistory, root).certificates : [decodeX509Certificate(root, "root")];
+}
+
+/** Whether a bundle has the root certificate with this SHA-256, without verification. */
+export function hasRoot(bundle: Uint8Array, fingerprint: Uint8Array): boolean {
+  return rootsIn(bundle).some(({ encoded }) => equalBytes(sha256(encoded), fingerprint));
+}
+
+/** Returns the content of a bundle's newest cross-certificate, without verification. */
+export function newestFactsIn(bundle: Uint8Array): MeshFacts {
+  const cross = decodeBundle(bundle).crossCertificates.at(-1) as Uint8Array;
+  return readMeshFacts(decodeX509Certificate(cross, "crossCertificate"), "crossCertificate");
 }
 
 /** Values that a device must know to verify a bundle. */

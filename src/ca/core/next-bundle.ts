@@ -11,7 +11,16 @@ import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { readMeshFacts } from "../../base/encoding/x509/x509-root.js";
 import { type GenerationTrust, isHandover, isSameKeys } from "../../committee/core/succession.js";
-import { type BundlePins, type MeshTrust, decodeBundle, encodeBundle, rootsIn, verifyBundle } from "./bundle.js";
+import {
+  type BundlePins,
+  type MeshTrust,
+  decodeBundle,
+  encodeBundle,
+  hasRoot,
+  newestFactsIn,
+  rootsIn,
+  verifyBundle,
+} from "./bundle.js";
 import { expectReached, markOf } from "./roots/root-history.js";
 
 /** All that a verifier knows of its mesh from other sources than bundles. A provisioning file has these values. */
@@ -66,7 +75,8 @@ export function nextBundle(
   const found = verifyBundle(offered, pins, checks);
   const stored = last instanceof Uint8Array ? last : last?.bundle;
   const isSame = stored !== undefined && equalBytes(stored, offered);
-  const known = last instanceof Uint8Array ? (isSame ? found : reopen(last, pins, checks)) : last?.trust;
+  const reopen = (bundle: Uint8Array): MeshTrust => reopenBundle(bundle, checks, pins.rootFingerprint).trust;
+  const known = last instanceof Uint8Array ? (isSame ? found : reopen(last)) : last?.trust;
   const roots = rootsIn(offered);
   if (stored !== undefined) expectReached(roots, markOf({ certificates: rootsIn(stored) }));
   expectLaterRoot(found, pins.laterRoot);
@@ -76,6 +86,11 @@ export function nextBundle(
 
   const recovered = recoveredKeys(offered, pins.recovered, known);
   const trusted = recovered ?? known ?? pins.groupKeys;
+  if (trusted === undefined && pins.recovered !== undefined) {
+    throw new Refusal("wrong-mesh", "the bundle has no certificate with the confirmed fingerprint", {
+      field: "bundle.crossCertificates",
+    });
+  }
   if (trusted === undefined) return { bundle: offered, trust: found, isNew: true };
   expectSuccession(found, trusted);
 
@@ -96,10 +111,9 @@ export function nextBundle(
 }
 
 /** Reads a bundle that was trusted before. It may have expired since, or predate the root that is pinned now. */
-function reopen(last: Uint8Array, { rootFingerprint }: TrustPins, checks: SignatureChecks): MeshTrust {
-  const fingerprints = rootsIn(last).map(({ encoded }) => sha256(encoded));
-  const pinned = fingerprints.find((one) => equalBytes(one, rootFingerprint)) ?? (fingerprints[0] as Uint8Array);
-  return verifyBundle(last, { rootFingerprint: pinned, now: undefined }, checks);
+export function reopenBundle(last: Uint8Array, checks: SignatureChecks, pinned?: Uint8Array): TrustedBundle {
+  const rootFingerprint = pinned !== undefined && hasRoot(last, pinned) ? pinned : sha256(decodeBundle(last).root);
+  return { bundle: last, trust: verifyBundle(last, { rootFingerprint, now: undefined }, checks), isNew: false };
 }
 
 function isValid({ validity }: MeshTrust, now: number | undefined): boolean {
@@ -144,15 +158,11 @@ function recoveredKeys(
   const cross =
     fingerprint && decodeBundle(offered).crossCertificates.find((one) => equalBytes(sha256(one), fingerprint));
   if (cross === undefined) return undefined;
-  const { generation, keys } = factsOf(cross);
+  const { generation, keys } = readMeshFacts(decodeX509Certificate(cross, "crossCertificate"), "crossCertificate");
   const reached = known?.generations.some((one) => one.generation === generation && isSameKeys(one.keys, keys));
   // The thief can also sign a succession to the recovered keys, which would keep the stolen ones valid as their former.
   const keepsFormer = known?.generation === generation && known.former !== undefined;
   return reached === true && !keepsFormer ? undefined : { generation, keys };
-}
-
-function factsOf(cross: Uint8Array): GenerationTrust {
-  return readMeshFacts(decodeX509Certificate(cross, "crossCertificate"), "crossCertificate");
 }
 
 /** New group keys count only if the trusted ones signed them, generation by generation. */
@@ -218,9 +228,8 @@ function hasUnknownFormerKeys({ generation, former }: MeshTrust, trusted: Genera
 
 /** @throws Refusal `wrong-mesh` if nothing but the successions leads to the newest keys */
 function withoutSuccessions(offered: Uint8Array, { generation }: MeshTrust): Uint8Array {
-  const bundle = decodeBundle(offered);
-  if (factsOf(bundle.crossCertificates.at(-1) as Uint8Array).generation === generation) {
-    return encodeBundle({ ...bundle, successions: undefined });
+  if (newestFactsIn(offered).generation === generation) {
+    return encodeBundle({ ...decodeBundle(offered), successions: undefined });
   }
   throw new Refusal("wrong-mesh", `the bundle has another succession to generation ${generation} than the known one`, {
     field: "bundle.successions",

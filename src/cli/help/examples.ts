@@ -156,6 +156,7 @@ export const EXAMPLES: readonly string[] = [
   "holder run --mesh mesh.json",
 
   "coap run --listen 0.0.0.0:5684 --validator north.example.com:7401",
+  'coap recover --fingerprint "$FINGERPRINT" --bundle bundle.cbor',
   "coap build --out swarmkeep-dtls",
 
   "keys init --mesh mesh.json",
@@ -185,6 +186,7 @@ export const EXAMPLES: readonly string[] = [
   "custodian run --mesh mesh.json",
 
   "cert show answer.bin",
+  'cert recover --fingerprint "$FINGERPRINT" --root "$ROOT" --validator north.example.com:7400',
   'cert verify answer.bin --root "$ROOT" --validator north.example.com:7400 --challenge "$CHALLENGE" --audience "front door"',
 
   "committee show --mesh mesh.json",

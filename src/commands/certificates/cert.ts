@@ -19,6 +19,8 @@ import {
   MAXIMUM_MESSAGE_FILE,
   type TrustOptions,
   commandTrust,
+  fingerprintOption,
+  parseFingerprint,
   nowSeconds,
   readObject,
 } from "../shared/trust.js";
@@ -71,6 +73,17 @@ export function register(group: Command): void {
               ? await judgePresentation(encoded, setting, options)
               : await judgeCertificate(encoded, setting, options);
         context.print({ accepted: true, ...facts }, `accepted\n${describe(facts, "  ")}`);
+      }),
+    );
+
+  withTrustOptions(group.command("recover"))
+    .description("accept the group keys of a recovery, for all commands that verify on this machine")
+    .addOption(fingerprintOption())
+    .action(
+      action<TrustOptions & { readonly fingerprint: string }>(async (context, options) => {
+        const recovered = parseFingerprint(options.fingerprint, "--fingerprint");
+        const { generation } = (await commandTrust(context, options, recovered)).trust;
+        context.print({ generation }, `trusted      group keys of generation ${generation}`);
       }),
     );
 }

@@ -1,4 +1,4 @@
-/** `coap run | build`: a gateway through which devices without TCP enrol and renew. */
+/** `coap run | recover | build`: a gateway through which devices without TCP enrol and renew. */
 import { type Command, Option } from "commander";
 
 import { GATEWAY_ISSUERS, type GatewayIssuer } from "../../coap/est-coaps.js";
@@ -6,6 +6,7 @@ import { parseLimits } from "../../base/net/limit-settings.js";
 import { DTLS_LIMIT_RANGES } from "../../coap/dtls/server.js";
 import { GATEWAY_ROLE, openGatewayFolder } from "../../coap/folder.js";
 import { startGateway } from "../../coap/gateway.js";
+import { GATEWAY_BUNDLE, GatewayRoots } from "../../coap/gateway-roots.js";
 import { buildDtlsProgram } from "../../coap/dtls/build.js";
 import { formatEndpoint, parseEndpoint, parseListen } from "../../base/net/endpoint.js";
 import { createLogger } from "../../base/runtime/log.js";
@@ -13,6 +14,7 @@ import { runUntilStopped } from "../../base/runtime/signals.js";
 import { shellWord } from "../../base/statements/shell.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { collectValidator } from "../shared/options.js";
+import { fingerprintOption, parseFingerprint, readObject } from "../shared/trust.js";
 
 interface RunOptions {
   readonly listen: string;
@@ -41,6 +43,13 @@ export function register(group: Command): void {
     .action(action(run));
 
   group
+    .command("recover")
+    .description("accept the group keys of a recovery, while the gateway is stopped")
+    .addOption(fingerprintOption())
+    .requiredOption("--bundle <file>", "trust bundle with the new keys, from a validator's /v1/bundle?roots=1")
+    .action(action(recover));
+
+  group
     .command("build")
     .description("compile the gateway's DTLS program with mbed TLS, for machines without a C compiler")
     .requiredOption("--out <file>", "file for the program")
@@ -53,6 +62,24 @@ export function register(group: Command): void {
         );
       }),
     );
+}
+
+async function recover(
+  context: CommandContext,
+  options: { readonly fingerprint: string; readonly bundle: string },
+): Promise<void> {
+  const recovered = parseFingerprint(options.fingerprint, "--fingerprint");
+  const bundle = await readObject(options.bundle);
+  const path = context.dataFolder(GATEWAY_ROLE);
+  const folder = await openGatewayFolder(path, await context.passphrase(path));
+  try {
+    const roots = await GatewayRoots.open(folder, folder.folder.file(GATEWAY_BUNDLE));
+    await roots.adopt(bundle, recovered);
+    const generation = roots.trust?.generation;
+    context.print({ generation }, `trusted      group keys of generation ${generation}`);
+  } finally {
+    await folder.close();
+  }
 }
 
 async function run(context: CommandContext, options: RunOptions): Promise<void> {

@@ -50,7 +50,7 @@ import {
 } from "../attestation/evidence-options.js";
 import { collectValidator, parseAlgorithm, parseKeyType, parseReason } from "../shared/options.js";
 import { YES, confirmPermanent } from "../shared/terminal.js";
-import { nowSeconds, readObject } from "../shared/trust.js";
+import { commandTrust, fingerprintOption, nowSeconds, parseFingerprint, readObject } from "../shared/trust.js";
 import { registerCoap } from "./coap.js";
 import { type FileOptions, fileSettings, withFileOptions } from "./file-options.js";
 import { readPrivateKey, registerInit } from "./init.js";
@@ -186,10 +186,7 @@ export function register(group: Command): void {
 
   withDiscoverOption(group.command("recover"))
     .description("accept recovered group keys that the root CA certified, after the old ones were lost or compromised")
-    .requiredOption(
-      "--fingerprint <sha256>",
-      "fingerprint of the new keys' certificate, as `swarmkeep mesh certify` printed it",
-    )
+    .addOption(fingerprintOption())
     .option("--validator <host:port>", "validator to ask for a bundle; can be repeated", collectValidator)
     .option("--bundle <file>", "trust bundle with the new keys, instead of asking a validator")
     .action(action(recover));
@@ -289,13 +286,15 @@ async function enroll(context: CommandContext, options: EnrollOptions): Promise<
 }
 
 async function recover(context: CommandContext, options: RecoverOptions): Promise<void> {
-  const certificate = parseHex(options.fingerprint.replaceAll(":", ""), "--fingerprint", 32);
+  const certificate = parseFingerprint(options.fingerprint, "--fingerprint");
   const bundle = options.bundle === undefined ? undefined : await readObject(options.bundle);
   await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
     const taken =
       bundle === undefined
         ? await agent.refreshBundle(options.validator, signal, certificate)
         : await agent.adoptBundle(bundle, certificate);
+    // Commands in this folder have a last bundle of their own, which may come from the thief of the old keys.
+    if (taken) await commandTrust(context, {}, certificate);
     const generation = agent.trust?.generation;
     const text = taken
       ? `accepted     group keys of generation ${generation}`

@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 
 import { verifyBundle } from "../../ca/core/bundle.js";
+import { nextBundle } from "../../ca/core/next-bundle.js";
 import type { Agent } from "../../device/agent.js";
 import type { NeighbourOptions } from "../../device/nearby/nearby.js";
 import { type OpenOptions, loadChecks } from "../../device/open.js";
@@ -89,12 +90,17 @@ export function registerDiscover(group: Command): void {
 
 async function discover(context: CommandContext, _options: unknown, text = ""): Promise<void> {
   const interfaces = parseInterfaces(text);
-  const { meshId, rootFingerprint } = (await readDeviceFiles(context.dataFolder("device"))).provisioning;
+  const { provisioning, bundle } = await readDeviceFiles(context.dataFolder("device"));
   const { lookUp } = await import("../../device/nearby/lookups.js");
-  const { found, problems } = await lookUp(interfaces, meshId);
+  const { found, problems } = await lookUp(interfaces, provisioning.meshId);
   if (found.length === 0 && problems.length > 0) throw problems[0];
   const checks = await loadChecks();
-  const read = (body: Uint8Array) => verifyBundle(body, { rootFingerprint, meshId, now: nowSeconds() }, checks);
+  const pins = { ...provisioning, now: nowSeconds() };
+  const read = (body: Uint8Array) => {
+    // Report the server's own bundle, also if this device has a newer one.
+    const { isNew, trust } = nextBundle(bundle, body, pins, checks);
+    return isNew ? trust : verifyBundle(body, pins, checks);
+  };
   const servers = await Promise.all(
     found.map(({ role, local: address }) =>
       fetchFrom(address, { path: WHOLE_BUNDLE, isDirect: true })

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { ProvisioningContext } from "../../fleet/factory.js";
 import { type RegistrarFolder, batchesFolder } from "../../fleet/registrar-folder.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
+import { readDeliveredTrust } from "../../ca/client/provisioning/delivered-keys.js";
 import { contactsOf } from "../../ca/client/swarm-signature.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { pinOf, readRoots } from "../../operator/mesh/root-state.js";
@@ -15,6 +16,7 @@ export async function provisioningContext(ledger: MeshLedger): Promise<Provision
   return {
     mesh: ledger.mesh,
     laterRoot: (await rootNumber(ledger)) === 0 ? undefined : pinOf(await readRoots(ledger)),
+    ...(await readDeliveredTrust(ledger)),
     periodSeconds: Number(certificatePeriodSeconds),
     validators: contacts.map(({ endpoint }) => endpoint).filter((endpoint) => endpoint !== ""),
   };

@@ -2,7 +2,8 @@
 import type { Command } from "commander";
 
 import { writeGatewayKeys } from "../../coap/folder.js";
-import { openBatchFolder } from "../../fleet/batch-folder.js";
+import { storedProvisioning } from "../../ca/client/provisioning/early-delivery.js";
+import { deliveryPath, openBatchFolder } from "../../fleet/batch-folder.js";
 import { gatewayKeys } from "../../fleet/gateway-keys.js";
 import { checkedGatewayName } from "../../ca/core/pre-shared-key.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -53,7 +54,10 @@ async function coap(context: CommandContext, options: CoapOptions, name = ""): P
     const indexes = named?.map(({ index }) => index);
     const keys = await gatewayKeys(batch, { gateway, meshId, devicePassphrase, indexes });
     try {
-      const facts = { name: gateway, meshId, rootCertificate };
+      // This command needs no ledger, so the gateway starts from the same group keys as its devices.
+      const [first = batch.facts.base] = keys.keys();
+      const delivered = await storedProvisioning(batch.file(...deliveryPath(first - batch.facts.base)));
+      const facts = { ...delivered, name: gateway, meshId, rootCertificate };
       await writeGatewayKeys(out, passphrase, facts, { base: batch.facts.base, keys }, keystoreCost(options));
     } finally {
       for (const key of keys.values()) key.fill(0);

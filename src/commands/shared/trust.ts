@@ -1,16 +1,15 @@
-/** Loads the trust bundle of a command, verified under a pinned root: from a file, a device's folder or a validator. */
-import { basename, dirname, join } from "node:path";
+/** Loads the trust bundle of a command, which has to follow from the last one: from a file, a device's folder or a validator. */
+
+import { Option } from "commander";
 
 import { readHex } from "../../base/encoding/hex.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { type ClientRequest, createClient } from "../../base/net/client.js";
-import { type MeshTrust, verifyBundle } from "../../ca/core/bundle.js";
+import { type MeshTrust, hasRoot, newestFactsIn } from "../../ca/core/bundle.js";
 import type { HeadMemory } from "../../ca/core/head-memory.js";
-import { Refusal } from "../../base/encoding/refusal.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { loadChecks } from "../../device/open.js";
-import type { Provisioning } from "../../ca/client/provisioning/provisioning.js";
-import { readDeviceFiles } from "../../device/store.js";
+import { type DeviceFiles, readDeviceFiles } from "../../device/store.js";
 import type { SigningChecks } from "../../device/mesh/swarm-signing.js";
 import { MAXIMUM_MESSAGE_LENGTH } from "../../ca/core/signed-message.js";
 import { WHOLE_BUNDLE } from "../../ca/core/paths.js";
@@ -18,11 +17,8 @@ import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { decodeText } from "../../base/statements/text.js";
 import { type CommandContext, parseHex, readInput } from "../../terminal/command.js";
+import { takeBundle } from "./last-bundle.js";
 import { commandMemory, memoryPath } from "./verifier-memory.js";
-import { keepGeneration } from "./generation-file.js";
-import { keepRootMark, rootsIn } from "../../ca/client/roots/root-mark-file.js";
-import { expectReached, markOf } from "../../ca/core/roots/root-history.js";
-import { expectLaterRoot } from "../../ca/client/bundle-rules.js";
 
 export interface TrustOptions {
   readonly bundle?: string;
@@ -52,15 +48,20 @@ export const MAXIMUM_MESSAGE_FILE = 3 * MAXIMUM_MESSAGE_LENGTH;
 export const nowSeconds = (): number => Math.floor(Date.now() / 1000);
 
 /**
- * @throws SwarmkeepError `root-missing`, `no-bundle`; Refusal, also for a bundle that ends at an older generation than
- * one seen before
+ * @param recovered fingerprint by which the verifier's owner confirms a recovery
+ * @throws SwarmkeepError `root-missing`, `no-bundle`; Refusal for a bundle that does not follow from the last one
  */
-export async function commandTrust(context: CommandContext, options: TrustOptions): Promise<CommandTrust> {
+export async function commandTrust(
+  context: CommandContext,
+  options: TrustOptions,
+  recovered?: Uint8Array,
+): Promise<CommandTrust> {
   const checks = await loadChecks();
   const folder = context.dataFolder("device");
   const device = (await hasDataFolder(folder)) ? await readDeviceFiles(folder) : undefined;
-  const pinned = options.root === undefined ? device?.provisioning.rootFingerprint : parseFingerprint(options.root);
-  if (pinned === undefined) {
+  const rootFingerprint =
+    options.root === undefined ? device?.provisioning.rootFingerprint : parseFingerprint(options.root, "--root");
+  if (rootFingerprint === undefined) {
     throw new SwarmkeepError("no trusted root was given", {
       kind: "usage",
       code: "root-missing",
@@ -68,20 +69,22 @@ export async function commandTrust(context: CommandContext, options: TrustOption
         "Give the SHA-256 fingerprint of the mesh's root certificate with --root, or a device's folder with --data.",
     });
   }
-  const encoded = await bundleFrom(options, device?.bundle);
-  const meshId = options.root === undefined ? device?.provisioning.meshId : undefined;
-  const trust = verifyBundle(
-    encoded,
-    { rootFingerprint: pinned, now: nowSeconds(), ...(meshId !== undefined && { meshId }) },
+  const offered = await bundleFrom(options, device?.bundle);
+  const { meshId } = newestFactsIn(offered);
+  const own = device && isOfMesh(device, rootFingerprint, meshId) ? device : undefined;
+  // A later root in --root may also be later than the delivery's.
+  const isFirst = own !== undefined && equalBytes(own.provisioning.rootFingerprint, rootFingerprint);
+  const delivered = { ...own?.provisioning, ...(!isFirst && { laterRoot: undefined }) };
+  const trust = await takeBundle(
+    {
+      offered,
+      pins: { ...delivered, rootFingerprint, recovered, now: nowSeconds() },
+      ofDevice: own?.bundle,
+      memory: await memoryPath(context, options, own?.provisioning ?? { meshId }),
+      isNamedByOffer: own === undefined && options.memory === undefined,
+    },
     checks,
   );
-  const provisioned = options.root === undefined ? device?.provisioning : undefined;
-  if (provisioned !== undefined) expectProvisioned(trust, provisioned);
-  const memory = await memoryPath(context, options, trust);
-  expectLaterRoot(trust, provisioned?.laterRoot);
-  if (provisioned && device?.bundle) expectReached(rootsIn(encoded), markOf({ certificates: rootsIn(device.bundle) }));
-  await keepRootMark(join(dirname(memory), `root-${basename(memory)}`), encoded);
-  await keepGeneration(join(dirname(memory), `generation-${basename(memory)}`), trust.generation);
   const listed = trust.committee?.members.map(({ endpoint }) => endpoint).filter((endpoint) => endpoint !== "") ?? [];
   return {
     trust,
@@ -92,13 +95,10 @@ export async function commandTrust(context: CommandContext, options: TrustOption
   };
 }
 
-/** @throws Refusal `wrong-mesh` */
-function expectProvisioned({ chainId, anchor }: MeshTrust, provisioning: Provisioning): void {
-  if (chainId === provisioning.chainId && equalBytes(anchor, provisioning.anchor)) return;
-  throw new Refusal(
-    "wrong-mesh",
-    "the bundle belongs to another chain or contract than the device's provisioning file",
-  );
+/** Whether a device knows the pinned root or the offered mesh, so that its keys count even beside `--root`. */
+function isOfMesh({ provisioning, bundle }: DeviceFiles, root: Uint8Array, meshId: Uint8Array): boolean {
+  const isPinned = [provisioning.rootFingerprint, provisioning.laterRoot].some((one) => one && equalBytes(one, root));
+  return isPinned || equalBytes(provisioning.meshId, meshId) || (bundle !== undefined && hasRoot(bundle, root));
 }
 
 async function bundleFrom({ bundle, validator }: TrustOptions, stored: Uint8Array | undefined): Promise<Uint8Array> {
@@ -112,9 +112,17 @@ async function bundleFrom({ bundle, validator }: TrustOptions, stored: Uint8Arra
   });
 }
 
+/** The option by which an owner confirms a recovery. */
+export function fingerprintOption(): Option {
+  return new Option(
+    "--fingerprint <sha256>",
+    "fingerprint of the new keys' certificate, as `swarmkeep mesh certify` printed it",
+  ).makeOptionMandatory();
+}
+
 /** Parses `ab:cd:...`, as openssl prints it, or plain digits. */
-function parseFingerprint(text: string): Uint8Array {
-  return parseHex(text.replaceAll(":", ""), "--root", 32);
+export function parseFingerprint(text: string, option: string): Uint8Array {
+  return parseHex(text.replaceAll(":", ""), option, 32);
 }
 
 /** Reads a signed object from a file or the standard input, as bytes or hexadecimal digits. */

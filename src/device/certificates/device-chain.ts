@@ -1,4 +1,5 @@
 /** A device's issuer chain (docs/protocol/issuer.md, section 4): the newest that verifies under its pinned root. */
+import { rootsIn } from "../../ca/core/bundle.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { timeSince } from "../mesh/mesh-clock.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
@@ -17,7 +18,6 @@ import type { IssuanceContext } from "./issuance.js";
 import { tooFewAnswers } from "../mesh/refusals.js";
 import { damagedFile } from "../store.js";
 import { type DocumentKind, chainKind, chainTrustOf, orderOf } from "../../ca/core/issuer/document-kinds.js";
-import { rootsIn } from "../../ca/client/roots/root-mark-file.js";
 import { nativeSha256 } from "../../base/runtime/sha256.js";
 import { SINCE, contentTag } from "../../ca/core/x509/list-changes.js";
 import { askMembers } from "../mesh/public-data.js";

@@ -8,7 +8,8 @@ import { RemoteError } from "../../base/net/error-body.js";
 import { isAboutTime } from "./mesh-clock.js";
 import type { Client, ClientAnswer, ClientCredentials, ClientRequest, Trust } from "../../base/net/client.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
-import { type MeshTrust, verifyBundle } from "../../ca/core/bundle.js";
+import type { MeshTrust } from "../../ca/core/bundle.js";
+import { type TrustedBundle, nextBundle } from "../../ca/core/next-bundle.js";
 import type { CommitteeList, CommitteeMember } from "../../ca/core/committee-list.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { CommitmentAnswer } from "../../committee/core/api.js";
@@ -20,15 +21,6 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type Quorum, quorumOf } from "../../base/statements/quorum.js";
 import { when } from "../../base/statements/time.js";
 import { CommitmentStore, type AheadPlan, planAhead } from "../certificates/ahead.js";
-import {
-  expectSuccession,
-  isCertifiedBy,
-  isNewer,
-  lacks,
-  addsFormerKeys,
-  expectRootSuccession,
-  expectLaterRoot,
-} from "../../ca/client/bundle-rules.js";
 import { Introductions } from "../certificates/introductions.js";
 import { isOverloaded } from "./refusals.js";
 import { anonymousOrIdentified, noBundleFound, untilAdmitted } from "./shared-address.js";
@@ -79,7 +71,7 @@ export class Mesh {
   readonly #certified: Set<string>;
   #certifiedStored = true;
   #shown: ClientCredentials | undefined;
-  #trust: MeshTrust | undefined;
+  #last: TrustedBundle | undefined;
   readonly rootNews = new RootNews();
   readonly #adopting = new WorkQueue();
 
@@ -114,7 +106,7 @@ export class Mesh {
     const bundle = await store.bundle();
     if (bundle === undefined) return mesh;
     try {
-      mesh.#trust = mesh.#verify(bundle, undefined, undefined);
+      mesh.#last = nextBundle(bundle, bundle, { ...store.provisioning, now: undefined }, options.checks);
     } catch (error) {
       // The bundle was verified before it was stored, so a verification failure means that the file is damaged.
       throw error instanceof Refusal ? damagedFile(store.bundlePath, error) : error;
@@ -179,30 +171,12 @@ export class Mesh {
     return quorumOf(this.committee.members.length);
   }
 
-  #verify(bundle: Uint8Array, now: number | undefined, minimumGeneration: number | undefined): MeshTrust {
-    const { store, checks } = this.#options;
-    const { rootFingerprint, meshId, chainId, anchor, laterRoot } = store.provisioning;
-    const minimumRoot = this.#trust?.rootMark;
-    const pins = {
-      rootFingerprint,
-      meshId,
-      now,
-      minimumRoot,
-      ...(minimumGeneration && { minimumGeneration }),
-    };
-    const trust = verifyBundle(bundle, pins, checks);
-    expectLaterRoot(trust, laterRoot);
-    if (trust.chainId !== chainId || Buffer.compare(trust.anchor, anchor) !== 0) {
-      throw new Refusal(
-        "wrong-mesh",
-        "the bundle belongs to another chain or contract than the device's provisioning file",
-      );
-    }
-    return trust;
+  get #trust(): MeshTrust | undefined {
+    return this.#last?.trust;
   }
 
   /**
-   * Stores a bundle from any source if it is valid and newer than the current one. Returns whether it was stored.
+   * Stores a bundle from any source if `nextBundle` prefers it to the current one. Returns whether it was stored.
    * @param recovered SHA-256 of the root CA's certificate for keys that replaced the old ones without their signature,
    * confirmed by the device's owner: offline, nothing else distinguishes a recovery from a theft of the root key
    * @throws Refusal
@@ -212,33 +186,28 @@ export class Mesh {
     return this.#adopting.run(() => this.#adopt(bundle, recovered));
   }
 
-  async #verifyNow(bundle: Uint8Array, recovered?: Uint8Array): Promise<MeshTrust> {
-    const [{ clock, checkClock }, known] = [this.#options, this.#trust];
+  async #next(bundle: Uint8Array, recovered?: Uint8Array): Promise<TrustedBundle> {
+    const { clock, checkClock, store, checks } = this.#options;
+    const at = (now: number | undefined): TrustedBundle =>
+      nextBundle(this.#last, bundle, { ...store.provisioning, recovered, now }, checks);
     try {
-      return this.#verify(bundle, seconds(clock), known?.generation);
+      return at(seconds(clock));
     } catch (error) {
       if (!isAboutTime(error)) throw error;
-      const found = this.#verify(bundle, undefined, known?.generation);
-      // Neither a thief of the root key nor an earlier committee may set the clock.
-      if (known && !(recovered && isCertifiedBy(recovered, bundle, found))) expectSuccession(found, known);
-      await checkClock?.(known === undefined || isNewer(found, known) ? found : known);
-      return this.#verify(bundle, seconds(clock), known?.generation);
+      // Neither a thief of the root key nor an earlier committee may set the clock, so the rule comes first.
+      const { trust } = at(undefined);
+      await checkClock?.(trust);
+      return at(seconds(clock));
     }
   }
 
-  async #adopt(bundle: Uint8Array, recovered?: Uint8Array): Promise<boolean> {
-    const found = await this.#verifyNow(bundle, recovered);
-    if (this.#trust !== undefined) {
-      const isOwners = recovered !== undefined && isCertifiedBy(recovered, bundle, found);
-      if (!isOwners) expectSuccession(found, this.#trust);
-      if (!isNewer(found, this.#trust)) return false;
-      expectRootSuccession(found, this.#trust);
-      if (addsFormerKeys(found, this.#trust, seconds(this.#options.clock))) return false;
-      if (!isOwners && lacks(found, this.#trust, seconds(this.#options.clock))) return false;
-    }
-    await this.#options.store.saveBundle(bundle);
-    this.#trust = found;
-    if (found.roots !== undefined) await keepRoots(this.#options.store, bundle, seconds(this.#options.clock));
+  async #adopt(offered: Uint8Array, recovered?: Uint8Array): Promise<boolean> {
+    const next = await this.#next(offered, recovered);
+    if (!next.isNew) return false;
+    const { store, clock } = this.#options;
+    await store.saveBundle(next.bundle);
+    this.#last = next;
+    if (next.trust.roots !== undefined) await keepRoots(store, next.bundle, seconds(clock));
     return true;
   }
 

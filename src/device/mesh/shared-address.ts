@@ -1,4 +1,5 @@
 /** Handles validators' rate limits when many devices share one IP address (docs/devices/networks.md). */
+import { Refusal } from "../../base/encoding/refusal.js";
 import type { ClientAnswer } from "../../base/net/client.js";
 import { RemoteError } from "../../base/net/error-body.js";
 import type { Clock } from "../../base/runtime/clock.js";
@@ -50,12 +51,15 @@ export function untilAdmitted<T>(
 export function noBundleFound(problems: readonly unknown[]): SwarmkeepError {
   const reasons = problems.map((problem) => (problem instanceof Error ? problem.message : String(problem)));
   const told = reasons.length === 0 ? "no validator's address is known" : [...new Set(reasons)].slice(0, 4).join("; ");
+  // After a recovery, every validator has keys that do not follow from those in the delivery.
+  const otherKeys = problems.find((one): one is Refusal => one instanceof Refusal && one.code === "wrong-mesh");
   return new SwarmkeepError(`no validator gave a trust bundle under the pinned root: ${told}`, {
     kind: "network",
     code: "no-bundle-found",
     advice:
       "Give a validator with --validator <host:port>, a local network with --discover, or a bundle with --bundle.",
     ...adviceOfNetwork(problems),
+    ...(otherKeys && { advice: otherKeys.advice }),
     details: { reasons },
     cause: problems.find((problem) => isOverloaded(problem) || limitOf(problem) !== undefined),
   });

@@ -2,10 +2,9 @@
  * Verifies signed objects in a worker, with the same code as devices and verifiers (src/ca/core), under the keys on
  * the ledger. Reports each check, and the reason for the first failure. X.509 is in judge-x509.ts.
  */
-import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-import { decodeBundle, verifyBundle } from "../../ca/core/bundle.js";
+import { decodeBundle } from "../../ca/core/bundle.js";
 import {
   type Certificate,
   type CertificateFields,
@@ -26,20 +25,17 @@ import {
 } from "../../ca/core/drl.js";
 import { decodeAnswer, decodePresentation } from "../../ca/core/presentation.js";
 import { Refusal } from "../../base/encoding/refusal.js";
-import { nobleSignatures } from "../../base/encoding/signatures.js";
 import { verifyPresentation } from "../../ca/core/verify.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { decodeCrl } from "../../ca/core/x509/x509-crl.js";
-import { verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
 import { nobleBls } from "../../base/crypto/bls.js";
 import { COSE_ALG, KEY_TYPE } from "../../base/statements/cose.js";
-import type { Trust } from "../views/certificates/view.js";
-import { CHECKS, type Mesh, expectRoot, memory, meshOf, proofFor, tryRevocation } from "./judge-trust.js";
+import { CHECKS, type Mesh, memory, meshOf, proofFor, tryRevocation } from "./judge-trust.js";
+import { judgeBundle } from "./judge-bundle.js";
 import { judgeCrl, judgeX509 } from "./judge-x509.js";
 import { type Facts, Trial, capital, none } from "./trial.js";
 import type { Case, Verdict } from "./verdict.js";
 import { checkGeneration } from "../../committee/core/succession.js";
-import { decodeRootHistory } from "../../ca/core/roots/root-history.js";
 
 const CLASSES = ["sensor", "actuator", "gateway"];
 
@@ -215,27 +211,6 @@ function judgePresentation(encoded: Uint8Array, mesh: Mesh, time: number): Verdi
     ...certificateFacts(decoded),
   ];
   return trial.verdict("presentation", "Valid as the answer to the challenge that it contains.", facts, decoded.index);
-}
-
-function judgeBundle(encoded: Uint8Array, trust: Trust, mesh: Mesh, time: number): Verdict {
-  const bundle = decodeBundle(encoded);
-  const trial = new Trial();
-  let generation = 0;
-  trial.try("Root", "its key matches this mesh's anchor", () => {
-    const later = bundle.rootHistory && decodeRootHistory(bundle.rootHistory, bundle.root).steps.at(-1)?.certificate;
-    expectRoot(verifyRootCertificate(later ?? bundle.root, nobleSignatures).key.bytes, trust);
-  });
-  trial.try("Chain of trust", "root, group keys and committee list are signed correctly", () => {
-    const pins = { rootFingerprint: sha256(bundle.root), meshId: mesh.meshId, now: time };
-    generation = verifyBundle(encoded, pins, CHECKS).generation;
-  });
-  trial.try("Generation", "its newest group keys match the ledger", () => checkGeneration(generation, mesh.generation));
-  const facts: Facts = [
-    ["Root certificate (SHA-256)", bytesToHex(sha256(bundle.root))],
-    ["Generations", String(bundle.crossCertificates.length)],
-    ["Committee list", bundle.committeeList === undefined ? "none" : "included"],
-  ];
-  return trial.verdict("trust bundle", "Valid: devices of this mesh can pin its root.", facts);
 }
 
 function judgeProof(proof: DrlProof, mesh: Mesh, time: number, index: number | undefined): Verdict {

@@ -10,7 +10,7 @@ import { quorumOf } from "../../base/statements/quorum.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { newestCrossCertificate } from "../mesh/certification.js";
 import { readRoots } from "../mesh/root-state.js";
-import { decodeBundle } from "../../ca/core/bundle.js";
+import { decodeBundle, rootsIn } from "../../ca/core/bundle.js";
 import { firstRootCrlKind } from "../../ca/core/issuer/document-kinds.js";
 import { WHOLE_BUNDLE } from "../../ca/core/paths.js";
 import { DocumentPublisher } from "../issuer/document-publisher.js";
@@ -19,7 +19,6 @@ import { IssuerOperator } from "../issuer/issuer-operator.js";
 import { operatedMesh } from "../issuer/operated-mesh.js";
 import { renewFirstRootCrl } from "../issuer/root-lists.js";
 import type { RootOwner } from "../issuer/second-root.js";
-import { rootsIn } from "../../ca/client/roots/root-mark-file.js";
 
 const POLL_MILLISECONDS = 1_000;
 const SHORTEST_PATIENCE_SECONDS = 120;

@@ -11,6 +11,7 @@ import { batchesFolder, createRegistrarFolder } from "../../../src/fleet/registr
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { codeOf } from "../../errors.js";
+import { group } from "../../ca/core/roots/root-world.js";
 import { withMbedTls } from "../../coap/clients.js";
 import { root } from "../../coap/gateway-world.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -21,6 +22,7 @@ import { type Outcome, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/c
 
 const OWN = "of the gateway";
 const mesh = { ...TEST_MESH, rootCertificate: root, rootFingerprint: fingerprintOf(root) };
+const keysOf = (generation: number) => ({ generation, keys: group(generation).keys });
 
 describe("commands for CoAP gateways", function () {
   let folder: string;
@@ -63,7 +65,8 @@ describe("commands for CoAP gateways", function () {
           deviceCost: LIGHT_KDF,
         });
         const saved = await batch.save({ ...batch.facts, registered: { fleetId: 1, batch: batches.length } });
-        const context = { mesh, periodSeconds: 3_600, validators: [] };
+        // The batch that the gateway gets last has the older keys.
+        const context = { mesh, periodSeconds: 3_600, validators: [], groupKeys: keysOf(name === "spring" ? 2 : 1) };
         await writeProvisioning(saved.file, await saved.records(), saved.facts, context, [0, 1, 2]);
         batches.push(saved);
       }
@@ -86,6 +89,7 @@ describe("commands for CoAP gateways", function () {
     const gateway = await openGatewayFolder(file("gateway"), OWN);
     try {
       expect([...gateway.keys.keys()]).to.deep.equal([256, 257, 513]);
+      expect(gateway.groupKeys).to.deep.equal(keysOf(2));
       expect(Buffer.from(gateway.keys.get(257) ?? []).toString()).to.equal(psk);
     } finally {
       await gateway.close();

@@ -59,7 +59,9 @@ describe("docs/reference", () => {
     };
     const times = { periodSeconds: 1, lifetimeSeconds: 1 };
     const device = { validators: [], scope: text, joinMethod: "csr", index: 0, enrolment } as const;
-    const provisioning: Provisioning = { ...mesh, anchor: bytes, laterRoot: bytes, ...times, ...device };
+    const groupKeys = { generation: 1, keys: { bls: bytes, ed25519: bytes } };
+    const delivered = { laterRoot: bytes, registry: bytes, revocationList: bytes, groupKeys };
+    const provisioning: Provisioning = { ...mesh, anchor: bytes, ...delivered, ...times, ...device };
     expect(JSON.parse(encodeProvisioning(provisioning))).to.have.all.keys(Object.keys(PROVISIONING));
   });
 

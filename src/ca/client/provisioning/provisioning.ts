@@ -9,6 +9,9 @@
  * section 1)
  *   "rootFingerprint": "<32 bytes>",                SHA-256 of the root certificate's DER, the trust anchor
  *   "laterRoot": "<32 bytes>",                      the same for the root in force, if the first was replaced
+ *   "registry": "0x<20 bytes>", "revocationList": "0x<20 bytes>",      the mesh's first contracts of these names
+ *   "groupKeys": { "generation": 2, "bls": "<48 bytes>", "ed25519": "<32 bytes>",      the keys in office, and
+ *     "former": { "bls": ..., "ed25519": ..., "since": 1800000000 } },                 any that signed them
  *   "validators": ["host:port", ...],               sources of the first trust bundle; may be empty
  *   "periodSeconds": 86400,                         certificatePeriodSeconds of the genesis document
  *   "lifetimeSeconds": 86400,                       requested lifetime: at most the fleet's maximumLifetime
@@ -36,6 +39,7 @@ import { JOIN_METHOD, KEY_TYPE } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { isScope } from "../../../base/statements/scope.js";
 import { wholeNumber } from "../../../base/statements/text.js";
+import { DELIVERED_TRUST, type DeliveredTrust, formatDeliveredTrust } from "./delivered-trust.js";
 
 /** Role of a device's folder in `folder.json`. */
 export const DEVICE_ROLE = "device";
@@ -55,7 +59,7 @@ export type JoinMethod = keyof typeof JOIN_METHOD_BITS;
 export const KEY_TYPE_NAMES = { ed25519: KEY_TYPE.ed25519, p256: KEY_TYPE.p256 } as const;
 export type KeyTypeName = keyof typeof KEY_TYPE_NAMES;
 
-export interface Provisioning {
+export interface Provisioning extends DeliveredTrust {
   readonly meshId: Uint8Array;
   readonly chainId: bigint;
   readonly anchor: Uint8Array;
@@ -94,6 +98,7 @@ export function encodeProvisioning(provisioning: Provisioning): string {
     anchor: toHex0x(provisioning.anchor),
     rootFingerprint: bytesToHex(provisioning.rootFingerprint),
     laterRoot: provisioning.laterRoot && bytesToHex(provisioning.laterRoot),
+    ...formatDeliveredTrust(provisioning),
     validators: provisioning.validators,
     periodSeconds: provisioning.periodSeconds,
     lifetimeSeconds: provisioning.lifetimeSeconds,
@@ -137,6 +142,7 @@ const FIELDS = v.object({
   chainId: v.converted("a number in decimal digits", wholeNumber),
   anchor: v.bytes(20),
   laterRoot: v.optional(v.bytes(32)),
+  ...DELIVERED_TRUST,
   validators: v.converted("a list of at most 64 texts", (list) => v.tryRead(v.list(v.string(), 64), list)),
   ...v.each(["periodSeconds", "lifetimeSeconds"], v.integer(0xffff_ffff, 1)),
   scope: v.text("a scope such as `geo:u33d` or `grp:plant/line-2`", isScope),

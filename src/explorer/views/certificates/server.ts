@@ -1,4 +1,5 @@
 /** Trust data from the ledger: root key, group keys by generation, cross-certificates. */
+import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { isHexString, toBeHex } from "ethers";
 
@@ -56,15 +57,28 @@ async function laterRootKey(context: ViewContext): Promise<string | undefined> {
   return der && bytesToHex(decodeX509Certificate(hexToBytes(der), "root").key.bytes);
 }
 
+async function laterRoot(context: ViewContext): Promise<Pick<Trust, "laterRoot">> {
+  const row = context.database.get<EventRow>(
+    "SELECT * FROM events WHERE name IN ('RootRenewed', 'RootReplaced') ORDER BY id DESC LIMIT 1",
+  );
+  const der = row && (await certificateIn(context, row));
+  return der === undefined ? {} : { laterRoot: bytesToHex(sha256(hexToBytes(der))) };
+}
+
 async function trustOf(context: ViewContext): Promise<Trust> {
   const { database, first: known, endpoint, status } = context;
   const rows = database.all<EventRow>("SELECT * FROM events WHERE name = 'OfficeTaken' ORDER BY id DESC LIMIT 200");
   const first = new Map<number, EventRow>();
   for (const row of rows) first.set(numberOf(argsOf(row), "generation"), row);
+  const links = database
+    .all<EventRow>("SELECT * FROM events WHERE name = 'KeysSucceeded' ORDER BY id DESC LIMIT ?", MOST)
+    .map(argsOf);
   const generations = await Promise.all(
     [...first].slice(0, MOST).map(async ([generation, row]): Promise<GenerationKeys> => {
       const certificate = await crossCertificate(context, generation);
-      const keys = { generation, ...keysOf(argsOf(row)), office: sourceOf(row) };
+      const link = links.find((one) => numberOf(one, "generation") === generation);
+      const handover = link && { since: numberOf(link, "since") };
+      const keys = { generation, ...keysOf(argsOf(row)), office: sourceOf(row), ...handover };
       return certificate === undefined ? keys : { ...keys, crossCertificate: certificate };
     }),
   );
@@ -77,6 +91,7 @@ async function trustOf(context: ViewContext): Promise<Trust> {
     revocationList: known.revocations.slice(2).toLowerCase(),
     rootKey:
       (await laterRootKey(context)) ?? readMeta(database, ROOT_KEY) ?? (await readRootKey(known.anchor, endpoint)),
+    ...(await laterRoot(context)),
     generations,
   };
 }

@@ -21,6 +21,8 @@ export interface GenerationKeys {
   /** The Ed25519 group key, 32 bytes. */
   readonly ed25519: string;
   readonly office: Source;
+  /** Start of the handover, in seconds since 1970, if the previous keys signed these. */
+  readonly since?: number;
   /** The root CA's certificate for these keys, DER, if it is on the ledger. */
   readonly crossCertificate?: {
     readonly der: string;
@@ -38,6 +40,8 @@ export interface Trust {
   readonly revocationList: string;
   /** The root CA's P-256 key, SEC 1 compressed, from the anchor. */
   readonly rootKey: string;
+  /** SHA-256 of the root certificate in the newest renewal or replacement, if there is one. */
+  readonly laterRoot?: string;
   /** Newest first; empty before the first committee. */
   readonly generations: readonly GenerationKeys[];
 }

@@ -5,6 +5,8 @@ import { decodeProvisioning, encodeProvisioning } from "../../../../src/ca/clien
 import { SwarmkeepError } from "../../../../src/base/runtime/errors.js";
 import { keySecret } from "../../../device/device-fixture.js";
 import { TestMesh } from "../../../device/mesh-fixture.js";
+import { NOW, registry, revocationList } from "../../core/fixtures.js";
+import { group } from "../../core/roots/root-world.js";
 
 const FILE = "devices/7/provisioning.json";
 
@@ -31,6 +33,16 @@ describe("a provisioning file", () => {
 
   it("round-trips a provisioning file", () => {
     expect(encodeProvisioning(decodeProvisioning(content, FILE))).to.equal(content);
+  });
+
+  it("round-trips the group keys, and reads a file of a released version without them", () => {
+    const released = decodeProvisioning(content, FILE);
+    expect(released.groupKeys).to.equal(undefined);
+    const former = { generation: 1, keys: group(1).keys, since: NOW };
+    const delivered = { registry, revocationList, groupKeys: { generation: 2, keys: group(2).keys, former } };
+    expect(decodeProvisioning(encodeProvisioning({ ...released, ...delivered }), FILE)).to.deep.include(delivered);
+    const short = { generation: 1, bls: "00", ed25519: "00".repeat(32) };
+    expect(fieldOfError(changed("groupKeys", short))).to.equal("groupKeys.bls");
   });
 
   it("names the invalid field of a provisioning file", () => {

@@ -11,8 +11,8 @@ import { decodeX509Certificate, distinguishedName } from "../../../../src/base/e
 import { meshDomain } from "../../../../src/base/encoding/x509/x509-names.js";
 import { decodeText } from "../../../../src/base/statements/text.js";
 import { overlapPem, rootsPem } from "../../../../src/ca/client/roots/device-roots.js";
-import { keepRootMark } from "../../../../src/ca/client/roots/root-mark-file.js";
 import { GatewayRoots } from "../../../../src/coap/gateway-roots.js";
+import { takeBundle } from "../../../../src/commands/shared/last-bundle.js";
 import { decodeBundle, encodeBundle, verifyBundle } from "../../../../src/ca/core/bundle.js";
 import { CHAIN_FILE_PATH, CHAIN_PATH } from "../../../../src/ca/core/issuer/chain.js";
 import { createRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
@@ -73,7 +73,11 @@ describe("the root's successors", () => {
     };
     const gateway = async (bundle: Uint8Array) =>
       (await GatewayRoots.open(world.mesh, `${path}.cbor`, mesh.clock)).adopt(bundle);
-    for (const take of [restarted, gateway, (bundle: Uint8Array) => keepRootMark(path, bundle)]) {
+    const memory = `${path}.json`;
+    const pins = { rootFingerprint: world.rootFingerprint, now: NOW };
+    const command = (offered: Uint8Array) =>
+      takeBundle({ offered, pins, ofDevice: undefined, memory, isNamedByOffer: false }, checks);
+    for (const take of [restarted, gateway, command]) {
       await take(renewed);
       expect(await codeOf(take(original))).to.equal("root-old");
       await take(replaced);

@@ -72,9 +72,9 @@ export function link(from: Group, { generation, keys }: Group): Succession {
   return { ...terms, signature: blstBls.sign(from.secret, successionDigest(terms, externalAad)) };
 }
 
-export function step(old: Holder, { certificate }: TestRoot, number = 1, domain = externalAad) {
-  const values = successionValues(number, decodeX509Certificate(certificate, "root"), false);
-  return { certificate, isSpare: false, signature: old.sign(statementDigest(domain, "RootSuccession", values)) };
+export function step(old: Holder, { certificate }: TestRoot, number = 1, domain = externalAad, isSpare = false) {
+  const values = successionValues(number, decodeX509Certificate(certificate, "root"), isSpare);
+  return { certificate, isSpare, signature: old.sign(statementDigest(domain, "RootSuccession", values)) };
 }
 
 export async function rootWorld() {
@@ -107,13 +107,17 @@ export async function rootWorld() {
       if (message !== undefined) await roots.take(generation, group(generation).sign(message));
       return world.bundle();
     },
-    rekey(): Promise<Uint8Array> {
-      const { keys } = group(++generation);
+    /** Puts the keys of a generation into office, without a succession or a certificate. */
+    takeOffice(next: number): void {
+      const { keys } = group((generation = next));
       apply("groupKeys", "OfficeTaken", {
         generation: BigInt(generation),
         blsKey: publicKeyStruct(keys.bls),
         edKey: toHex0x(keys.ed25519),
       });
+    },
+    rekey(): Promise<Uint8Array> {
+      world.takeOffice(generation + 1);
       if (generation > 1) successions.push(link(group(generation - 1), group(generation)));
       return world.certify();
     },
@@ -123,9 +127,11 @@ export async function rootWorld() {
       world.root = { ...world.root, certificate };
       return world.certify();
     },
-    replace(next: TestRoot, overlapUntil = NOW + YEAR): Promise<Uint8Array> {
-      const [r, s] = halvesOf(step(world.root, next, roots.onLedger.replaced.length + 1).signature);
-      apply("anchor", "RootReplaced", { certificate: toHex0x(next.certificate), isSpare: false, r, s, overlapUntil });
+    replace(next: TestRoot, overlapUntil = NOW + YEAR, isSpare = false): Promise<Uint8Array> {
+      const [r, s] = halvesOf(
+        step(world.root, next, roots.onLedger.replaced.length + 1, externalAad, isSpare).signature,
+      );
+      apply("anchor", "RootReplaced", { certificate: toHex0x(next.certificate), isSpare, r, s, overlapUntil });
       world.root = next;
       return world.certify();
     },

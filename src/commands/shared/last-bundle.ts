@@ -1,0 +1,86 @@
+/** Applies `nextBundle` for commands, which store their last bundle beside their memory of heads. */
+import { readdir } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { Refusal } from "../../base/encoding/refusal.js";
+import type { SignatureChecks } from "../../base/encoding/signatures.js";
+import { writeAtomically } from "../../base/runtime/atomic-file.js";
+import { readBundleFile } from "../../ca/client/bundle-file.js";
+import { type MeshTrust, hasRoot } from "../../ca/core/bundle.js";
+import { type TrustPins, type TrustedBundle, nextBundle, reopenBundle } from "../../ca/core/next-bundle.js";
+import { readVerifierMarks } from "./compat/verifier-marks.js";
+
+export interface BundleOffer {
+  readonly offered: Uint8Array;
+  readonly pins: TrustPins;
+  /** The bundle of the device whose folder is used. Only its agent replaces it. */
+  readonly ofDevice: Uint8Array | undefined;
+  /** Path of the memory of heads. */
+  readonly memory: string;
+  /** Whether the memory's name comes from the offered bundle's mesh id. */
+  readonly isNamedByOffer: boolean;
+}
+
+const FILE_NAME = /^bundle-.+\.cbor$/;
+
+/**
+ * Returns the trust in force after an offer, and stores its bundle.
+ * @throws Refusal as `nextBundle`; SwarmkeepError `root-file-damaged`, `generation-file-damaged`, and those of files
+ */
+export async function takeBundle(offer: BundleOffer, checks: SignatureChecks): Promise<MeshTrust> {
+  const { offered, pins, ofDevice, memory } = offer;
+  const path = join(dirname(memory), `bundle-${basename(memory, ".json")}.cbor`);
+  const stored = await readBundleFile(path, checks, pins.rootFingerprint);
+  const marks = stored === undefined ? await readVerifierMarks(memory) : undefined;
+  if (offer.isNamedByOffer && marks?.minimumGeneration === 0) await expectOnlyMesh(dirname(path), pins, checks);
+  const later = stored && laterOf(stored, offer, checks);
+  // Without another offer, the device's bundle is only the default, and not an attempt at a rollback.
+  const isDefault = offered === ofDevice && pins.recovered === undefined;
+  // A recovery may lead to a lower generation than the thief of the old keys has reached.
+  const limits = { ...pins, ...marks, ...(pins.recovered !== undefined && { minimumGeneration: 0 }) };
+  const { bundle, trust } = nextBundle(
+    later ?? ofDevice,
+    isDefault ? (later?.bundle ?? offered) : offered,
+    limits,
+    checks,
+  );
+  const before = stored?.bundle ?? ofDevice;
+  if (before === undefined || !equalBytes(bundle, before)) await writeAtomically(path, bundle);
+  return trust;
+}
+
+/**
+ * Chooses between the stored bundle and the device's bundle or delivery. Each was accepted by the rule, but neither need
+ * follow from the other: a bundle can omit old successions, and only one of them may have been told of a recovery.
+ */
+function laterOf(
+  stored: TrustedBundle,
+  { ofDevice, pins }: BundleOffer,
+  checks: SignatureChecks,
+): TrustedBundle | undefined {
+  if (ofDevice === undefined && pins.groupKeys === undefined) return stored;
+  const own = ofDevice && reopenBundle(ofDevice, checks, pins.rootFingerprint);
+  if (stored.trust.generation > ((own?.trust ?? pins.groupKeys)?.generation ?? 0)) return stored;
+  try {
+    return nextBundle(own, stored.bundle, { ...pins, recovered: undefined }, checks);
+  } catch (error) {
+    if (error instanceof Refusal) return own;
+    throw error;
+  }
+}
+
+/** A thief of the root key could otherwise get a fresh memory by certifying another mesh id. */
+async function expectOnlyMesh(folder: string, { rootFingerprint }: TrustPins, checks: SignatureChecks): Promise<void> {
+  for (const name of (await readdir(folder)).filter((one) => FILE_NAME.test(one))) {
+    const other = await readBundleFile(join(folder, name), checks);
+    if (other === undefined || !hasRoot(other.bundle, rootFingerprint)) continue;
+    throw new Refusal(
+      "wrong-mesh",
+      `the bundle belongs to another mesh than ${join(folder, name)}, under the same root`,
+      {
+        advice: "If this root does certify several meshes, give each a folder of its own with --data.",
+      },
+    );
+  }
+}

@@ -1,0 +1,52 @@
+/** Verifies a trust bundle in the browser, under the root and the group keys on the ledger. */
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+
+import { Refusal } from "../../base/encoding/refusal.js";
+import type { X509Certificate } from "../../base/encoding/x509/x509.js";
+import { nobleSignatures } from "../../base/encoding/signatures.js";
+import { verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
+import { HANDOVER_SECONDS } from "../../base/statements/cose.js";
+import { decodeBundle, rootsIn } from "../../ca/core/bundle.js";
+import { type TrustedBundle, nextBundle } from "../../ca/core/next-bundle.js";
+import { type FormerKeys, checkGeneration } from "../../committee/core/succession.js";
+import type { Trust } from "../views/certificates/view.js";
+import { CHECKS, type Mesh, expectRoot } from "./judge-trust.js";
+import { type Facts, Trial } from "./trial.js";
+import type { Verdict } from "./verdict.js";
+
+export function judgeBundle(encoded: Uint8Array, trust: Trust, mesh: Mesh, time: number): Verdict {
+  const bundle = decodeBundle(encoded);
+  const trial = new Trial();
+  const current = rootsIn(encoded).at(-1) as X509Certificate;
+  trial.try("Root", "its key matches this mesh's anchor", () =>
+    expectRoot(verifyRootCertificate(current.encoded, nobleSignatures).key.bytes, trust),
+  );
+  let next: TrustedBundle | undefined;
+  trial.try("Chain of trust", "root, group keys and committee list are signed correctly", () => {
+    const groupKeys = { ...mesh, former: formerKeys(trust) };
+    const isOnLedger = bundle.rootHistory !== undefined && bytesToHex(sha256(current.encoded)) === trust.laterRoot;
+    const laterRoot = isOnLedger ? sha256(current.encoded) : undefined;
+    const pins = { ...mesh, rootFingerprint: sha256(bundle.root), laterRoot, groupKeys, now: time };
+    next = nextBundle(undefined, encoded, pins, CHECKS);
+  });
+  trial.try("Generation", "its newest group keys match the ledger", () => {
+    checkGeneration(next?.trust.generation ?? 0, mesh.generation);
+    // `nextBundle` removes a handover that it cannot confirm. One that is over makes no difference.
+    const since = bundle.successions?.at(-1)?.since ?? 0;
+    if (next?.bundle === encoded || time >= since + HANDOVER_SECONDS) return;
+    throw new Refusal("wrong-mesh", "the ledger does not have the bundle's last succession");
+  });
+  const facts: Facts = [
+    ["Root certificate (SHA-256)", bytesToHex(sha256(bundle.root))],
+    ["Generations", String(bundle.crossCertificates.length)],
+    ["Committee list", bundle.committeeList === undefined ? "none" : "included"],
+  ];
+  return trial.verdict("trust bundle", "Valid: devices of this mesh can pin its root.", facts);
+}
+
+function formerKeys({ generations: [newest, before] }: Trust): FormerKeys | undefined {
+  if (newest?.since === undefined || before === undefined) return undefined;
+  const keys = { bls: hexToBytes(before.bls), ed25519: hexToBytes(before.ed25519) };
+  return { generation: before.generation, keys, since: newest.since };
+}

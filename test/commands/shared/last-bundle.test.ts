@@ -1,0 +1,125 @@
+/** Where commands store their last bundle, and what they make of the files of released versions. */
+import { readdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { mock } from "node:test";
+
+import { sha256 } from "@noble/hashes/sha2.js";
+import { expect } from "chai";
+
+import { encodeCbor } from "../../../src/base/encoding/cbor.js";
+import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
+import { decodeBundle, encodeBundle } from "../../../src/ca/core/bundle.js";
+import { writeGatewayKeys } from "../../../src/coap/folder.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { NOW, hex, meshId, seed } from "../../ca/core/fixtures.js";
+import { cross, group, link, testRoot } from "../../ca/core/roots/root-world.js";
+import { type ServedMesh, committeeListBy, servedMesh } from "../../ca/core/trust/served-mesh.js";
+import { commandsWith, deviceFolder } from "../../ca/core/trust/verifiers.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { PASSPHRASE } from "../../device/device-fixture.js";
+import { TestMesh } from "../../device/mesh-fixture.js";
+import { codeOf } from "../../errors.js";
+
+const MEMORY = `heads-${hex(meshId.subarray(0, 8))}`;
+
+describe("the last bundle of commands", () => {
+  let mesh: ServedMesh;
+  let devices: TestMesh;
+  let folder: string;
+  const under = (root: Uint8Array) => commandsWith(["--data", folder, "--root", hex(root)], "cert verify");
+
+  async function recover(role: string, bundle: Uint8Array, fingerprint: Uint8Array): Promise<string> {
+    const file = join(await scratchFolder(), "bundle.cbor");
+    await writeFile(file, bundle);
+    const words = [role, "recover", "--data", folder, "--bundle", file, "--fingerprint", hex(fingerprint)];
+    const { stdout, stderr } = await swarmkeepInProcess(words, { SWARMKEEP_PASSPHRASE: PASSPHRASE });
+    return stdout + stderr;
+  }
+
+  before(async () => {
+    devices = await TestMesh.create();
+    mock.timers.enable({ apis: ["Date"], now: 1_000 * NOW });
+  });
+  beforeEach(async () => void ([mesh, folder] = [await servedMesh(), await scratchFolder()]));
+  afterEach(removeScratchFolders);
+  after(() => mock.timers.reset());
+
+  it("respects the generation and the root that a released version has stored", async () => {
+    const [first, second] = [await mesh.bundle(), await testRoot("second", 40)];
+    await mesh.rekey();
+    const rekeyed = await mesh.bundle();
+    await mesh.world.replace(second);
+    const verifier = await under(mesh.world.rootFingerprint);
+    await writeFile(join(folder, `generation-${MEMORY}.json`), '{"highest":2}\n');
+    expect(await codeOf(verifier.offer(first, group(1)))).to.equal("generation-old");
+    await writeFile(join(folder, `root-${MEMORY}.json`), encodeCbor([second.key.bytes, NOW]));
+    expect(await codeOf(verifier.offer(rekeyed, group(2)))).to.equal("root-old");
+    await verifier.offer(await mesh.bundle(), group(2));
+    expect(await readdir(folder)).to.include(`bundle-${MEMORY}.cbor`);
+  });
+
+  it("names a damaged file instead of starting afresh", async () => {
+    const [verifier, bundle] = [await under(mesh.world.rootFingerprint), await mesh.bundle()];
+    for (const [name, code] of [
+      [`root-${MEMORY}.json`, "root-file-damaged"],
+      [`generation-${MEMORY}.json`, "generation-file-damaged"],
+      [`bundle-${MEMORY}.cbor`, "root-file-damaged"],
+    ] as const) {
+      await writeFile(join(folder, name), "{}");
+      expect(await codeOf(verifier.offer(bundle, group(1))), name).to.equal(code);
+    }
+  });
+
+  it("keeps its keys when --root changes to the new root", async () => {
+    await (await under(mesh.world.rootFingerprint)).offer(await mesh.bundle(), group(1));
+    const [second, thief] = [await testRoot("second", 40), group(1, "thief")];
+    await mesh.world.replace(second);
+    const verifier = await under(sha256(second.certificate));
+    const crossCertificates = [await cross(second, thief)];
+    const forged = encodeBundle({ root: second.certificate, crossCertificates, committeeList: undefined });
+    expect(await codeOf(verifier.offer(forged, thief))).to.equal("root-old");
+    await verifier.offer(await mesh.bundle(), group(1));
+    expect(await codeOf(verifier.offer(forged, thief))).to.equal("wrong-mesh");
+  });
+
+  it("does not fall back to a device's retired keys when a bundle omits the old successions", async () => {
+    folder = await deviceFolder(mesh, devices, "bundle");
+    const [verifier, retired] = [await commandsWith(["--data", folder], "cert verify"), await mesh.bundle()];
+    for (const generation of [2, 3]) {
+      await mesh.rekey();
+      const { crossCertificates, successions, ...rest } = decodeBundle(await mesh.bundle());
+      const short = { ...rest, crossCertificates: crossCertificates.slice(-2), successions: successions?.slice(-1) };
+      await verifier.offer(encodeBundle(short), group(generation));
+    }
+    expect(await codeOf(verifier.offer(retired, group(1)))).to.equal("generation-old");
+  });
+
+  it("drops a thief's generations with `device recover`, also on a device as delivered", async () => {
+    folder = await deviceFolder(mesh, devices, "delivery");
+    const verifier = await commandsWith(["--data", folder], "cert verify");
+    const [second, third] = [group(2, "thief"), group(3, "thief")];
+    const later = {
+      successions: [link(group(1), second), link(second, third)],
+      committeeList: committeeListBy(third, 9),
+    };
+    const stolen = encodeBundle({ ...decodeBundle(await mesh.bundle()), ...later });
+    await verifier.offer(stolen, third);
+    const fingerprint = await mesh.recover();
+    expect(await recover("device", await mesh.bundle(), fingerprint)).to.include(
+      "accepted     group keys of generation 2",
+    );
+    expect(await codeOf(verifier.offer(stolen, third))).to.equal("wrong-mesh");
+    await verifier.offer(await mesh.bundle(), group(2));
+  });
+
+  it("gives a gateway the recovered keys with `coap recover`, and only with their fingerprint", async () => {
+    const facts = { ...mesh.delivery(), name: "hall-3", rootCertificate: mesh.world.first.certificate };
+    await writeGatewayKeys(folder, PASSPHRASE, facts, { base: 256, keys: new Map() }, LIGHT_KDF);
+    const fingerprint = await mesh.recover();
+    expect(await recover("coap", await mesh.bundle(), seed("other"))).to.include("do not follow the pinned ones");
+    expect(await recover("coap", await mesh.bundle(), fingerprint)).to.include(
+      "trusted      group keys of generation 2",
+    );
+    expect(await readdir(folder)).to.include("bundle.cbor");
+  });
+});
