@@ -11,6 +11,7 @@ import { X509_OID } from "../src/base/statements/x509.js";
 import { DOMAIN_TYPE, STATEMENTS } from "../src/base/statements/eip712.js";
 import { quorumOf } from "../src/base/statements/quorum.js";
 import { DST, TAG } from "../src/base/statements/tags.js";
+import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
 import { releasedRoutes } from "./docs/released-routes.js";
 import { run } from "./tools.js";
 
@@ -149,12 +150,17 @@ describe("generated pages", () => {
 });
 
 describe("README.md", () => {
+  after(removeScratchFolders);
+
   it("has an example that runs as it stands, and prints what its comment says", async () => {
     const [, code = ""] = /```js\n([^]*?)```/.exec(read("README.md")) ?? [];
     expect(code).to.contain("// device 260 of geo:u33d");
     // In the checkout, `swarmkeep` resolves to the built package.
-    const ran = await run(process.execPath, ["--input-type=module"], code);
-    expect([ran.code, ran.stdout], ran.stderr).to.deep.equal([0, "device 260 of geo:u33d\n"]);
+    const inScratch = `process.chdir(${JSON.stringify(await scratchFolder())});\n${code}`;
+    for (const start of ["without a stored bundle", "with one"]) {
+      const ran = await run(process.execPath, ["--input-type=module"], inScratch);
+      expect([ran.code, ran.stdout], `${start}: ${ran.stderr}`).to.deep.equal([0, "device 260 of geo:u33d\n"]);
+    }
   });
 });
 
