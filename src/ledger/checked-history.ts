@@ -6,6 +6,7 @@
 import { BlockRanges } from "./block-ranges.js";
 import { LedgerError } from "./errors.js";
 import type { LedgerEvent } from "./events.js";
+import type { BlockId, HeaderLinks } from "./header-links.js";
 import { doubtfulChanges } from "./compat/false-naming.js";
 import { MeshHistory, type MeshHistoryOptions } from "./mesh-history.js";
 import { Projection, type SavedProjection } from "./projection.js";
@@ -39,11 +40,13 @@ export class CheckedHistory {
   /** The number of ranges that were read without receipts. */
   #unproven = 0;
   #needsReceipts = false;
+  /** The links of the range that is being read. */
+  #links: HeaderLinks | undefined;
   /**
-   * Logs already verified against the proven state at block `to`. They are cached, because a second request could
+   * Logs already verified against the proven state at `block`. They are cached, because a second request could
    * return different logs.
    */
-  #checked: { readonly to: number; readonly logs: readonly LedgerLog[] } | undefined;
+  #checked: { readonly block: BlockId; readonly logs: readonly LedgerLog[] } | undefined;
 
   constructor(options: Options) {
     this.#options = options;
@@ -60,7 +63,8 @@ export class CheckedHistory {
    * Returns logs at startup, without comparing them with the contracts' proven storage. The caller has to make that
    * comparison before it relies on the projection.
    */
-  logsOfStart(from: number, to: number): Promise<readonly LedgerLog[]> {
+  logsOfStart(from: number, to: number, links: HeaderLinks): Promise<readonly LedgerLog[]> {
+    this.#links = links;
     return this.#history.logs(from, to);
   }
 
@@ -68,10 +72,12 @@ export class CheckedHistory {
    * Returns checked logs for a projection that is at the end of block `from - 1`.
    * @throws LedgerError `logs-incomplete`; connection errors
    */
-  async logs(from: number, to: number): Promise<readonly LedgerLog[]> {
-    if (this.#checked !== undefined && this.#checked.to < from) this.#checked = undefined;
+  async logs(from: number, to: number, links: HeaderLinks): Promise<readonly LedgerLog[]> {
+    this.#links = links;
+    if (this.#checked !== undefined) links.add(this.#checked.block);
+    if (this.#checked !== undefined && this.#checked.block.number < from) this.#checked = undefined;
     const known = this.#checked?.logs.filter(({ blockNumber }) => from <= blockNumber && blockNumber <= to) ?? [];
-    const next = (this.#checked?.to ?? from - 1) + 1;
+    const next = (this.#checked?.block.number ?? from - 1) + 1;
     if (next > to) return known;
     this.#needsReceipts = next >= this.#firstProven;
     // Check for a move first. Logs that omit the `SuccessorNamed` event would still match the old contracts' state.
@@ -95,7 +101,7 @@ export class CheckedHistory {
     const split = Math.max(from, this.#firstProven);
     if (split > to) return unproven(from, to);
     const older = split > from ? await unproven(from, split - 1) : [];
-    const recent = await provenLogs(source, addresses, split, to).catch((error: unknown) => {
+    const recent = await provenLogs(source, addresses, split, to, this.#links).catch((error: unknown) => {
       if (this.#needsReceipts || !(error instanceof LedgerError) || error.code !== "logs-incomplete") throw error;
       return unproven(split, to);
     });
@@ -131,6 +137,7 @@ export class CheckedHistory {
       const message = `with the logs of blocks ${from} to ${block.number} from ${label}, ${differs} differs from the proven state`;
       throw new LedgerError("logs-incomplete", message, { endpoint: label });
     }
-    this.#checked = { to: block.number, logs: all };
+    this.#links?.add(block);
+    this.#checked = { block, logs: all };
   }
 }

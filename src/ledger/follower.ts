@@ -7,6 +7,7 @@ import { pause } from "../base/runtime/clock.js";
 import { backoff } from "../base/runtime/retry.js";
 import { BlockRanges, type Part } from "./block-ranges.js";
 import { LedgerError, isTransientLedgerError } from "./errors.js";
+import { HeaderLinks } from "./header-links.js";
 import { HeadSignal } from "./heads.js";
 import type { LedgerLog, LedgerSource } from "./source.js";
 import type { VerifiedHeader } from "./state-proof.js";
@@ -41,8 +42,11 @@ export interface FollowerHealth {
 
 export interface FollowerOptions<Event> {
   readonly source: LedgerSource;
-  /** Reads the relevant logs of final blocks, from and to inclusive, in the order in which they apply. */
-  readonly logs: (from: number, to: number) => Promise<readonly LedgerLog[]>;
+  /**
+   * Reads the relevant logs of final blocks, from and to inclusive, in the order in which they apply.
+   * @param links takes the ends of each range of headers on which the result relies
+   */
+  readonly logs: (from: number, to: number, links: HeaderLinks) => Promise<readonly LedgerLog[]>;
   readonly cursor: Cursor;
   /** @throws LedgerError `bad-log`, which ends the follower. */
   readonly decode: (log: LedgerLog) => Event;
@@ -131,9 +135,12 @@ export class Follower<Event> implements AsyncIterable<Batch<Event>> {
 
     const multiple = finalised.number - (finalised.number % stride);
     const last = multiple > cursor.number ? multiple : finalised.number;
+    const links = new HeaderLinks(cursor);
+    const read = (from: number, to: number): Promise<readonly LedgerLog[]> => logs(from, to, links);
     let part: Part<readonly LedgerLog[]> | undefined;
-    while (part === undefined) part = await this.#ranges.attempt(cursor.number + 1, last, (from, to) => logs(from, to));
+    while (part === undefined) part = await this.#ranges.attempt(cursor.number + 1, last, read);
     const through = part.to === finalised.number ? finalised : await source.block(part.to);
+    links.add(through);
     const events = part.result.map(decode);
     if (part.to < last) this.#goal = finalised;
     // A catch-up target may be hours old, so only the next poll can report that the follower is up to date.

@@ -118,7 +118,7 @@ export class LedgerSource {
    * @throws LedgerError `endpoints-disagree`, `behind` if too few endpoints have it, `bad-header`
    */
   async block(number: number): Promise<ChainHeader> {
-    return this.#agreedBlock(number, (endpoint) => blockOf(endpoint, number));
+    return this.#remember(await this.#agreedBlock(number, (endpoint) => blockOf(endpoint, number)));
   }
 
   /**
@@ -126,7 +126,7 @@ export class LedgerSource {
    * @throws errors of `block`
    */
   async knownBlock(number: number): Promise<ChainHeader> {
-    return this.#headers.get(number) ?? this.#remember(await this.block(number));
+    return this.#headers.get(number) ?? this.block(number);
   }
 
   /**

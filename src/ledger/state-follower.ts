@@ -227,7 +227,7 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
     const history = new CheckedHistory(this.#options);
     const follower = new Follower<LedgerEvent>({
       source,
-      logs: (from, to) => (this.#trusted === undefined ? history.logsOfStart(from, to) : history.logs(from, to)),
+      logs: (...range) => (this.#trusted === undefined ? history.logsOfStart(...range) : history.logs(...range)),
       waitsFor: (error) => isWorthRepeating(error) || this.#mayReturn(error),
       cursor,
       decode: history.decode,

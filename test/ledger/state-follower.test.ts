@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { expect } from "chai";
-import { getBytes } from "ethers";
+import { ZeroHash, getBytes, toQuantity } from "ethers";
 import { network } from "hardhat";
 
 import { AttestationLogState } from "../../src/attestation/ledger/attestation-log-state.js";
@@ -37,6 +37,7 @@ import { cancelGrant, giveGrant, move, revoke, transferFleet, use } from "../con
 import { release1 } from "../contracts/releases.js";
 import { errorOf } from "../errors.js";
 import { endpointOf } from "./support/chain.js";
+import { type Block, emptied } from "./support/made-up-blocks.js";
 import { Proxy } from "./support/proxy.js";
 import { hideLogs, omitBefore, refuseBefore } from "./support/pruning.js";
 import { type Served, serve } from "./support/serve.js";
@@ -288,7 +289,7 @@ describe("the start of a reader of the ledger", function () {
     afterEach(() => close());
 
     /** Follows the mesh. The node answers truly from the first reported failure on. */
-    async function follow() {
+    async function follow(snapshotPath?: string) {
       const source = new LedgerSource({ endpoints: [endpointOf(proxy.url)], ownNode: true, finalityBlocks: 0 });
       const [projection, failures] = [new Projection(), [] as string[]];
       const batches = new StateFollower({
@@ -297,6 +298,7 @@ describe("the start of a reader of the ledger", function () {
         projection,
         mesh: { ...mesh, meshId: getBytes(mesh.meshId), deployedBlock: 1 },
         servers: () => Promise.resolve([]),
+        path: snapshotPath,
         pollMs: 10,
         provenBlocks: PROVEN_BLOCKS,
         onHealth({ error }) {
@@ -341,6 +343,73 @@ describe("the start of a reader of the ledger", function () {
         expect(failures.join()).to.match(reason);
       });
     }
+
+    const blockAt = async (number: number): Promise<Block> =>
+      (await mesh.on.provider.request({
+        method: "eth_getBlockByNumber",
+        params: [toQuantity(number), false],
+      })) as Block;
+
+    /** Revokes a device in a new block, and returns that block. */
+    async function revokingBlock(): Promise<Block> {
+      await revoke(mesh, [1], [8n]);
+      return blockAt(await mesh.on.ethers.provider.getBlockNumber());
+    }
+
+    /** Has the node answer with `forged` in place of the true block, as often as `isForged` agrees. */
+    function replaceBlock(forged: Block, isForged = (): boolean => true): void {
+      proxy.lie = ({ method }, result) =>
+        method === "eth_getBlockByNumber" && (result as Block | null)?.["number"] === forged["number"] && isForged()
+          ? forged
+          : result;
+    }
+
+    it("stops at a node that hid a revocation in a forged block, and returns to the true chain", async () => {
+      refuseBefore(proxy, 0);
+      const { listsNext, failures } = await follow();
+      await listsNext();
+      replaceBlock(emptied(await revokingBlock()));
+      expect(await listsNext()).to.equal(false);
+      for (let i = 0; i < 2; i++) await mesh.on.networkHelpers.mine();
+      expect((await errorOf(listsNext())).code).to.equal("reorganised");
+      expect(failures[0]).to.match(/^logs-incomplete: .* two hashes for block/);
+    });
+
+    it("refuses a range that ends with another header than the block at which it continues", async () => {
+      refuseBefore(proxy, 0);
+      const { listsNext, failures } = await follow(path);
+      await listsNext();
+      const before = await mesh.on.ethers.provider.getBlockNumber();
+      // The first range ends at the block of the next snapshot.
+      for (let n = before + 1; n % SNAPSHOT_BLOCKS !== 0; n++) await mesh.on.provider.request({ method: "evm_mine" });
+      await listsNext();
+      const forged = emptied(await revokingBlock());
+      expect(Number(forged["number"]) % SNAPSHOT_BLOCKS).to.equal(0);
+      await mesh.on.networkHelpers.mine();
+      let answers = 0;
+      replaceBlock(forged, () => answers++ === 0);
+      expect(await listsNext()).to.equal(true);
+      expect(failures[0]).to.match(/^logs-incomplete: .* two hashes for block/);
+    });
+
+    it("refuses a node of a development chain that hides a block by clearing its parent hash", async () => {
+      refuseBefore(proxy, 0);
+      const { listsNext, failures } = await follow();
+      await listsNext();
+      replaceBlock(emptied({ ...(await revokingBlock()), parentHash: ZeroHash }));
+      await mesh.on.networkHelpers.mine();
+      expect(await listsNext()).to.equal(true);
+      expect(failures[0]).to.match(/^logs-incomplete: .* does not return the headers/);
+    });
+
+    it("reads the events before the blocks of hardhat_mine, which have no parent hash", async () => {
+      refuseBefore(proxy, 0);
+      const { listsNext, failures } = await follow();
+      await listsNext();
+      await revoke(mesh, [1], [8n]);
+      await mesh.on.provider.request({ method: "hardhat_mine", params: ["0xa", "0x0"] });
+      expect([await listsNext(), failures]).to.deep.equal([true, []]);
+    });
 
     it("does not hide the revocations that a move has copied", async () => {
       refuseBefore(proxy, 0);

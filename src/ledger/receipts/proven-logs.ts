@@ -5,12 +5,12 @@
  */
 import { ZeroHash } from "ethers";
 
-import * as v from "../../base/encoding/schema.js";
 import { inParallel } from "../../base/runtime/in-parallel.js";
 import { sendAll } from "../batch.js";
 import { DEVELOPMENT_CHAINS } from "../development-chain.js";
 import type { Endpoint } from "../endpoint.js";
 import { LedgerError, type LedgerErrorCode } from "../errors.js";
+import type { HeaderLinks } from "../header-links.js";
 import { type LedgerLog, type LedgerSource, hexNumber } from "../source.js";
 import { type ChainHeader, verifyHeader } from "../state-proof.js";
 import { type CommittedReceipt, bloomTest, receiptsRoot } from "./receipts-root.js";
@@ -24,6 +24,7 @@ const WITHHELD: ReadonlySet<LedgerErrorCode> = new Set(["rpc", "too-large", "bad
 
 /**
  * Returns the logs of `addresses` in final blocks, both inclusive, in the order of the chain.
+ * @param links joins the range to the blocks before and after it
  * @throws LedgerError `logs-incomplete`; errors from `LedgerSource.block`
  */
 export async function provenLogs(
@@ -31,10 +32,13 @@ export async function provenLogs(
   addresses: readonly string[],
   from: number,
   to: number,
+  links?: HeaderLinks,
 ): Promise<readonly LedgerLog[]> {
   const tests = addresses.map(bloomTest);
   const wanted = new Set(addresses.map((address) => address.toLowerCase()));
   const headers = await linkedHeaders(source, from, to);
+  const [first, last] = [headers[0], headers.at(-1)] as [ChainHeader, ChainHeader];
+  links?.add({ number: from - 1, hash: parentOf(source, first) }, last);
   const candidates = headers.filter(({ logsBloom }) => tests.some((mayHave) => mayHave(logsBloom)));
   const read = async (linked: ChainHeader): Promise<readonly LedgerLog[]> => {
     // With several endpoints, a quorum must confirm the transaction hashes, which the header check does not cover.
@@ -97,22 +101,26 @@ async function askReceipts(endpoint: Endpoint, { number, transactions }: ChainHe
   return sendAll(endpoint, "eth_getTransactionReceipt", lists);
 }
 
+/**
+ * Returns the parent hash of a verified header; undefined for the blocks that one call of `hardhat_mine` adds, which have
+ * none. A node of another chain cannot use that exception, since the hash in the child covers the parent hash.
+ */
+function parentOf({ endpoint, endpoints }: LedgerSource, { parentHash }: ChainHeader): string | undefined {
+  const mayBeUnlinked = DEVELOPMENT_CHAINS.includes(endpoint.chainId) && endpoints.length === 1;
+  return mayBeUnlinked && parentHash === ZeroHash ? undefined : parentHash;
+}
+
 /** Returns the headers of a range in ascending order, each verified by the hash in its child. */
 async function linkedHeaders(source: LedgerSource, from: number, to: number): Promise<readonly ChainHeader[]> {
   const headers = [await source.knownBlock(to)];
-  // The blocks that one call of `hardhat_mine` adds have no parent hash, and no transactions.
-  const mayBeUnlinked = DEVELOPMENT_CHAINS.includes(source.endpoint.chainId) && source.endpoints.length === 1;
   for (let top = to - 1; top >= from; top -= HEADERS_AT_ONCE) {
     const length = Math.min(HEADERS_AT_ONCE, top - from + 1);
     const lists = Array.from({ length }, (_, i) => [hexNumber(top - i), false]);
     const ask = async (endpoint: Endpoint): Promise<ChainHeader[] | undefined> => {
       const found: ChainHeader[] = [];
-      for (const [i, block] of (await sendAll(endpoint, "eth_getBlockByNumber", lists)).entries()) {
+      for (const block of await sendAll(endpoint, "eth_getBlockByNumber", lists)) {
         if (block === null) return undefined;
-        if (mayBeUnlinked && v.fieldsOf(block)["parentHash"] === ZeroHash) continue;
-        const child = found.at(-1) ?? (headers.at(-1) as ChainHeader);
-        const isLinked = !mayBeUnlinked || (child.number === top - i + 1 && child.parentHash !== ZeroHash);
-        found.push(verifyHeader(block, isLinked ? child.parentHash : undefined));
+        found.push(verifyHeader(block, parentOf(source, found.at(-1) ?? (headers.at(-1) as ChainHeader))));
       }
       return found;
     };

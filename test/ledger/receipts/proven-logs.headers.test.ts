@@ -63,7 +63,7 @@ describe("the headers behind proven logs", () => {
   }
 
   it("tolerates a missing parent hash only from the single node of a development chain", async () => {
-    expect(await chainOf(DEVELOPMENT, 1, 2).numbers()).to.deep.equal([1, 3, 4]);
+    expect(await chainOf(DEVELOPMENT, 1, 2).numbers()).to.deep.equal([1, 2, 3, 4]);
     expect(await chainOf(DEVELOPMENT, 1, LAST).numbers()).to.deep.equal([1, 2, 3, 4]);
     for (const unlinked of [2, LAST]) {
       expect(await codeOf(chainOf(PUBLIC, 1, unlinked).read())).to.equal("logs-incomplete");
@@ -72,9 +72,11 @@ describe("the headers behind proven logs", () => {
   });
 
   it("refuses a node that hides the first block by clearing its parent hash", async () => {
-    const { served, read } = chainOf();
-    served[1] = emptied({ ...served[1], parentHash: ZeroHash });
-    expect(await codeOf(read())).to.equal("logs-incomplete");
+    for (const chainId of [PUBLIC, DEVELOPMENT]) {
+      const { served, read } = chainOf(chainId);
+      served[1] = emptied({ ...served[1], parentHash: ZeroHash });
+      expect(await codeOf(read()), `${chainId}`).to.equal("logs-incomplete");
+    }
   });
 
   it("refuses a node that lacks a block", async () => {
