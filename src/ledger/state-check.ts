@@ -5,6 +5,7 @@
  */
 import { AbiCoder, keccak256 } from "ethers";
 
+import { authorityDifference } from "./authority-check.js";
 import { batchHash, policyHash } from "./fleet-hashes.js";
 import { g1Bytes } from "./points.js";
 import { toHex0x } from "../base/encoding/hex.js";
@@ -51,7 +52,8 @@ export async function stateDifference(check: StateCheck, block: VerifiedHeader):
       : names.every((name) => keys[name] === office[name]) && keys.blsKey === toHex0x(g1Bytes(office.blsKey));
   if (!isSame) return "the committee in office";
 
-  const { addresses } = places.at(block.number);
+  const place = places.at(block.number);
+  const { addresses } = place;
   const inRegistry: Prove = (slots) => provenWords(source, addresses.fleets, slots, block);
   const inLog: Prove = (slots) => provenWords(source, attestationLog ?? "", slots, block);
   const [counters = 0n] = await inRegistry([FLEET_SLOTS.nextIndex]);
@@ -63,6 +65,13 @@ export async function stateDifference(check: StateCheck, block: VerifiedHeader):
     (attestationLog === undefined ? undefined : await requirementDifference(projection, fleetIds, inLog));
   if (record !== undefined) return record;
   if (bitsOf(counters, 0n, 64n) !== projection.nextIndexAt(block.number)) return "the number of devices";
+  const authority = await authorityDifference({
+    projection,
+    addresses,
+    formerAnchors: places.all.slice(0, places.all.indexOf(place)).map((former) => former.addresses.anchor),
+    prove: (address, slots) => provenWords(source, address, slots, block),
+  });
+  if (authority !== undefined) return authority;
 
   const count = projection.wordCountAt(block.number);
   if (count > maximumWords) return undefined;

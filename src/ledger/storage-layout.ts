@@ -11,6 +11,11 @@ export function mappingSlot(key: bigint, slot: bigint): bigint {
   return BigInt(toHex0x(treeKeccak(concatBytes(toBytes(key, 32), toBytes(slot, 32)))));
 }
 
+/** Slot of the word at `offset` in the elements of the dynamic array at `slot`, which itself holds their number. */
+export function arraySlot(slot: bigint, offset: number): bigint {
+  return BigInt(toHex0x(treeKeccak(toBytes(slot, 32)))) + BigInt(offset);
+}
+
 /** Extracts `bits` bits of a word from bit `from` on; 0 is the least significant. */
 export function bitsOf(word: bigint, from: bigint, bits: bigint): bigint {
   return (word >> from) & ((1n << bits) - 1n);
@@ -19,8 +24,12 @@ export function bitsOf(word: bigint, from: bigint, bits: bigint): bigint {
 // Slots in the TrustAnchor contract. Slot 0 holds the mapping in which it marks signed statements as used.
 
 export const ANCHOR_SLOTS = {
+  /** The hash of the newest cross-certificate that this anchor has accepted for a generation. */
+  certificateHash: (generation: bigint): bigint => mappingSlot(generation, 2n),
   /** Six addresses in the order of `Contracts`, each in its own slot from bit 0. */
   contracts: [3n, 4n, 5n, 6n, 7n, 8n],
+  /** The fields of `PARAMETER_BITS`. */
+  parameters: [9n, 10n],
   /** uint256 chainId, address, bytes32 meshId of the successor. */
   successor: [11n, 12n, 13n],
   /** When the naming of the successor expires and, since release 4, the key generation that signed it. */
@@ -31,6 +40,45 @@ export const ANCHOR_SLOTS = {
   signedGenesis: [15n, 16n, 17n, 18n],
   /** From release 4 on, in a successor: uint64 generation from bit 0, uint64 until, bool isRenewed. */
   window: 19n,
+  /** From release 4 on: the array of root keys installed here, each with x, y, certificateHash, isSpare, r and s. */
+  rootLinks: 21n,
+} as const;
+
+/** Widths of the genesis parameters, which are packed in this order from bit 0 without gaps. */
+export const PARAMETER_BITS = {
+  committeeSize: 8n,
+  admission: 8n,
+  slashBps: 16n,
+  minimumStake: 96n,
+  phaseSeconds: 32n,
+  unbondingSeconds: 32n,
+  tickSeconds: 32n,
+  headSeconds: 32n,
+  headLifetimeSeconds: 32n,
+  finalityBlocks: 32n,
+  certificatePeriodSeconds: 32n,
+  recoverySeconds: 32n,
+  epochSeconds: 32n,
+  probationSeconds: 32n,
+  probationHeads: 8n,
+  probesPerEpoch: 8n,
+  rewardBps: 16n,
+} as const;
+
+/** Slots in the ValidatorRegistry contract. In release 1, each is one lower. */
+export const REGISTRY_SLOTS = {
+  /**
+   * A mapping by account: uint8 state from bit 0, uint96 stake from bit 8, uint64 jailedUntil from bit 168; then a slot
+   * each for operator, blsKeyHash and tlsPin.
+   */
+  validators: 4n,
+  /** The array of accounts. The slot before it belongs to a mapping, and is zero. */
+  candidates: 8n,
+} as const;
+
+export const GENERATIONS_SLOTS = {
+  /** uint64 from bit 8: the ceremony of the newest recovery. */
+  recovery: 1n,
 } as const;
 
 export const FLEET_SLOTS = {
@@ -70,6 +118,8 @@ export const OFFICE_SLOTS = {
     [0n, 1n],
     [3n, 4n],
   ],
+  /** For each term: the array of its seats' accounts. */
+  committees: [2n, 5n],
   /** uint8 from bit 0: the index of the term in office; uint64 generation from bit 72. */
   current: 6n,
   /** Four words of the EIP-2537 encoding. */

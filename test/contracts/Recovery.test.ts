@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { AbiCoder, concat, getBytes, id, keccak256, toUtf8Bytes } from "ethers";
 
 import { recoveryDigest } from "../../src/operator/mesh/recovery.js";
-import { RECOVERY_SLOTS, stolenGeneration } from "../../src/ledger/storage-layout.js";
+import { GENERATIONS_SLOTS, RECOVERY_SLOTS, bitsOf, stolenGeneration } from "../../src/ledger/storage-layout.js";
 import { domainSeparator } from "../../src/base/statements/eip712.js";
 import { Generations__factory, Recovery__factory } from "../../typechain-types/index.js";
 import { Phase, STAKE, present, register, type CeremonyMesh, type Member } from "./ceremony-fixture.js";
@@ -278,6 +278,11 @@ describe("a recovery by the root CA", () => {
     await takeTurn(mesh);
     await startResharing(mesh);
     await recovery.startRecovery(1);
+    const stored = await mesh.chain.networkHelpers.getStorageAt(
+      await generations.getAddress(),
+      GENERATIONS_SLOTS.recovery,
+    );
+    expect(bitsOf(BigInt(stored), 8n, 64n), "as validators prove it").to.equal(await mesh.ceremony.current());
     await takeOfficeByRecovery(mesh);
     expect(await mesh.groupKeys.generation()).to.equal(2n);
   });

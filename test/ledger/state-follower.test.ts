@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { expect } from "chai";
-import { ZeroHash, getBytes, toQuantity } from "ethers";
+import { ZeroHash, getBytes, keccak256, toQuantity } from "ethers";
 import { network } from "hardhat";
 
 import { AttestationLogState } from "../../src/attestation/ledger/attestation-log-state.js";
@@ -32,8 +32,25 @@ import { SwarmkeepError } from "../../src/base/statements/errors.js";
 import { HistoryMark } from "../../src/committee/node/chain/history-mark.js";
 import { ShardMapState } from "../../src/shards/ledger/shard-map-state.js";
 import { deployLog } from "../contracts/attestation-log-fixture.js";
-import { GROUP_SECRET, type Mesh, officeOf, openMesh, secretOf, word } from "../contracts/mesh.js";
-import { cancelGrant, giveGrant, move, revoke, transferFleet, use } from "../contracts/move-fixture.js";
+import {
+  GROUP_SECRET,
+  type Mesh,
+  ROOT_SECRET,
+  officeOf,
+  openMesh,
+  rootSign,
+  secretOf,
+  word,
+} from "../contracts/mesh.js";
+import {
+  cancelGrant,
+  giveGrant,
+  move,
+  removeValidator,
+  revoke,
+  transferFleet,
+  use,
+} from "../contracts/move-fixture.js";
 import { release1 } from "../contracts/releases.js";
 import { errorOf } from "../errors.js";
 import { endpointOf } from "./support/chain.js";
@@ -262,6 +279,22 @@ describe("the start of a reader of the ledger", function () {
       );
       proxy.refuse = () => undefined;
       expect((await errorOf(start({ log, path: undefined }))).message).to.include(`, ${what} differs from the proven`);
+    }
+  });
+
+  it("finds that a node has omitted the newest cross-certificate, or the removal of a validator", async () => {
+    const next = await move(mesh);
+    const certificateHash = getBytes(keccak256("0x01"));
+    const digest = await next.digest(next.anchor, "KeyCertification", { generation: 1, certificateHash });
+    await next.anchor.certifyKeys(1, "0x01", ...rootSign(ROOT_SECRET, digest));
+    const account = next.members[0]?.address ?? "";
+    await removeValidator(next, account);
+    for (const [{ topicHash }, what] of [
+      [next.anchor.interface.getEvent("KeysCertified"), "the newest cross-certificate of generation 1"],
+      [next.registry.interface.getEvent("ExitStarted"), `the validator ${account}`],
+    ] as const) {
+      hideLogs(proxy, ({ topics }) => topics[0] === topicHash);
+      expect((await errorOf(start())).message).to.include(`${what} differs from the proven state`);
     }
   });
 
