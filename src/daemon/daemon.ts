@@ -18,7 +18,7 @@ import { StateFollower } from "../ledger/state-follower.js";
 import type { ServerLimits } from "../base/net/server.js";
 import { type Health, startSideServer } from "../base/net/side-server.js";
 import { blstBls } from "../base/runtime/blst.js";
-import { type Clock, systemClock } from "../base/runtime/clock.js";
+import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
 import type { Logger } from "../base/runtime/log.js";
 import { MemoryRelease, YoungGeneration, limitHeapGrowth } from "../base/runtime/memory.js";
@@ -179,6 +179,9 @@ class Validator implements RunningValidator {
     });
     const { context, source, sender, modules, ca, calling } = parts;
     const { places } = context;
+    projection.identity = { mesh, addresses: places.first.addresses };
+    // A stored state is served before the first block is read.
+    projection.time = seconds(clock);
     const { instanceLease } = parts.committee;
     const { psk, heads } = parts.stores;
     for (const module of modules) await module.beforeListening?.();

@@ -101,6 +101,7 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
 
     const { source, context, calling } = await connect();
     const { places } = context;
+    projection.identity = { mesh, addresses: places.first.addresses };
     const status: CalledRoute = {
       method: "GET",
       path: PATH.status,

@@ -7,6 +7,7 @@
 import { ZeroAddress, toBeHex } from "ethers";
 
 import { refill } from "../base/collections/maps.js";
+import type { MeshFile } from "../base/runtime/mesh-file.js";
 import type { WeightInputs } from "../base/statements/weight.js";
 import { deviceOfOperator } from "../base/statements/device-operator.js";
 import { RevocationBitmap } from "./bitmap.js";
@@ -17,6 +18,7 @@ import {
   addCeremonyEvent,
   pruneCeremonies,
 } from "./ceremonies.js";
+import type { MeshAddresses } from "./contracts.js";
 import { type Batch, type Fleet, type Grant, batchHash, policyHash } from "./fleet-hashes.js";
 import type { PartState } from "./part-state.js";
 import type { LedgerEvent, LedgerEventNamed } from "./events.js";
@@ -43,6 +45,12 @@ export interface GenesisFacts {
   readonly blockNumber: number;
 }
 
+/** The facts by which devices know a mesh. They come from its mesh file and its first contracts. */
+export interface MeshIdentity {
+  readonly mesh: Pick<MeshFile, "meshId" | "chainId" | "anchor" | "rootCertificate">;
+  readonly addresses: Pick<MeshAddresses, "registry" | "revocations">;
+}
+
 export interface Slash {
   readonly account: string;
   /** 0 bad dealing, 1 bad complaint, 2 missing dealing, 3 equivocation. */
@@ -55,6 +63,11 @@ export interface Slash {
 const ZERO_MASK = "0".repeat(64);
 
 export class Projection {
+  /** Set by the reader, and not saved. Without it, no cross-certificate is in service. */
+  identity: MeshIdentity | undefined;
+  /** Time of the last block that was read, in seconds since 1970. Set by the reader, and not saved. */
+  time = 0;
+
   genesis: GenesisFacts | undefined;
   successor: LedgerEventNamed<"SuccessorNamed">["args"] | undefined;
   /** The block in which the committee named the successor. */

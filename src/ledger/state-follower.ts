@@ -240,7 +240,10 @@ export class StateFollower implements AsyncIterable<Batch<LedgerEvent>> {
     let last = cursor.number;
     for await (const batch of follower) {
       const { events, through } = batch;
-      await this.#patiently(() => applyEvents(this.#options, events));
+      await this.#patiently(async () => {
+        await applyEvents(this.#options, events);
+        this.#options.projection.time = through.timestamp;
+      });
       // Snapshots are due every `SNAPSHOT_BLOCKS` blocks. While catching up, skip all but the most recent of these
       // blocks.
       const isNewest = through.number + SNAPSHOT_BLOCKS > (follower.health.finalised?.number ?? 0);

@@ -1,7 +1,5 @@
 /** Derives the expiry deadlines of the root certificate, of grants and of shards from the ledger. */
-import { fromHex0x } from "../../base/encoding/hex.js";
-import { Refusal } from "../../base/encoding/refusal.js";
-import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
+import type { Validity } from "../../base/encoding/x509/x509-root.js";
 import { type Deadline, deadlineOf, stateOf } from "../../base/statements/deadlines.js";
 import { scopeContains } from "../../base/statements/scope.js";
 import { nameSpaceOfScope, covers, grantOptions } from "./names/name-grants.js";
@@ -25,7 +23,6 @@ export interface GrantedFleet {
 
 /** The parts of a projection that have deadlines. */
 interface LedgerState {
-  readonly certificates: ReadonlyMap<bigint, string>;
   readonly grants: ReadonlyMap<bigint, EndingGrant>;
   readonly fleets: ReadonlyMap<bigint, GrantedFleet>;
 }
@@ -116,22 +113,10 @@ function shardDeadlines({ fleets }: LedgerState, { postings }: Postings): Deadli
   });
 }
 
-/** Returns the current root's expiry, which the newest cross-certificate shares; undefined if there is none yet. */
-export function rootDeadline({ certificates }: Pick<LedgerState, "certificates">): Deadline | undefined {
-  const newest = [...certificates].toSorted(([a], [b]) => Number(b - a))[0]?.[1];
-  if (newest === undefined) return undefined;
-  try {
-    return deadlineOf("root", decodeX509Certificate(fromHex0x(newest), "crossCertificate").notAfter);
-  } catch (error) {
-    // The contract does not parse certificates, so the stored bytes may be malformed.
-    if (error instanceof Refusal) return undefined;
-    throw error;
-  }
-}
-
-export function ledgerDeadlines(state: LedgerState, records: Postings): Deadline[] {
+/** @param cross the newest cross-certificate in service, which ends with the root; undefined if there is none yet */
+export function ledgerDeadlines(state: LedgerState, records: Postings, cross: Validity | undefined): Deadline[] {
   return [
-    rootDeadline(state) ?? [],
+    cross === undefined ? [] : deadlineOf("root", cross.notAfter),
     grantDeadlines([...state.grants.values()], [...state.fleets.values()]),
     shardDeadlines(state, records),
   ].flat();

@@ -4,6 +4,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { type Command, Option } from "commander";
 
 import { deadlineStatus } from "./deadlines.js";
+import { leftOutStatus } from "./left-out.js";
 import { registerNames } from "./names.js";
 import { CHAIN_PARAMETERS, DEFAULT_CHAIN } from "../../committee/client/chains.js";
 import { addCompanion } from "../../operator/mesh/companions.js";
@@ -148,10 +149,15 @@ async function status(
   const show = async (ledger: MeshLedger): Promise<void> => {
     const known = await foundingMembers(context.dataFolder(ROLE));
     const [found, { report, lines, deadlines }] = await Promise.all([meshStatus(ledger, known), issuerStatus(ledger)]);
-    const ending = await deadlineStatus(ledger, deadlines);
+    const [ending, leftOut] = await Promise.all([deadlineStatus(ledger, deadlines), leftOutStatus(ledger)]);
     context.print(
-      { ...found, deadlines: ending.report, issuer: lines.length === 0 ? undefined : report },
-      describeStatus(found, [...lines, ...ending.lines]),
+      {
+        ...found,
+        deadlines: ending.report,
+        leftOutCertificates: leftOut.report,
+        issuer: lines.length === 0 ? undefined : report,
+      },
+      describeStatus(found, [...leftOut.lines, ...lines, ...ending.lines]),
     );
     if (options.check === true) expectSigning(found);
   };

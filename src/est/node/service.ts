@@ -20,7 +20,8 @@ import {
 import type { TlsIdentity } from "../../base/net/tls-identity.js";
 import { OPEN_TLS_PROFILE } from "../../base/net/tls-profile.js";
 import type { ErasingOptions } from "../../base/runtime/witnessed-time.js";
-import { neededAuthority } from "../../ca/node/issuing/authority.js";
+import { crossCertificateOf } from "../../ca/client/roots/ledger-certificates.js";
+import { notCertified } from "../../ca/node/issuing/authority.js";
 import { type FrostTopic, listedOn } from "../../committee/node/published.js";
 import { parseListen } from "../../base/net/endpoint.js";
 import type { X509Files } from "../../ca/node/revocation/x509-files.js";
@@ -217,10 +218,12 @@ export class EstService {
   #authorities(): readonly Uint8Array[] {
     const { signingStatus, files, rootCertificate, roots, nowSeconds } = this.#options;
     const { projection } = signingStatus;
-    const newest = [...projection.certificates.keys()].reduce((last, one) => (one > last ? one : last), 0n);
+    const crossCertificate = crossCertificateOf(projection)?.encoded;
     // Until the ledger has been read, it is unknown whether any CA certificates exist.
-    if (newest === 0n) signingStatus.expectLedger();
-    const { crossCertificate } = neededAuthority(projection, Number(newest));
+    if (crossCertificate === undefined) {
+      signingStatus.expectLedger();
+      throw notCertified();
+    }
     const [root = rootCertificate, formerRoot] = roots === undefined ? [] : trustedRoots(roots.onLedger, nowSeconds());
     const formerCross = roots?.signed?.formerCross;
     const overlap = formerRoot === undefined ? [] : [...(formerCross ? [formerCross] : []), formerRoot];

@@ -15,9 +15,10 @@ import type { RecordTrust } from "../../ca/core/issuer/record.js";
 import { permittedHosts } from "../../ca/core/x509/x509-authority.js";
 import { type DocumentHolder, documentHolders } from "./document-holders.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
-import { ifValid } from "../../ca/client/roots/ledger-roots.js";
+import { crossCertificatesBy } from "../../ca/client/roots/ledger-certificates.js";
+import { ifValid, rootsOf } from "../../ca/client/roots/ledger-roots.js";
 import { chainTrustOf } from "../../ca/core/issuer/document-kinds.js";
-import { readRoots } from "../mesh/root-state.js";
+import { readCertifiedState, readRoots } from "../mesh/root-state.js";
 import { trustedRoots } from "../../ca/core/roots/root-history.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 
@@ -45,7 +46,7 @@ export interface OperatedMesh extends ChainTrust {
   currentHolders(): Promise<readonly DocumentHolder[]>;
   /** Returns the keys in office. @throws SwarmkeepError `keys-uncertified`; Refusal */
   keys(): Promise<CertifiedKeys>;
-  /** Returns the root's certificates for a generation, the newest last. */
+  /** Returns the root's certificates for a generation, including those that are not in service. */
   crossCertificates(generation: number): Promise<X509Certificate[]>;
 }
 
@@ -86,13 +87,20 @@ export async function readOperatedMesh(ledger: MeshLedger): Promise<OperatedMesh
     currentHolders: () => documentHolders(ledger, "all"),
     crossCertificates,
     async keys() {
-      const cross = (await crossCertificates(generation)).at(-1) ?? uncertified(generation);
+      const cross = await crossCertificateInOffice(ledger, generation);
       const { encoded } = cross;
       // The keys come from the root's own certificate, so that a ledger endpoint cannot substitute others.
       const facts = verifyCrossCertificate(encoded, roots.current, nativeSignatures);
       return { ...trustFrom(facts), crlUrl: facts.crlUrl, hosts: permittedHosts(encoded), names: readOwnNames(cross) };
     },
   };
+}
+
+/** Returns the current root's certificate in service for a generation. @throws SwarmkeepError `keys-uncertified` */
+export async function crossCertificateInOffice(ledger: MeshLedger, generation: number): Promise<X509Certificate> {
+  const { projection } = await readCertifiedState(ledger);
+  const { current } = rootsOf(projection, ledger.mesh);
+  return crossCertificatesBy(projection, current).get(generation) ?? uncertified(generation);
 }
 
 /**

@@ -25,8 +25,9 @@ import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import type { RootAuthority } from "./root-ca.js";
 import { isHistoryMissing } from "../../ledger/pruning.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
-import { crossCertificatesBy, rootsOf } from "../../ca/client/roots/ledger-roots.js";
-import { expectInForce, halvesOf, readRoots } from "./root-state.js";
+import { crossCertificateOf, crossCertificatesBy } from "../../ca/client/roots/ledger-certificates.js";
+import { rootsOf } from "../../ca/client/roots/ledger-roots.js";
+import { expectInForce, halvesOf, readCertifiedState, readRoots } from "./root-state.js";
 import { isRenewal } from "../../ca/core/roots/root-steps.js";
 import { RELEASES } from "../../ledger/compat/release.js";
 import { meshDomain, meshLabel } from "../../base/encoding/x509/x509-names.js";
@@ -83,11 +84,11 @@ async function validFrom({ endpoint, contracts }: MeshLedger, block: number | un
  * are copied into the next certificate and a ledger endpoint must not be able to add any.
  */
 export async function newestCrossCertificate(ledger: MeshLedger): Promise<X509Certificate | undefined> {
-  const { projection } = await readMeshState(ledger, { contracts: ["groupKeys"] });
+  const { projection } = await readCertifiedState(ledger);
   const { current, replaced, overlapUntil } = rootsOf(projection, ledger.mesh);
   // A new root key inherits the names that the previous key certified, unless that key was stolen.
   const roots = [...(overlapUntil === 0 ? [] : replaced.slice(-1)), current];
-  return roots.flatMap((root) => [...crossCertificatesBy(projection, ledger.mesh, root).values()]).at(-1);
+  return roots.flatMap((root) => [...crossCertificatesBy(projection, root).values()]).at(-1);
 }
 
 /** Returns the grants of names that are neither expired nor cancelled. */
@@ -206,9 +207,8 @@ export async function certifyGroupKeys(
 ): Promise<Certified> {
   const named = crlUrl === undefined ? {} : { crlUrl: checkedCrlUrl(crlUrl) };
   const facts = { ...(await groupFacts(ledger)), ...named };
-  const posted = await certifications(ledger, facts.generation);
-  const known = posted.at(-1);
-  if (known !== undefined && !again) return { facts, certificate: fromHex0x(known), receipt: undefined };
+  const known = crossCertificateOf((await readCertifiedState(ledger)).projection, facts.generation);
+  if (known !== undefined && !again) return { facts, certificate: known.encoded, receipt: undefined };
 
   // Read the hosts only once, because a member could change its endpoint while the root's owner is confirming them.
   const registered = await memberHosts(ledger, facts.generation, known === undefined);

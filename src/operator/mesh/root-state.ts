@@ -5,12 +5,33 @@ import { expectRemedies } from "../../committee/client/compat/older-contracts.js
 import { RELEASES } from "../../ledger/compat/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";
+import { leftOutCertificates } from "../../ca/client/roots/ledger-certificates.js";
 import { type LedgerRoots, rootsOf } from "../../ca/client/roots/ledger-roots.js";
 import { hasSameKey } from "../../ca/core/roots/root-steps.js";
-import type { MeshLedger } from "../../committee/client/ledger.js";
-import { readMeshState } from "../../committee/client/mesh-state.js";
+import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
+import {
+  type MeshState,
+  type StateLedger,
+  type StateOptions,
+  readMeshState,
+} from "../../committee/client/mesh-state.js";
 import type { RootAuthority } from "./root-ca.js";
 import { when } from "../../base/statements/time.js";
+
+/**
+ * Reads the mesh's state, with all that is needed to judge its certificates as validators do.
+ * @param contracts further contracts whose state is needed
+ * @throws LedgerError as `readMeshState`
+ */
+export async function readCertifiedState(
+  ledger: StateLedger,
+  contracts: StateOptions["contracts"] = [],
+): Promise<MeshState> {
+  const state = await readMeshState(ledger, { contracts: ["groupKeys", ...contracts] });
+  state.projection.identity = { mesh: ledger.mesh, addresses: ledger.places.first.addresses };
+  state.projection.time = await blockTime(ledger.endpoint);
+  return state;
+}
 
 /**
  * Returns the mesh's verified root certificates, from the original one to the current one.
@@ -18,7 +39,17 @@ import { when } from "../../base/statements/time.js";
  */
 export async function readRoots(ledger: MeshLedger): Promise<LedgerRoots> {
   const { changesRoot } = RELEASES[await ledger.release()];
-  return rootsOf(changesRoot ? (await readMeshState(ledger)).projection : { rootChanges: [] }, ledger.mesh);
+  const { rootChanges } = changesRoot ? (await readMeshState(ledger)).projection : { rootChanges: [] };
+  return rootsOf({ rootChanges, time: rootChanges.length === 0 ? 0 : await blockTime(ledger.endpoint) }, ledger.mesh);
+}
+
+export const IF_STOLEN =
+  "If the founder did not sign it, the root key is stolen: run `swarmkeep mesh root replace --stolen`.";
+
+/** Describes the root's certificates on the ledger that validators leave out. @throws LedgerError as `readMeshState` */
+export async function readLeftOut(ledger: StateLedger): Promise<string[]> {
+  const { projection } = await readCertifiedState(ledger);
+  return leftOutCertificates(projection).map((problem) => `${problem}, so validators do not serve it`);
 }
 
 /**

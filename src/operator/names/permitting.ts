@@ -22,7 +22,7 @@ import {
 import { type CertifiedContent, postCertificate } from "../mesh/certification.js";
 import { permittedHosts } from "../../ca/core/x509/x509-authority.js";
 import { type ChainChange, IssuerOperator } from "../issuer/issuer-operator.js";
-import { type OperatedMesh, operatedMesh } from "../issuer/operated-mesh.js";
+import { type OperatedMesh, crossCertificateInOffice, operatedMesh } from "../issuer/operated-mesh.js";
 import type { RootOwner } from "../issuer/second-root.js";
 
 export interface NameChange {
@@ -91,7 +91,7 @@ async function certifyNames(
   mesh: OperatedMesh,
   content: Pick<CertifiedContent, "names" | "shared" | "secondListFormat">,
 ): Promise<Receipt | undefined> {
-  const { encoded } = (await mesh.crossCertificates(mesh.generation)).at(-1) as X509Certificate;
+  const { encoded } = await crossCertificateInOffice(ledger, mesh.generation);
   const facts = verifyCrossCertificate(encoded, decodeX509Certificate(mesh.rootCertificate, "root"), nativeSignatures);
   const hosts = permittedHosts(encoded);
   const dns = hosts.dns.filter((host) => host !== meshDomain(meshLabel(mesh.meshId)));

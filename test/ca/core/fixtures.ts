@@ -28,6 +28,8 @@ import { nobleBls } from "../../../src/base/crypto/bls.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { COSE_ALG, type GroupAlgorithm, KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { domainSeparator } from "../../../src/base/statements/eip712.js";
+import { toHex0x } from "../../../src/base/encoding/hex.js";
+import type { MeshIdentity, Projection } from "../../../src/ledger/projection.js";
 import { type Holder, p256HolderOf } from "../../../src/testing/keys.js";
 
 /** The portable implementations, which `swarmkeep/verify` offers. */
@@ -205,6 +207,14 @@ export function makeCrossCertificate(
   const serial = seed("cross serial").slice(0, 16);
   const all = { ...facts, ...changes };
   return createCrossCertificate({ root, facts: all, serial, ...times, ...(hosts && { hosts }), sign: rootHolder.sign });
+}
+
+/** Tells a projection its mesh and the time, as a validator does, so that cross-certificates can be in service. */
+export function identify(projection: Projection, rootCertificate: Uint8Array, time = NOW): MeshIdentity["mesh"] {
+  const mesh = { meshId, chainId, anchor: toHex0x(anchor), rootCertificate };
+  projection.identity = { mesh, addresses: { registry: toHex0x(registry), revocations: toHex0x(revocationList) } };
+  projection.time = time;
+  return mesh;
 }
 
 /** Expects the refusal with `code`, and with `field` if it is given. */

@@ -58,6 +58,7 @@ import {
   NOW,
   chainId,
   facts,
+  identify,
   makeCrossCertificate,
   makeRoot,
   meshId,
@@ -165,6 +166,7 @@ export async function estWorld(holders: readonly Holder[]): Promise<EstWorld> {
   const tree = new ManifestTree(Buffer.concat(entries.map((entry) => manifestLeaf(entry))));
 
   const signingStatus = new SigningStatus(new Projection());
+  identify(signingStatus.projection, root);
   const apply = applierTo(signingStatus.projection);
   const parameters = { certificatePeriodSeconds: BigInt(PERIOD_SECONDS), headLifetimeSeconds: 900n };
   apply("anchor", "GenesisAccepted", { meshId: hexlify(meshId), parameters });

@@ -368,7 +368,7 @@ describe("EST with hostile clients", () => {
     signingStatus.silence = "the ledger is away";
     expect(await get("cacerts")).to.include({ status: 200, text: known });
     await passing(post(server, good, { from }), "ledger-away");
-    signingStatus.projection.certificates.clear();
+    signingStatus.projection.certifications.clear();
     await passing(get("cacerts"), "ledger-away");
     signingStatus.silence = undefined;
     await passing(get("cacerts"), "no-bundle");

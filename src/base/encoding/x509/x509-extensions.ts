@@ -26,7 +26,7 @@ export const SERVER_AUTH: Uint8Array = derOid("1.3.6.1.5.5.7.3.1");
 export const CLIENT_AUTH: Uint8Array = derOid("1.3.6.1.5.5.7.3.2");
 
 /** Tags of GeneralName (RFC 5280, section 4.2.1.6), all implicit. */
-const GENERAL_NAME = { email: 0x81, dns: 0x82, uri: 0x86, ip: 0x87 } as const;
+export const GENERAL_NAME = { email: 0x81, dns: 0x82, uri: 0x86, ip: 0x87 } as const;
 
 /** Names in a certificate. */
 export interface AlternativeNames {

@@ -23,6 +23,8 @@ export interface DocumentKind<T extends Signed> {
    * `timeOf`.
    */
   beginsAt?(document: T): number;
+  /** Returns the time after which TLS software refuses the document, in seconds since 1970. */
+  endsAt(document: T): number;
   /** The command that creates the document. */
   readonly command: string;
   /**
@@ -107,6 +109,7 @@ export function chainKind(trust: ChainTrust, signatures: DeviceSignatures): Docu
     underFirstKey,
     numberOf: ({ sequence }) => sequence,
     timeOf: ({ rootCrl }) => rootCrl.thisUpdate,
+    endsAt: ({ root, rootCrl }) => Math.min(root.notAfter, rootCrl.nextUpdate),
     beginsAt: ({ rootCrl, issuers }) =>
       Math.max(rootCrl.thisUpdate, ...issuers.map(({ certificate }) => certificate.notBefore)),
   };
@@ -122,5 +125,6 @@ export function firstRootCrlKind(trust: ChainTrust, signatures: DeviceSignatures
     ...underAnyRoot(trust, (encoded, root) => verifyRootCrl(encoded, decodeX509Certificate(root, "root"), signatures)),
     numberOf: ({ number }) => number,
     timeOf: ({ thisUpdate }) => thisUpdate,
+    endsAt: ({ nextUpdate }) => nextUpdate,
   };
 }

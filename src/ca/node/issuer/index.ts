@@ -5,6 +5,7 @@ import type { Route } from "../../../base/net/server.js";
 import type { DaemonHost, ValidatorModule } from "../../../committee/node/published.js";
 import { CHAIN_PATH } from "../../core/issuer/chain.js";
 import { asDeadlines } from "../../core/issuer/root-deadlines.js";
+import { crossCertificateOf } from "../../client/roots/ledger-certificates.js";
 import { ledgerDeadlines } from "../../core/ledger-deadlines.js";
 import { watchDeadlines } from "../deadline-watch.js";
 import type { IssuingHost } from "../issuing/issuing.js";
@@ -65,7 +66,10 @@ export async function openIssuer(host: DaemonHost<IssuerHost>): Promise<IssuerMo
   const { projection } = host;
   const deadlines = watchDeadlines(
     member.metrics,
-    () => [...ledgerDeadlines(projection, projection.stateOf(MeshRecords)), ...asDeadlines(documents.deadlines())],
+    () => [
+      ...ledgerDeadlines(projection, projection.stateOf(MeshRecords), crossCertificateOf(projection)),
+      ...asDeadlines(documents.deadlines()),
+    ],
     member.nowSeconds,
   );
   return {

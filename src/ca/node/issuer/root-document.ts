@@ -21,14 +21,23 @@ const ONLY_KEY = "newest";
 /** Returns the number of the root key in force, and whether the previous key's overlap lasts. */
 export type RootInForce = () => { readonly number: number; readonly isOverlap: boolean };
 
+/**
+ * Checks a verified version that a client offers. Versions from other members are not checked again, so that a
+ * validator that was away gets the newest one.
+ * @throws Refusal
+ */
+export type OfferCheck<T> = (offered: T, stored: T | undefined) => void;
+
 const FIRST_ROOT: RootInForce = () => ({ number: 0, isOverlap: false });
 
 export class RootDocument<T extends Signed> {
   readonly store: RecordStore<T>;
   readonly #kind: DocumentKind<T>;
+  readonly #checkOffer: OfferCheck<T> | undefined;
 
-  private constructor(kind: DocumentKind<T>, file: string, inForce: RootInForce) {
+  private constructor(kind: DocumentKind<T>, file: string, inForce: RootInForce, checkOffer?: OfferCheck<T>) {
     this.#kind = kind;
+    this.#checkOffer = checkOffer;
     const records: RecordKind<T> = {
       beginsAt: kind.beginsAt ?? kind.timeOf,
       name: parse(kind.file).name,
@@ -54,8 +63,9 @@ export class RootDocument<T extends Signed> {
     kind: DocumentKind<T>,
     file: string,
     inForce = FIRST_ROOT,
+    checkOffer?: OfferCheck<T>,
   ): Promise<RootDocument<T>> {
-    const document = new RootDocument(kind, file, inForce);
+    const document = new RootDocument(kind, file, inForce, checkOffer);
     try {
       await document.store.load();
     } catch (cause) {
@@ -84,7 +94,9 @@ export class RootDocument<T extends Signed> {
   /** Verifies and stores a version from any source, unless it is not newer. @returns the newest @throws Refusal */
   async take(encoded: Uint8Array): Promise<T> {
     const known = this.current();
-    if (known === undefined || !equalBytes(encoded, known.encoded)) await this.store.put([encoded]);
+    if (known !== undefined && equalBytes(encoded, known.encoded)) return known;
+    this.#checkOffer?.(this.#kind.verify(encoded), known);
+    await this.store.put([encoded]);
     return this.expect();
   }
 

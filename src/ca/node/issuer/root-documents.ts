@@ -2,11 +2,14 @@
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { pem } from "../../../base/encoding/pem.js";
+import { Refusal } from "../../../base/encoding/refusal.js";
 import type { X509Certificate } from "../../../base/encoding/x509/x509.js";
 import type { FileRoute } from "../../../base/net/plain-server.js";
 import type { Route } from "../../../base/net/server.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
+import { when } from "../../../base/statements/time.js";
 import type { DaemonHost } from "../../../committee/node/published.js";
+import type { Projection } from "../../../ledger/projection.js";
 import { CHAIN_FILE_PATH, type IssuerChain, type ChainTrust } from "../../core/issuer/chain.js";
 import {
   type DocumentKind,
@@ -14,6 +17,7 @@ import {
   chainKind,
   firstRootCrlKind,
   chainTrustOf,
+  signerOf,
 } from "../../core/issuer/document-kinds.js";
 import type { RootCrl } from "../../core/issuer/root-crl.js";
 import { type RootDeadline, rootDeadlines } from "../../core/issuer/root-deadlines.js";
@@ -58,9 +62,14 @@ export async function openRootDocuments(host: Host, member: Member, roots?: Root
     number: Math.max(roots?.onLedger.replaced.length ?? 0, trust.replacedRoots?.length ?? 0),
     isOverlap: nowSeconds() < (roots?.onLedger.overlapUntil ?? 0),
   });
-  const open = <T extends Signed>(kind: DocumentKind<T>): Promise<RootDocument<T>> =>
-    RootDocument.open(kind, folder.file(kind.file), inForce);
-  const chain = await open(chainKind(trust, nativeSignatures));
+  const open = <T extends Signed>(kind: DocumentKind<T>, check?: (offered: T) => void): Promise<RootDocument<T>> =>
+    RootDocument.open(kind, folder.file(kind.file), inForce, (offered, known) => {
+      expectUnexpired(kind, offered, known, nowSeconds());
+      check?.(offered);
+    });
+  const chain = await open(chainKind(trust, nativeSignatures), (offered) =>
+    expectKnownGenerations(offered, signingStatus.projection),
+  );
   const firstRootCrl = await open(firstRootCrlKind(trust, nativeSignatures));
   replication.add(chain.store, firstRootCrl.store);
 
@@ -80,6 +89,23 @@ export async function openRootDocuments(host: Host, member: Member, roots?: Root
     routes: [...chain.routes, ...firstRootCrl.routes, ...files.map((file) => ({ ...file, method: "GET" as const }))],
     deadlines,
   };
+}
+
+/** Keeps a valid version from being replaced by an expired one of the same root key. @throws Refusal `expired` */
+function expectUnexpired<T extends Signed>(kind: DocumentKind<T>, offered: T, known: T | undefined, now: number): void {
+  const ends = kind.endsAt(offered);
+  if (ends >= now || known === undefined || kind.endsAt(known) < now || signerOf(offered) > signerOf(known)) return;
+  throw new Refusal("expired", `the ${kind.name} expired at ${when(ends)}, but the stored one is still valid`, {
+    advice: "Check the clock of the machine that signed it, and sign a new one.",
+  });
+}
+
+/** @throws Refusal `generation-unknown` */
+function expectKnownGenerations({ issuers }: IssuerChain, { office }: Projection): void {
+  const wrong = issuers.find(({ generation }) => office !== undefined && generation > office.generation);
+  if (wrong === undefined) return;
+  const message = `issuer ${wrong.number} belongs to generation ${wrong.generation}, but the ledger has ${office?.generation}`;
+  throw new Refusal("generation-unknown", message, { advice: "Try again once the new group keys are final." });
 }
 
 function fileRoutes(chain: () => IssuerChain, firstRootCrl: () => RootCrl): FileRoute[] {

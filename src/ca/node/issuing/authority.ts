@@ -1,6 +1,5 @@
 /** The mesh's certificate authority as the finalised ledger has it: the newest cross-certificate of the generation in office. */
-import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
-import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+import type { X509Certificate } from "../../../base/encoding/x509/x509.js";
 import { type MeshAuthority, authorityToSign, meshAuthority, permittedHosts } from "../../core/x509/x509-authority.js";
 import { isWithin } from "../../../base/encoding/x509/x509-names.js";
 import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
@@ -12,7 +11,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { endpointHosts } from "../../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { ifValid } from "../../client/roots/ledger-roots.js";
+import { crossCertificateOf } from "../../client/roots/ledger-certificates.js";
 
 export interface KnownAuthority {
   /** The root's certificate for the group keys, DER. */
@@ -27,53 +26,38 @@ export interface KnownAuthority {
   readonly names: readonly string[];
 }
 
-/** Caches the last decoded cross-certificate, which changes only when the root certifies the keys again. */
-let last: { readonly hex: string; readonly generation: number; readonly known: KnownAuthority } | undefined;
+const authorities = new WeakMap<X509Certificate, KnownAuthority>();
 
-/** Returns undefined before the root has certified the group keys. The contract verified the root's signature. */
+/** Returns undefined unless the root has certified the group keys with a certificate that agrees with the ledger. */
 export function knownAuthority(projection: Projection, generation: number): KnownAuthority | undefined {
-  const hex = projection.certificates.get(BigInt(generation));
-  if (hex === undefined) return undefined;
-  if (last?.hex !== hex || last.generation !== generation) {
-    // Use the newest certificate that matches the ledger. A thief of the root key can publish arbitrary bytes, which
-    // must not stop the members who have to replace that key.
-    const fits = (one: string): boolean => isOfLedger(decoded(one)?.facts, projection, generation);
-    const known = decoded(projection.certifications.get(BigInt(generation))?.findLast(fits) ?? hex);
-    if (known === undefined) return undefined;
-    last = { hex, generation, known };
-  }
-  return last.known;
+  const cross = crossCertificateOf(projection, generation);
+  if (cross === undefined) return undefined;
+  const known = authorities.get(cross) ?? authorityOf(cross);
+  authorities.set(cross, known);
+  return known;
 }
 
-function isOfLedger(facts: MeshFacts | undefined, projection: Projection, generation: number): boolean {
-  return (
-    facts?.generation === generation &&
-    toHex0x(facts.meshId) === projection.genesis?.meshId &&
-    toHex0x(facts.keys.ed25519) === projection.generation(BigInt(generation))?.edKey
-  );
-}
-
-function decoded(hex: string): KnownAuthority | undefined {
-  return ifValid(() => {
-    const crossCertificate = fromHex0x(hex);
-    const cross = decodeX509Certificate(crossCertificate, "crossCertificate");
-    const facts = readMeshFacts(cross, "crossCertificate");
-    return {
-      crossCertificate,
-      facts,
-      authority: meshAuthority(facts),
-      toSign: authorityToSign(crossCertificate),
-      hosts: permittedHosts(crossCertificate),
-      names: readOwnNames(cross),
-    };
-  });
+function authorityOf(cross: X509Certificate): KnownAuthority {
+  const [crossCertificate, facts] = [cross.encoded, readMeshFacts(cross, "crossCertificate")];
+  return {
+    crossCertificate,
+    facts,
+    authority: meshAuthority(facts),
+    toSign: authorityToSign(crossCertificate),
+    hosts: permittedHosts(crossCertificate),
+    names: readOwnNames(cross),
+  };
 }
 
 /** Returns the mesh's CA for a key generation. @throws SwarmkeepError `no-bundle` */
 export function neededAuthority(projection: Projection, generation: number): KnownAuthority {
   const known = knownAuthority(projection, generation);
   if (known !== undefined) return known;
-  throw new SwarmkeepError("the root CA has not certified the group keys yet", {
+  throw notCertified();
+}
+
+export function notCertified(): SwarmkeepError {
+  return new SwarmkeepError("the root CA has not certified the group keys yet", {
     kind: "network",
     code: "no-bundle",
     advice: "Run `swarmkeep mesh certify` once the first committee is in office.",

@@ -3,10 +3,10 @@ import { MAXIMUM_GENERATIONS, encodeBundle } from "../../core/bundle.js";
 import { decodeCommitteeList } from "../../core/committee-list.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { readIfPresent } from "../../../base/runtime/atomic-file.js";
-import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { successionsOf } from "../../../committee/node/published.js";
 import type { KnownRoots } from "../../core/roots/root-history.js";
 import type { Stores } from "../stores.js";
+import { notCertified } from "./authority.js";
 
 /**
  * Builds the trust bundle from the ledger's state and the stored committee list.
@@ -20,13 +20,7 @@ export async function currentBundle(
 ): Promise<Uint8Array> {
   const certified = [...roots.certifiedBy(history?.certificates.at(-1) ?? roots.first)].slice(-MAXIMUM_GENERATIONS);
   const crossCertificates = certified.map(([, { encoded }]) => encoded);
-  if (crossCertificates.length === 0) {
-    throw new SwarmkeepError("the root CA has not certified the group keys yet", {
-      kind: "network",
-      code: "no-bundle",
-      advice: "Run `swarmkeep mesh certify` once the first committee is in office.",
-    });
-  }
+  if (crossCertificates.length === 0) throw notCertified();
   const committeeList = await readIfPresent(listPath, 32_768);
   // New group keys are usable only together with a committee list that they have signed. Until that list exists, the
   // bundle omits the succession to those keys.

@@ -8,13 +8,8 @@ import { type X509Certificate, decodeX509Certificate } from "../../../base/encod
 import { readOwnNames } from "../../../base/encoding/x509/x509-own-names.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
-import {
-  type RootedMesh,
-  crossCertificatesBy,
-  groupKeysOf,
-  lastingSeparator,
-  rootsOf,
-} from "../../client/roots/ledger-roots.js";
+import { type RootedMesh, groupKeysOf, lastingSeparator, rootsOf } from "../../client/roots/ledger-roots.js";
+import { crossCertificatesBy } from "../../client/roots/ledger-certificates.js";
 import { MAXIMUM_GENERATIONS } from "../../core/bundle.js";
 import { hostTexts } from "../../core/names/validator-hosts.js";
 import {
@@ -77,7 +72,7 @@ export class RootStore {
 
   /** Returns the cross-certificates by a root's key, by ascending generation. */
   certifiedBy(root: X509Certificate): Map<number, X509Certificate> {
-    return crossCertificatesBy(this.#projection, this.#mesh, root);
+    return crossCertificatesBy(this.#projection, root);
   }
 
   /** Returns the cross-certificate to send with a leaf. It follows the ledger at once, so that an overlap has no gap. */

@@ -27,11 +27,10 @@ import { scratchFolder } from "../../../base/runtime/scratch.js";
 import {
   type Holder,
   NOW,
-  anchor,
-  chainId,
   ed25519Holder,
   externalAad,
   facts,
+  identify,
   makeRoot,
   meshId,
   p256Holder,
@@ -79,7 +78,7 @@ export function step(old: Holder, { certificate }: TestRoot, number = 1, domain 
 
 export async function rootWorld() {
   const [first, folder, projection] = [await testRoot("first", 10), await scratchFolder(), new Projection()];
-  const mesh = { meshId, chainId, anchor: toHex0x(anchor), rootCertificate: first.certificate };
+  const mesh = identify(projection, first.certificate);
   const roots = await RootStore.open(join(folder, "history"), projection, mesh);
   const [apply, successions] = [applierTo(projection), [] as Succession[]];
   let generation = 0;

@@ -20,7 +20,16 @@ import { MemberCertificates, memberTopic } from "../../../../src/ca/node/issuing
 import { SigningStatus } from "../../../../src/committee/node/signing-status.js";
 import { encodeMemberRequest, FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
-import { NOW, makeCrossCertificate, makeRoot, memberFields, meshId, signX509, trust } from "../../core/fixtures.js";
+import {
+  NOW,
+  identify,
+  makeCrossCertificate,
+  makeRoot,
+  memberFields,
+  meshId,
+  signX509,
+  trust,
+} from "../../core/fixtures.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { applierTo } from "../../../ledger/support/events.js";
 import { codeOf } from "../../../errors.js";
@@ -84,6 +93,7 @@ describe("the credentials of a validator", () => {
   it("adds the cross-certificate to its TLS chain once it knows the committee", async () => {
     const crossCertificate = await makeCrossCertificate(await makeRoot());
     const projection = new Projection();
+    identify(projection, await makeRoot());
     const signingStatus = new SigningStatus(projection);
     const apply = applierTo(projection);
     apply("anchor", "KeysCertified", { generation: 1n, certificate: hexlify(crossCertificate) });
@@ -105,6 +115,7 @@ describe("the credentials of a validator", () => {
     const projection = new Projection();
     const apply = applierTo(projection);
     apply("anchor", "GenesisAccepted", { meshId: hexlify(meshId), parameters: { certificatePeriodSeconds: 3_600n } });
+    identify(projection, await makeRoot());
     apply("anchor", "KeysCertified", {
       generation: 1n,
       certificate: hexlify(await makeCrossCertificate(await makeRoot())),

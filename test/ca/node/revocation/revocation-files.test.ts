@@ -10,7 +10,7 @@ import type { TickClock } from "../../../../src/ledger/ticks.js";
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
 import { type ListKind, RevocationFiles } from "../../../../src/ca/node/revocation/revocation-files.js";
 import { decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
-import { NOW, facts, hex, makeCrossCertificate, makeRoot, meshId, signX509 } from "../../core/fixtures.js";
+import { NOW, facts, hex, identify, makeCrossCertificate, makeRoot, meshId, signX509 } from "../../core/fixtures.js";
 import { applierTo, registerFleet } from "../../../ledger/support/events.js";
 import { createCrossCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
 import { currentPeriod } from "../../../../src/ca/core/issuance-rules.js";
@@ -27,7 +27,8 @@ async function projectionOf(quotas: readonly bigint[]): Promise<Projection> {
   const apply = applierTo(projection);
   const parameters = { certificatePeriodSeconds: BigInt(PERIOD_SECONDS), headLifetimeSeconds: 900n };
   apply("anchor", "GenesisAccepted", { meshId: hexlify(meshId), parameters });
-  const certificate = await makeCrossCertificate(await makeRoot(), facts);
+  const { rootCertificate } = identify(projection, await makeRoot());
+  const certificate = await makeCrossCertificate(rootCertificate, facts);
   apply("anchor", "KeysCertified", { generation: 1n, certificate: hexlify(certificate) });
   for (const [i, quota] of quotas.entries()) {
     const policy = { maximumLifetime: 3_600, quota: Number(quota) };

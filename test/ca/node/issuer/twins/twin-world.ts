@@ -29,7 +29,7 @@ import type { CalledRoute, DaemonHost } from "../../../../../src/committee/node/
 import { SigningStatus } from "../../../../../src/committee/node/signing-status.js";
 import { ledgerEvent, registerFleet } from "../../../../ledger/support/events.js";
 import { scratchFolder } from "../../../../base/runtime/scratch.js";
-import { NOW, makeCrossCertificate, makeRoot, meshId, trust } from "../../../core/fixtures.js";
+import { NOW, identify, makeCrossCertificate, makeRoot, meshId, trust } from "../../../core/fixtures.js";
 import { authority, issuerKey, madeTwins } from "../../../core/issuer/made-twins.js";
 import { withoutHandover } from "../../replication/without-handover.js";
 
@@ -75,6 +75,7 @@ export class TwinWorld {
     const world = new TwinWorld();
     const parameters = { certificatePeriodSeconds: 3_600n, headLifetimeSeconds: 900n };
     world.apply("anchor", "GenesisAccepted", { meshId: toHex0x(meshId), parameters });
+    identify(world.projection, await makeRoot());
     world.apply("anchor", "KeysCertified", { generation: 1n, certificate: toHex0x(cross) });
     registerFleet(world.projection, { fleetId: 1, base: 0, count: 100_000 });
     const { account: bytes, key } = made.fields.member;

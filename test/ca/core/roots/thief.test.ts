@@ -1,0 +1,231 @@
+/** A thief signs with the true root key, and changes one field at a time. Validators keep the last good version. */
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { der, derOid, derSequence } from "../../../../src/base/encoding/der.js";
+import { toHex0x } from "../../../../src/base/encoding/hex.js";
+import {
+  type TbsFields,
+  caExtensions,
+  decodeX509Certificate,
+  distinguishedName,
+  encodeTbsCertificate,
+  encodeX509Certificate,
+  extension,
+  keyIdentifier,
+} from "../../../../src/base/encoding/x509/x509.js";
+import { NAME_CONSTRAINTS, nameConstraints } from "../../../../src/base/encoding/x509/x509-extensions.js";
+import { meshDomain, meshLabel } from "../../../../src/base/encoding/x509/x509-names.js";
+import {
+  GROUP_KEYS,
+  type MeshFacts,
+  type Validity,
+  createCrossCertificate,
+} from "../../../../src/base/encoding/x509/x509-root.js";
+import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
+import { leftOutCertificates } from "../../../../src/ca/client/roots/ledger-certificates.js";
+import { decodeBundle } from "../../../../src/ca/core/bundle.js";
+import { CHAIN_PATH, createIssuerChain } from "../../../../src/ca/core/issuer/chain.js";
+import { createRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
+import { openRootDocuments } from "../../../../src/ca/node/issuer/root-documents.js";
+import { knownAuthority } from "../../../../src/ca/node/issuing/authority.js";
+import { publicKeyStruct } from "../../../../src/ledger/points.js";
+import { removeScratchFolders } from "../../../base/runtime/scratch.js";
+import { codeOf } from "../../../errors.js";
+import { NOW, facts, meshId, p256Holder, seed } from "../fixtures.js";
+import { madeChain, plainKey } from "../issuer/made-chain.js";
+import { YEAR, cross, group, rootWorld } from "./root-world.js";
+
+type World = Awaited<ReturnType<typeof rootWorld>>;
+type Forgery = (world: World) => Promise<Uint8Array> | Uint8Array;
+
+const ADDRESS = new Uint8Array(20).fill(7);
+const DOMAIN = meshDomain(meshLabel(meshId));
+const { keys } = group(1);
+
+const withFields =
+  (changed: Partial<MeshFacts>, times: Partial<Validity> = {}): Forgery =>
+  ({ root: { certificate: root, sign } }) =>
+    createCrossCertificate({
+      ...decodeX509Certificate(root, "root"),
+      ...times,
+      root,
+      facts: { ...facts, keys, ...changed },
+      sign,
+    });
+
+const signed = (fields: TbsFields, { sign }: Pick<World["root"], "sign">): Uint8Array => {
+  const tbs = encodeTbsCertificate(fields);
+  return encodeX509Certificate(tbs, KEY_TYPE.p256, sign(tbs));
+};
+
+/** Changes a field of the TBSCertificate. Its extensions are the four of a CA, the name constraints and the facts. */
+const withTbs =
+  (change: (fields: TbsFields) => Partial<TbsFields>, signer?: Pick<World["root"], "sign">): Forgery =>
+  async ({ root }) => {
+    const good = decodeX509Certificate(await cross(root, group(1)), "cross");
+    const extensions = [
+      ...caExtensions(good.key, 0, keyIdentifier(root.key)),
+      extension(NAME_CONSTRAINTS, true, nameConstraints([DOMAIN], [])),
+      extension(GROUP_KEYS, false, good.extensions.get(toHex0x(GROUP_KEYS).slice(2)) as Uint8Array),
+    ];
+    const fields = { ...good, extensions };
+    return signed({ ...fields, ...change(fields) }, signer ?? root);
+  };
+const withExtension = (position: number, make: (fields: TbsFields) => Uint8Array | undefined): Forgery =>
+  withTbs((fields) => ({ extensions: fields.extensions.toSpliced(position, 1, ...[make(fields) ?? []].flat()) }));
+const constraints = (...lists: Uint8Array[]) => extension(NAME_CONSTRAINTS, true, derSequence(...lists));
+const subtree = (tag: number, name: string) => derSequence(der(tag, new TextEncoder().encode(name)));
+const ONLY_CERTIFICATES = extension(derOid("2.5.29.15"), true, Uint8Array.of(3, 2, 2, 4));
+
+/** The type requires a forgery for each fact. The address of the CRL is the root's own choice, as the names are. */
+const FACTS: Record<Exclude<keyof MeshFacts, "crlUrl"> | keyof Validity, Forgery> = {
+  generation: withFields({ generation: 2 }),
+  keys: withFields({ keys: group(1, "thief").keys }),
+  meshId: withFields({ meshId: meshId.with(31, 1 ^ (meshId[31] as number)) }),
+  chainId: withFields({ chainId: 5n }),
+  anchor: withFields({ anchor: ADDRESS }),
+  registry: withFields({ registry: ADDRESS }),
+  revocationList: withFields({ revocationList: ADDRESS }),
+  notBefore: withFields({}, { notBefore: NOW + 1 }),
+  notAfter: withFields({}, { notAfter: NOW - 1 }),
+};
+
+const CROSS_CERTIFICATES: Record<string, Forgery> = {
+  ...FACTS,
+  "only the BLS key": withFields({ keys: { ...keys, bls: group(2).keys.bls } }),
+  "only the Ed25519 key": withFields({ keys: { ...keys, ed25519: group(2).keys.ed25519 } }),
+  "an end before the root's": withFields({}, { notAfter: NOW + 60 }),
+  "an end after the root's": withFields({}, { notAfter: NOW + 50 * YEAR }),
+  issuer: withTbs(() => ({ issuer: distinguishedName("other") })),
+  subject: withTbs(() => ({ subject: distinguishedName("other") })),
+  signature: withTbs(() => ({}), p256Holder("other")),
+  "path length": withExtension(0, ({ key }) => caExtensions(key, 1, ADDRESS)[0]),
+  "key usage": withExtension(1, () => ONLY_CERTIFICATES),
+  "subject key identifier": withExtension(2, () => caExtensions(p256Holder().key, 0, ADDRESS)[2]),
+  "authority key identifier": withExtension(3, ({ key }) => caExtensions(key, 0, ADDRESS)[3]),
+  "no name constraints": withExtension(4, () => undefined),
+  "another domain than the mesh's": withExtension(4, () => constraints(der(0xa0, subtree(0x82, "other.test")))),
+  "an excluded domain": withExtension(4, () =>
+    constraints(der(0xa0, subtree(0x82, DOMAIN)), der(0xa1, subtree(0x82, DOMAIN))),
+  ),
+  "a constraint on URIs": withExtension(4, () =>
+    constraints(der(0xa0, subtree(0x82, DOMAIN), subtree(0x86, "other.test"))),
+  ),
+  "a purpose": withExtension(6, () => extension(derOid("2.5.29.37"), false, derSequence(derOid("1.3.6.1.5.5.7.3.3")))),
+  "no certificate": () => Uint8Array.of(1),
+};
+
+const renewal =
+  (change: (fields: TbsFields) => Partial<TbsFields>): Forgery =>
+  ({ root }) => {
+    const extensions = caExtensions(root.key, 1, keyIdentifier(root.key));
+    const fields = { ...decodeX509Certificate(root.certificate, "root"), notAfter: NOW + 20 * YEAR, extensions };
+    return signed({ ...fields, ...change(fields) }, root);
+  };
+
+const RENEWALS: Record<string, Forgery> = {
+  notBefore: renewal(() => ({ notBefore: NOW + YEAR })),
+  notAfter: renewal(() => ({ notAfter: NOW - 1 })),
+  name: renewal(() => ({ subject: distinguishedName("other"), issuer: distinguishedName("other") })),
+  "path length": renewal(({ key }) => ({ extensions: caExtensions(key, 2, keyIdentifier(key)) })),
+  "key usage": renewal(({ extensions }) => ({ extensions: extensions.with(1, ONLY_CERTIFICATES) })),
+  "name constraints": renewal(({ extensions }) => ({
+    extensions: [...extensions, constraints(der(0xa0, subtree(0x82, "other.test")))],
+  })),
+};
+
+describe("validators whose root key is stolen", () => {
+  after(removeScratchFolders);
+
+  const post = (world: World, certificate: Uint8Array, generation = 1n): void =>
+    world.apply("anchor", "KeysCertified", { generation, certificate: toHex0x(certificate) });
+
+  /** Returns the newest cross-certificate in the bundle, and the one in TLS chains and EST. */
+  const served = async (world: World, generation = 1) => [
+    decodeBundle(await world.bundle()).crossCertificates.at(-1),
+    knownAuthority(world.projection, generation)?.crossCertificate,
+  ];
+
+  it("serve no cross-certificate with a fact or date that contradicts the ledger, and report it", async () => {
+    const accepted: string[] = [];
+    for (const [name, forge] of Object.entries(CROSS_CERTIFICATES)) {
+      const world = await rootWorld();
+      const good = await served(world);
+      post(world, await forge(world));
+      if ((await served(world)).join() !== good.join()) accepted.push(name);
+      expect(leftOutCertificates(world.projection), name).to.have.lengthOf(1);
+    }
+    expect(accepted).to.deep.equal([]);
+  });
+
+  it("serve the same certificate when no field is changed, and with the name constraints of release 0.3.0", async () => {
+    const former = constraints(der(0xa0, subtree(0x82, DOMAIN), subtree(0x81, DOMAIN), subtree(0x86, DOMAIN)));
+    for (const make of [withTbs(() => ({ serial: seed("other").slice(0, 16) })), withExtension(4, () => former)]) {
+      const world = await rootWorld();
+      const certificate = await make(world);
+      post(world, certificate);
+      expect(await served(world)).to.deep.equal([certificate, certificate]);
+    }
+  });
+
+  it("serve no renewal of the root that has not begun or changes more than its dates, and report it", async () => {
+    const accepted: string[] = [];
+    for (const [name, forge] of Object.entries({ ...RENEWALS, unchanged: renewal(() => ({ notBefore: NOW })) })) {
+      const world = await rootWorld();
+      world.apply("anchor", "RootRenewed", { certificate: toHex0x(await forge(world)) });
+      if (world.roots.toSign(1) !== undefined) accepted.push(name);
+      else expect(leftOutCertificates(world.projection), name).to.have.lengthOf(1);
+    }
+    expect(accepted).to.deep.equal(["unchanged"]);
+  });
+
+  it("serve no cross-certificate that ends with the root's certificate from before a renewal", async () => {
+    const world = await rootWorld();
+    await world.renew(20);
+    const good = await served(world);
+    post(world, await cross(world.first, group(1)));
+    expect(await served(world)).to.deep.equal(good);
+
+    world.projection.time = NOW + 11 * YEAR;
+    const { bls, ed25519 } = group(2).keys;
+    world.apply("groupKeys", "OfficeTaken", { generation: 2n, blsKey: publicKeyStruct(bls), edKey: toHex0x(ed25519) });
+    post(world, await cross(world.first, group(2)), 2n);
+    expect(await served(world, 2)).to.deep.equal([good[0], undefined]);
+  });
+
+  it("keep the cross-certificate of an expired root in service, until the renewed root has signed another", async () => {
+    const world = await rootWorld();
+    const good = await served(world);
+    world.projection.time = NOW + 11 * YEAR;
+    expect(await served(world)).to.deep.equal(good);
+    world.apply("anchor", "RootRenewed", { certificate: toHex0x(await renewal(() => ({}))(world)) });
+    expect(await served(world)).to.deep.equal(good);
+  });
+
+  it("keep their CRL and issuer chain when offered expired ones, or an issuer of an unknown generation", async () => {
+    const world = await rootWorld();
+    const host = { folder: { file: (name: string) => join(world.folder, name) }, mesh: world.mesh };
+    const member = { replication: { add: () => undefined }, nowSeconds: () => NOW, signingStatus: world };
+    const { routes } = await openRootDocuments(host as never, member as never, world.roots);
+    const offer = async (path: string, { encoded: body }: { readonly encoded: Uint8Array }) =>
+      routes.find((one) => one.method === "POST" && one.path === path)?.handle({ body } as never);
+
+    const root = decodeX509Certificate(world.root.certificate, "root");
+    const list = (number: number, nextUpdate: number) =>
+      createRootCrl({ number, thisUpdate: NOW - 100, nextUpdate, entries: [] }, root, world.root.sign);
+    await offer(CHAIN_PATH.firstRootCrl, await list(1, NOW + YEAR));
+    expect(await codeOf(offer(CHAIN_PATH.firstRootCrl, await list(2, NOW - 1)))).to.equal("expired");
+
+    const chainAt = async (now: number) => (await madeChain({ meshId, now, keys: [plainKey(101).key.bytes] })).chain;
+    const [good, old] = [await chainAt(NOW), await chainAt(NOW - 2 * YEAR)];
+    const issuers = good.issuers.map((issuer) => ({ ...issuer, generation: 2 }));
+    const chain = (fields: typeof good, sequence: number) =>
+      createIssuerChain({ ...fields, sequence }, world.root.sign);
+    await offer(CHAIN_PATH.chain, await chain(good, 1));
+    expect(await codeOf(offer(CHAIN_PATH.chain, await chain(old, 2)))).to.equal("expired");
+    expect(await codeOf(offer(CHAIN_PATH.chain, await chain({ ...good, issuers }, 2)))).to.equal("generation-unknown");
+    await offer(CHAIN_PATH.chain, await chain(good, 2));
+  });
+});
