@@ -28,6 +28,7 @@ import { type Finding, attempt, failure, ok, problem, warning, expiry } from "./
 import { conditionFinding } from "./condition-finding.js";
 import type { Examined } from "./folder-checks.js";
 import { checkBudgets } from "./grant-budgets.js";
+import { checkAuthorship, checkLeftOut } from "./root-checks.js";
 import { SYNCHRONISE, checkBundle, clockFinding, reportsOf } from "./swarm-checks.js";
 import { checkUpgrades } from "./upgrade-checks.js";
 
@@ -56,6 +57,9 @@ export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]):
       if (naming !== undefined) ofMesh.push(failure("successor", naming));
       const status = await meshStatus(ledger);
       ofMesh.push(...(await checkSwarm(ledger, status)));
+      ofMesh.push(...(await attempt("certificate", () => checkLeftOut(ledger))));
+      for (const { path } of folders.filter(({ role }) => role === "operator"))
+        ofMesh.push(...(await attempt("certificate", () => checkAuthorship(ledger, path))));
       ofMesh.push(...(await attempt("deadline", () => checkDeadlines(ledger, folders))));
       // Only the founder can act on these warnings, which would fail `--strict` for all other roles.
       if (folders.some(({ role }) => role === "operator"))

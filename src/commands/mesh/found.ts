@@ -13,7 +13,7 @@ import { rosterDigest } from "../../chain/roster.js";
 import { type CommandContext, action, parseAmount, readInput } from "../../terminal/command.js";
 import { checkedRpc, missing } from "../shared/options.js";
 import { text, withOperator } from "../shared/sessions.js";
-import { ownTerminal } from "../shared/terminal.js";
+import { ownTerminal, strictTerminal } from "../shared/terminal.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { certifyGroupKeys, checkedCrlUrl } from "../../operator/mesh/certification.js";
 import { awaitFirstKeys, expectFounders } from "../../operator/mesh/first-keys.js";
@@ -127,21 +127,8 @@ async function found(context: CommandContext, options: FoundOptions): Promise<vo
   context.print({ ...value, ...certified.value }, [...certified.lines, fingerprint, spare].join("\n"));
 }
 
-/**
- * Returns a confirmation prompt that fails if there is no terminal, so that the root CA does not sign unconfirmed.
- * `mesh certify` does not use it, because existing scripts expect that command to proceed.
- */
-function strictTerminal(): Terminal {
-  const refuse = async (): Promise<never> => {
-    throw new SwarmkeepError("the root CA has not signed: there is no terminal to confirm it", {
-      kind: "refused",
-      code: "not-confirmed",
-      advice: "Check the validators, and run the command at a terminal or with --yes.",
-    });
-  };
-  const { write, ask = refuse } = ownTerminal();
-  return { write, ask };
-}
+/** Keeps the root CA from signing unconfirmed. `mesh certify` does not use it, because existing scripts expect it to proceed. */
+const foundingTerminal = (): Terminal => strictTerminal("the root CA has not signed", "validators");
 
 /**
  * @param asks whether a terminal has to confirm the genesis
@@ -178,7 +165,7 @@ async function deploy(context: CommandContext, options: DeployOptions, asks: boo
   const registrars = await Promise.all(
     (options.initialGrant ?? []).map(async (path) => parseRegistrar(await read(path), path)),
   );
-  const terminal = strictTerminal();
+  const terminal = foundingTerminal();
   const isJson = context.globals.json === true;
   return withOperator(context, async (operator) => {
     const startChain = async (): Promise<bigint> => {
@@ -261,7 +248,7 @@ function certify(context: CommandContext, { crlUrl, again, yes = false }: Certif
           async confirm(hosts) {
             const holders = await keyHolders(ledger, members);
             if (isFounding) expectFounders(holders, members);
-            await confirmHolders(holders, hosts, isFounding ? strictTerminal() : ownTerminal(), yes);
+            await confirmHolders(holders, hosts, isFounding ? foundingTerminal() : ownTerminal(), yes);
           },
         }),
       ),

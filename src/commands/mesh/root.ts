@@ -5,9 +5,11 @@ import { join, resolve } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { type Command, Option } from "commander";
 
+import { checkedNameSpace } from "../../base/encoding/x509/name-spaces.js";
 import { meshLabel, meshName } from "../../base/encoding/x509/x509-names.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";
 import { parseDuration } from "../../base/runtime/option-values.js";
 import { writeOutput } from "../../base/runtime/output.js";
@@ -25,9 +27,14 @@ import {
   withTokenOptions,
 } from "../shared/options.js";
 import { meshFileOf, text, withOperator } from "../shared/sessions.js";
-import { YES, confirmPermanent, ownTerminal } from "../shared/terminal.js";
+import { YES, confirmPermanent, ownTerminal, strictTerminal } from "../shared/terminal.js";
 import { propose } from "./govern.js";
 import { type MeshLedger, rootNumber, withLedger, withSender } from "../../committee/client/ledger.js";
+import { hostTexts } from "../../ca/core/names/validator-hosts.js";
+import { checkedCrlUrl } from "../../operator/mesh/certification.js";
+import { type CertifiedNames, describeNames } from "../../operator/mesh/certified-names.js";
+import { changedNameSpaces, checkedSharedNames } from "../../operator/names/permitting.js";
+import type { StatedNames } from "../../operator/roots/proposed-names.js";
 import { createOperatorFolder, openOperatorFolder } from "../../operator/mesh/operator-folder.js";
 import {
   ROOT_LIFETIMES,
@@ -36,6 +43,7 @@ import {
   createRoot,
   createRootInCustody,
   createRootInToken,
+  readRootCertificate,
   successorLifetime,
 } from "../../operator/mesh/root-ca.js";
 import {
@@ -49,6 +57,7 @@ import { ROOT_REPLACEMENT } from "../../operator/proposals/kinds/root-replacemen
 import { rootsPem } from "../../ca/client/roots/device-roots.js";
 import {
   type RootWork,
+  adoptCertificates,
   importSpare,
   nameSpare,
   proposeReplacement,
@@ -97,6 +106,11 @@ export function registerRoot(mesh: Command): void {
     .addOption(external())
     .addOption(fastKeystore())
     .action(action(spare));
+  group
+    .command("adopt")
+    .description("show the names in service, and record their certificates as signed by this folder")
+    .option("--yes", YES)
+    .action(action(adopt));
   const replacing = group
     .command("replace")
     .description(ROOT_REPLACEMENT.command.description)
@@ -107,6 +121,9 @@ export function registerRoot(mesh: Command): void {
       "365d",
     )
     .addOption(new Option("--stolen", "the old key is stolen: there is no overlap").conflicts("overlap"))
+    .option("--domain [name...]", "with --stolen: the domains and IP ranges to permit, instead of the folder's own")
+    .option("--shared [name...]", "with --stolen: the names that all validators share, instead of the folder's own")
+    .option("--crl-url <address>", "with --stolen: the address of the CRL, instead of the folder's own")
     .addOption(
       new Option("--spare <folder>", "the old key is lost: use this spare key, after a public waiting time").conflicts([
         "lifetime",
@@ -120,8 +137,11 @@ export function registerRoot(mesh: Command): void {
     .addOption(new Option("--custody <folder>", "data folder of `swarmkeep keys` with the new key").conflicts("pkcs11"))
     .option("--root-key <name>", "the new key is this p256 key in custody (experimental)")
     .option("--out <file>", "file for the proposal", ROOT_REPLACEMENT.fileName)
-    .option("--statement <file>", "a proposal that enough operators have approved")
-    .option("--yes", YES)
+    .option("--yes", YES);
+  // The approved proposal decides all of these. Ignoring --stolen would leave a stolen root in devices' files.
+  const ofProposal = replacing.options.map((option) => option.attributeName()).filter((name) => name !== "yes");
+  replacing
+    .addOption(new Option("--statement <file>", "a proposal that enough operators have approved").conflicts(ofProposal))
     .action(action(replace));
 }
 
@@ -131,6 +151,10 @@ interface RootOptions extends TokenOptions, CustodyOptions, KeystoreOptions {
   readonly lifetime?: string;
   readonly externalRoot?: string;
   readonly stolen?: boolean;
+  /** True for an option without values. */
+  readonly domain?: readonly string[] | true;
+  readonly shared?: readonly string[] | true;
+  readonly crlUrl?: string;
   readonly spare?: string;
   readonly statement?: string;
   readonly yes?: boolean;
@@ -202,15 +226,18 @@ function renew(context: CommandContext, options: RootOptions): Promise<void> {
   });
 }
 
-async function termsOf({ ledger }: RootWork, { lifetime, externalRoot }: RootOptions) {
+async function termsOf({ ledger, operator }: RootWork, { lifetime, externalRoot, stolen }: RootOptions) {
   const [label, number] = [meshLabel(ledger.mesh.meshId), (await rootNumber(ledger)) + 1];
   const start = now() - CLOCK_SKEW_SECONDS;
+  // A thief may have renewed the root, with an end of its choice.
+  const previous =
+    stolen === true ? await readRootCertificate(operator.folder.path) : (await readRoots(ledger)).current;
   return {
     // Each key has its own name, since some TLS software finds an issuer by name alone.
     name: `${meshName(label)} root ${number}`,
     keyLabel: `swarmkeep-root-${label}-${number}`,
     now: start,
-    lifetime: rootLifetimeOf(lifetime) ?? successorLifetime((await readRoots(ledger)).current.notAfter, start),
+    lifetime: rootLifetimeOf(lifetime) ?? successorLifetime(previous.notAfter, start),
     external: externalRoot === undefined ? undefined : text(await readInput(externalRoot, 16_384)),
   };
 }
@@ -266,19 +293,63 @@ async function spareKey(context: CommandContext, work: RootWork, path: string): 
   return importSpare(work, opened).finally(() => opened.close());
 }
 
+function adopt(context: CommandContext, { yes = false }: { readonly yes?: boolean }): Promise<void> {
+  return withOperator(context, async (operator) =>
+    withLedger(await operator.meshFile(), async (ledger) => {
+      const confirm = (names: CertifiedNames, rootEnds: number): Promise<void> => {
+        const lines = [
+          `The root is valid until ${when(rootEnds)}, and certifies ${describeNames(names)}.`,
+          "Continue only if the founder chose all of this: a new root key will certify it too, even after a theft.",
+        ];
+        return confirmPermanent(yes, () => lines, strictTerminal("nothing was recorded", "names"));
+      };
+      const names = await adoptCertificates({ operator, ledger }, confirm);
+      const value = { hosts: hostTexts(names.hosts), shared: names.shared, domains: names.names, crlUrl: names.crlUrl };
+      context.print(value, `recorded     ${describeNames(names)}`);
+    }),
+  );
+}
+
+/** @throws SwarmkeepError `names-need-stolen`, and the errors of invalid names */
+function statedNames({ stolen, domain, shared, crlUrl }: RootOptions): StatedNames {
+  if (stolen !== true && (domain ?? shared ?? crlUrl) !== undefined) {
+    throw new SwarmkeepError("--domain, --shared and --crl-url apply only to the replacement of a stolen key", {
+      kind: "usage",
+      code: "names-need-stolen",
+      advice:
+        "Add --stolen. Otherwise change the names with `swarmkeep mesh names` or `swarmkeep mesh certify --again`.",
+    });
+  }
+  const spacesOf = (given: readonly string[] | true): string[] => (given === true ? [] : given.map(checkedNameSpace));
+  return {
+    ...(domain !== undefined && { names: changedNameSpaces([], { permit: spacesOf(domain) }) }),
+    ...(shared !== undefined && { shared: checkedSharedNames(spacesOf(shared)) }),
+    ...(crlUrl !== undefined && { crlUrl: checkedCrlUrl(crlUrl) }),
+  };
+}
+
+const willCertify = (names: CertifiedNames | undefined): string[] =>
+  names === undefined ? [] : [`The new key will certify ${describeNames(names)}.`];
+
 function replace(context: CommandContext, options: RootOptions): Promise<void> {
   const overlap = options.stolen === true ? 0 : parseDuration(options.overlap, "--overlap");
+  const stated = statedNames(options);
   return withWork(context, async (work) => {
     if (options.statement !== undefined) return submit(context, work, options.statement, options.yes === true);
     const certificate = await (options.spare === undefined
       ? newKey(work, options)
       : spareKey(context, work, options.spare));
-    const { proposal, names } = await proposeReplacement(work, certificate, options.spare !== undefined, overlap);
-    const notes = [
-      `The new key will certify: ${names.join(", ")}.`,
-      ...EARLIER_AGENTS,
-      `Back up ${work.operator.folder.path} before you submit this.`,
-    ];
+    const isSpare = options.spare !== undefined;
+    const { proposal, names, dropped } = await proposeReplacement(work, certificate, isSpare, overlap, stated);
+    const choice = willCertify(names);
+    if (dropped !== undefined) {
+      choice.push(
+        `It will not inherit the names in service: ${describeNames(dropped)}.`,
+        "If they are yours, as after restoring an older backup, run `swarmkeep mesh root adopt` and propose again.",
+      );
+      await confirmPermanent(options.yes === true, () => choice);
+    }
+    const notes = [...choice, ...EARLIER_AGENTS, `Back up ${work.operator.folder.path} before you submit this.`];
     if (options.spare === undefined && work.operator.root.keptIn === "elsewhere") {
       notes.push(
         "The old key is not in this folder, and has to sign. If it is lost, propose its spare key with --spare.",
@@ -291,8 +362,9 @@ function replace(context: CommandContext, options: RootOptions): Promise<void> {
 async function submit(context: CommandContext, work: RootWork, path: string, isAgreed: boolean): Promise<void> {
   const { operator, ledger } = work;
   const proposal = ROOT_REPLACEMENT.parse(text(await readInput(path, 65_536)));
-  const confirm = (): Promise<void> =>
-    confirmPermanent(isAgreed, async () => [ROOT_REPLACEMENT.proposed(proposal).description, ...EARLIER_AGENTS]);
+  const { description } = ROOT_REPLACEMENT.proposed(proposal);
+  const confirm = (names: CertifiedNames | undefined): Promise<void> =>
+    confirmPermanent(isAgreed, () => [description, ...willCertify(names), ...EARLIER_AGENTS]);
   const result = await replaceRoot(work, proposal, confirm);
   if ("waitsUntil" in result) return report(context, ledger, "next         run this command again after that time");
   await awaitValidators(context, ledger);

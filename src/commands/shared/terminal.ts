@@ -10,6 +10,23 @@ export function ownTerminal(): Terminal {
   return { write: (text) => void process.stderr.write(text), ask: isTerminal ? askAtTerminal : undefined };
 }
 
+/**
+ * Returns a prompt that refuses without a terminal, so that a script has to give `--yes`.
+ * @param outcome what follows from the refusal
+ * @param subject what the person has to check
+ */
+export function strictTerminal(outcome: string, subject: string): Terminal {
+  const refuse = async (): Promise<never> => {
+    throw new SwarmkeepError(`${outcome}: there is no terminal to confirm it`, {
+      kind: "refused",
+      code: "not-confirmed",
+      advice: `Check the ${subject}, and run the command at a terminal or with --yes.`,
+    });
+  };
+  const { write, ask = refuse } = ownTerminal();
+  return { write, ask };
+}
+
 /** Help of `--yes`. */
 export const YES = "do not ask for a confirmation at a terminal";
 

@@ -1,16 +1,16 @@
 /** Keeps the root CA from signing a cross-certificate that older validators cannot work with. */
 import { rangeOf } from "../../base/encoding/x509/name-spaces.js";
+import type { X509Certificate } from "../../base/encoding/x509/x509.js";
 import { announcesSecondListFormat } from "../../ca/core/x509/list-format.js";
 import type { DocumentHolder } from "../issuer/document-holders.js";
-import type { OperatedMesh } from "../issuer/operated-mesh.js";
 import { expectUpdated } from "./validator-versions.js";
 
 /**
- * Returns whether the newest cross-certificate has the profile of version 0.4.0. It checks only the announcement of the
+ * Returns whether a cross-certificate has the profile of version 0.4.0. It checks only the announcement of the
  * second CRL format, since every version that announces it also writes the new name constraints.
  */
-export async function hasCurrentProfile(mesh: OperatedMesh): Promise<boolean> {
-  return (await mesh.crossCertificates(mesh.generation)).slice(-1).some(announcesSecondListFormat);
+export function hasCurrentProfile(cross: X509Certificate): boolean {
+  return announcesSecondListFormat(cross);
 }
 
 /**

@@ -39,8 +39,7 @@ export class DocumentPublisher<T extends Signed> {
   async newest(isEmergency = false): Promise<T | undefined> {
     const kind = this.#kind;
     const { holders, quorum } = this.#mesh;
-    const stored = await readIfPresent(join(this.#folder, kind.file), kind.maximumLength);
-    const own = stored && kind.verify(stored);
+    const own = await this.stored();
     const { newest, answeringMembers: answering } = await fetchDocument(kind, holders);
     // Any n - f members include an honest one of the t that stored the last version.
     const needed = isEmergency ? quorum.f + 1 : quorum.a;
@@ -55,6 +54,13 @@ export class DocumentPublisher<T extends Signed> {
     if (own === undefined || newest === undefined) return own ?? newest;
     const mayBeForged = this.#mesh.wasRootStolen === true && kind.isReplaced(newest);
     return mayBeForged || orderOf(kind, newest) < orderOf(kind, own) ? own : newest;
+  }
+
+  /** Returns the last version that this folder has signed. @throws Refusal for a damaged file */
+  async stored(): Promise<T | undefined> {
+    const kind = this.#kind;
+    const encoded = await readIfPresent(join(this.#folder, kind.file), kind.maximumLength);
+    return encoded && kind.verify(encoded);
   }
 
   /** Returns whether a document was signed by a replaced root key, so that the current root has to sign it again. */

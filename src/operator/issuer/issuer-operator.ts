@@ -25,6 +25,7 @@ import {
   MAXIMUM_REVISIONS,
   createIssuerCertificate,
   hasConstraints,
+  hasCrlUrl,
   serialsOf,
 } from "../../ca/core/issuer/issuer-certificate.js";
 import type { IssuerRevocationReason, RevokedIssuer } from "../../ca/core/issuer/root-crl.js";
@@ -83,7 +84,7 @@ export class IssuerOperator {
   async add({ confirm, onRootKept, replaceRoot = false, ...place }: AddOptions = {}): Promise<ChainChange> {
     const { keeper, mesh, now } = this.#options;
     this.#expectClosedAdmission();
-    await mesh.keys();
+    await mesh.keys(keeper.root);
     const known = await this.#publisher.newest();
     const existing = await openSecondRoot(keeper);
     const isInUse = known !== undefined && isRootOf(existing, known);
@@ -165,17 +166,17 @@ export class IssuerOperator {
   }
 
   /**
-   * Reissues the active issuers' certificates if their name constraints differ from those that the first root permits.
+   * Reissues the active issuers' certificates if their names or CRL address differ from those of the first root.
    * Each issuer keeps its key, number and expiry, so the change takes effect immediately.
    * @throws SwarmkeepError `too-many-revisions`, and the errors of `renew`
    */
   async constrain(): Promise<ChainChange> {
-    const { mesh, now } = this.#options;
-    const [chain, { hosts, names, crlUrl }] = [await this.#chain(), await mesh.keys()];
+    const { keeper, mesh, now } = this.#options;
+    const [chain, { hosts, names, crlUrl }] = [await this.#chain(), await mesh.keys(keeper.root)];
     const { root, meshId } = chain;
     const wanted = { root, meshId, hosts, names };
     const outdated = usableIssuers(chain, mesh.generation, now()).filter(
-      ({ certificate }) => !hasConstraints(certificate, wanted),
+      ({ certificate }) => !hasConstraints(certificate, wanted) || !hasCrlUrl(certificate, crlUrl),
     );
     if (outdated.length === 0) return this.#published(chain, false);
     const second = await this.#secondRoot(chain);
@@ -217,7 +218,7 @@ export class IssuerOperator {
   }
 
   async #renew(known: IssuerChain, force: boolean): Promise<ChainChange> {
-    const { mesh, now } = this.#options;
+    const { keeper, mesh, now } = this.#options;
     // An expired root cannot certify. Do not throw: a local mesh must still start so that the root can be replaced.
     if (now() >= known.root.notAfter) return this.#published(known, false);
     const newest = newestIssuer(known, mesh.generation);
@@ -230,7 +231,7 @@ export class IssuerOperator {
         ? this.#published(known, false)
         : this.#renewCrl(known);
     }
-    const [keys, second] = [await mesh.keys(), await this.#secondRoot(known)];
+    const [keys, second] = [await mesh.keys(keeper.root), await this.#secondRoot(known)];
     const wanting = known.wanted === undefined ? await this.#want(known) : known;
     const number = wanting.lastNumber;
     await this.#publisher.publish(wanting);

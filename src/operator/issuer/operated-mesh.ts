@@ -18,6 +18,8 @@ import { readMeshState } from "../../committee/client/mesh-state.js";
 import { crossCertificatesBy } from "../../ca/client/roots/ledger-certificates.js";
 import { ifValid, rootsOf } from "../../ca/client/roots/ledger-roots.js";
 import { chainTrustOf } from "../../ca/core/issuer/document-kinds.js";
+import { expectOwnNames } from "../mesh/own-certificates.js";
+import type { RootAuthority } from "../mesh/root-ca.js";
 import { readCertifiedState, readRoots } from "../mesh/root-state.js";
 import { trustedRoots } from "../../ca/core/roots/root-history.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
@@ -44,8 +46,12 @@ export interface OperatedMesh extends ChainTrust {
   readonly holders: readonly DocumentHolder[];
   /** Reads the list of validators from the ledger again, since the committee may have changed. */
   currentHolders(): Promise<readonly DocumentHolder[]>;
-  /** Returns the keys in office. @throws SwarmkeepError `keys-uncertified`; Refusal */
-  keys(): Promise<CertifiedKeys>;
+  /**
+   * Returns the keys in office.
+   * @param signer the root of a founder who is about to sign their names
+   * @throws SwarmkeepError `keys-uncertified`, `certificate-foreign`; Refusal
+   */
+  keys(signer?: Pick<RootAuthority, "folder">): Promise<CertifiedKeys>;
   /** Returns the root's certificates for a generation, including those that are not in service. */
   crossCertificates(generation: number): Promise<X509Certificate[]>;
 }
@@ -86,7 +92,8 @@ export async function readOperatedMesh(ledger: MeshLedger): Promise<OperatedMesh
     holders,
     currentHolders: () => documentHolders(ledger, "all"),
     crossCertificates,
-    async keys() {
+    async keys(signer) {
+      if (signer !== undefined) await expectOwnNames(ledger, signer.folder);
       const cross = await crossCertificateInOffice(ledger, generation);
       const { encoded } = cross;
       // The keys come from the root's own certificate, so that a ledger endpoint cannot substitute others.
@@ -117,7 +124,8 @@ async function expectPlausibleClock({ endpoint }: MeshLedger): Promise<void> {
   });
 }
 
-function uncertified(generation: number): never {
+/** @throws SwarmkeepError `keys-uncertified` */
+export function uncertified(generation: number): never {
   throw new SwarmkeepError(`the root CA has not certified the group keys of generation ${generation}`, {
     kind: "usage",
     code: "keys-uncertified",

@@ -67,7 +67,7 @@ export async function renewFirstRootCrl(options: FirstRootCrlOptions): Promise<P
   expectSignsCrls(root);
   const revoked = revoke === undefined ? [] : await certificatesToRevoke(mesh, revoke);
   const publisher = new DocumentPublisher(firstRootCrlKind(mesh, nativeSignatures), keeper.folder.path, mesh);
-  const last = await publisher.newest();
+  const [last, stored] = [await publisher.newest(), await publisher.stored()];
   const isKept =
     ifDue && last !== undefined && !publisher.isReplaced(last) && now < replacedFrom(last, RENEWAL_SECONDS);
   const list = isKept
@@ -78,7 +78,9 @@ export async function renewFirstRootCrl(options: FirstRootCrlOptions): Promise<P
           .map(({ serial }) => ({ serial, revoked: time, reason: revoke?.reason ?? "replaced" }));
         // Keep all earlier entries, because a cross-certificate expires only with the root.
         const entries = [...(last === undefined || publisher.isReplaced(last) ? [] : last.entries), ...added];
-        return rootList(keeper.root, root, { number, time, entries, lifetime: options.lifetime ?? lifetimeOf(last) });
+        const mayBeForged = last !== undefined && mesh.wasRootStolen === true && publisher.isReplaced(last);
+        const lifetime = options.lifetime ?? lifetimeOf(mayBeForged ? stored : last);
+        return rootList(keeper.root, root, { number, time, entries, lifetime });
       });
   return { list, ...(await publisher.publish(list)) };
 }

@@ -9,7 +9,7 @@ import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { type X509Certificate, decodeX509Certificate, isIssuedBy } from "../../base/encoding/x509/x509.js";
 import { readOwnNames, readSharedNames } from "../../base/encoding/x509/x509-own-names.js";
-import { type MeshFacts, createCrossCertificate, isCrlUrl, readMeshFacts } from "../../base/encoding/x509/x509-root.js";
+import { type MeshFacts, createCrossCertificate, isCrlUrl } from "../../base/encoding/x509/x509-root.js";
 import type { MemberHosts } from "../../base/encoding/x509/x509-root-use.js";
 import { blsPublicKey } from "../../ledger/points.js";
 import type { Receipt, TransactionSender } from "../../ledger/sender.js";
@@ -25,12 +25,12 @@ import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import type { RootAuthority } from "./root-ca.js";
 import { isHistoryMissing } from "../../ledger/pruning.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
-import { crossCertificateOf, crossCertificatesBy } from "../../ca/client/roots/ledger-certificates.js";
-import { rootsOf } from "../../ca/client/roots/ledger-roots.js";
+import { crossCertificateOf } from "../../ca/client/roots/ledger-certificates.js";
+import { type CertifiedNames, namesOf, withSharedNames } from "./certified-names.js";
+import { authorshipOf, expectOwnNames, generationOf, inheritedCertificates, recordAsOwn } from "./own-certificates.js";
 import { expectInForce, halvesOf, readCertifiedState, readRoots } from "./root-state.js";
 import { isRenewal } from "../../ca/core/roots/root-steps.js";
 import { RELEASES } from "../../ledger/compat/release.js";
-import { meshDomain, meshLabel } from "../../base/encoding/x509/x509-names.js";
 
 /** Returns the newest generation and its keys from the ledger. @throws SwarmkeepError `no-group-keys` */
 export async function groupFacts({ contracts, places, mesh }: MeshLedger): Promise<MeshFacts> {
@@ -69,6 +69,11 @@ async function memberHosts(ledger: MeshLedger, generation: number, isFirst: bool
   return endpointHosts(members.flatMap(({ contact }) => contact?.endpoint ?? []));
 }
 
+/** Returns the hosts that validators have registered, except those in the name space of a grant. */
+export async function registeredHosts(ledger: MeshLedger): Promise<MemberHosts> {
+  return hostsToName(await memberHosts(ledger, 0, false), { dns: [], ip: [] }, await validNameGrants(ledger));
+}
+
 /** Returns the time of a block, or the start of the mesh if the node has dropped that block. */
 async function validFrom({ endpoint, contracts }: MeshLedger, block: number | undefined): Promise<number> {
   try {
@@ -84,11 +89,7 @@ async function validFrom({ endpoint, contracts }: MeshLedger, block: number | un
  * are copied into the next certificate and a ledger endpoint must not be able to add any.
  */
 export async function newestCrossCertificate(ledger: MeshLedger): Promise<X509Certificate | undefined> {
-  const { projection } = await readCertifiedState(ledger);
-  const { current, replaced, overlapUntil } = rootsOf(projection, ledger.mesh);
-  // A new root key inherits the names that the previous key certified, unless that key was stolen.
-  const roots = [...(overlapUntil === 0 ? [] : replaced.slice(-1)), current];
-  return roots.flatMap((root) => [...crossCertificatesBy(projection, root).values()]).at(-1);
+  return (await inheritedCertificates(ledger)).at(-1);
 }
 
 /** Returns the grants of names that are neither expired nor cancelled. */
@@ -98,14 +99,8 @@ export async function validNameGrants(ledger: MeshLedger): Promise<NameGrant[]> 
 }
 
 /** Content of a cross-certificate. */
-export interface CertifiedContent {
+export interface CertifiedContent extends Omit<CertifiedNames, "crlUrl"> {
   readonly facts: MeshFacts;
-  /** Hosts of members. */
-  readonly hosts: MemberHosts;
-  /** DNS names for all members. */
-  readonly shared: readonly string[];
-  /** Name spaces for registrars. */
-  readonly names: readonly string[];
   /** Announces the second format of revocation lists. Later certificates repeat the announcement by themselves. */
   readonly secondListFormat?: boolean;
 }
@@ -150,11 +145,6 @@ async function crossCertificate(
   });
 }
 
-/** Returns the hosts with other shared names in place of the present ones. */
-function withSharedNames({ dns, ip, shared: before = [] }: MemberHosts, shared: readonly string[]): MemberHosts {
-  return { dns: [...new Set([...dns.filter((name) => !before.includes(name)), ...shared])], ip, shared };
-}
-
 export interface Certified {
   readonly facts: MeshFacts;
   /** X.509, DER. */
@@ -197,7 +187,7 @@ export function checkedCrlUrl(crlUrl: string): string {
 
 /**
  * Certifies the newest generation on the ledger, unless it is already certified.
- * @throws SwarmkeepError `no-group-keys`, `bad-crl-url`
+ * @throws SwarmkeepError `no-group-keys`, `bad-crl-url`, `certificate-foreign`
  */
 export async function certifyGroupKeys(
   ledger: MeshLedger,
@@ -210,6 +200,7 @@ export async function certifyGroupKeys(
   const known = crossCertificateOf((await readCertifiedState(ledger)).projection, facts.generation);
   if (known !== undefined && !again) return { facts, certificate: known.encoded, receipt: undefined };
 
+  await expectOwnNames(ledger, root.folder);
   // Read the hosts only once, because a member could change its endpoint while the root's owner is confirming them.
   const registered = await memberHosts(ledger, facts.generation, known === undefined);
   const newest = await newestCrossCertificate(ledger);
@@ -256,6 +247,9 @@ export async function postCertificate(
     certificate,
     ...halvesOf(signature),
   ]);
+  // A folder without a record has taken the names from the ledger, so they become its own only by `mesh root adopt`.
+  const { own, inService } = await authorshipOf(ledger, root.folder);
+  if (own !== undefined || inService.length === 0) await recordAsOwn(root.folder, [certificate]);
   const receipt = await sender.send({ to: addresses.anchor, data, action: "certify the group keys" });
   return { facts, certificate, receipt };
 }
@@ -283,7 +277,7 @@ async function publishedRoot(
 
 /**
  * Certifies the current group keys under a renewed or new root, unless already done. Hosts and names are unchanged.
- * @param model the cross-certificate from which they are copied if this root key has signed none; by default the newest
+ * @param model the cross-certificate from which they are copied after the replacement of a stolen key
  */
 export async function certifyUnderRoot(
   ledger: MeshLedger,
@@ -292,17 +286,16 @@ export async function certifyUnderRoot(
   model?: X509Certificate,
 ): Promise<void> {
   const [root, facts] = [await publishedRoot(ledger, given, sender), await groupFacts(ledger)];
-  const own = decodeX509Certificate(root.certificate, "root");
-  const last = (await newestCrossCertificate(ledger)) ?? model;
-  if (last === undefined) return void (await certifyGroupKeys(ledger, root, sender, { again: true }));
-  const { generation, crlUrl } = readMeshFacts(last, "crossCertificate");
-  if (generation === facts.generation && last.notAfter === own.notAfter && isIssuedBy(last, own, nativeSignatures))
-    return;
-  const hosts = permittedHosts(last.encoded);
-  await postCertificate(ledger, root, sender, {
-    facts: { ...facts, crlUrl },
-    hosts: { ...hosts, dns: hosts.dns.filter((host) => host !== meshDomain(meshLabel(facts.meshId))) },
-    names: readOwnNames(last),
-    shared: readSharedNames(last),
-  });
+  const certificate = decodeX509Certificate(root.certificate, "root");
+  const { inService, own } = await authorshipOf(ledger, root.folder);
+  const newest = inService.at(-1);
+  const isDone =
+    newest?.notAfter === certificate.notAfter &&
+    generationOf(newest) === facts.generation &&
+    isIssuedBy(newest, certificate, nativeSignatures);
+  if (isDone) return;
+  const source = newest === undefined ? model : (own ?? newest);
+  if (source === undefined) return void (await certifyGroupKeys(ledger, root, sender, { again: true }));
+  const { crlUrl, ...names } = namesOf(source);
+  await postCertificate(ledger, root, sender, { facts: { ...facts, crlUrl }, ...names });
 }

@@ -6,6 +6,7 @@
  * root-token.json             the place of its key in a PKCS#11 token
  * root-custody.json           or in custody (custody-link.ts)
  * later-roots/                the same files for each later key; root.pem selects the one in force
+ * cross-certificates.pem      the certificates for the group keys that this folder has signed (own-certificates.ts)
  * spare-naming.sig            in the folder of a spare key: the signature of the root that named it
  * p256/                       the P-256 root, with the same files
  * issuer-chain.cbor           the newest issuer chain

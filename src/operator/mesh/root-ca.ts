@@ -17,6 +17,7 @@ import { rawSignature } from "../../base/encoding/ecdsa-signature.js";
 import { parseSinglePem, pem } from "../../base/encoding/pem.js";
 import { normalizeP256Signature } from "../../base/encoding/public-key-info.js";
 import { Refusal } from "../../base/encoding/refusal.js";
+import type { X509Certificate } from "../../base/encoding/x509/x509.js";
 import { createRootCertificate, verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
 import { expectUsableRoot } from "../../base/encoding/x509/x509-root-use.js";
 import { deviceKeyOf } from "../../ca/client/provisioning/identity.js";
@@ -54,6 +55,8 @@ export interface RootAuthority {
   readonly certificate: Uint8Array;
   /** P-256. */
   readonly key: DeviceKey;
+  /** The data folder that has this root, and the record of what it has signed. */
+  readonly folder: string;
   readonly keptIn: "file" | "token" | "custody" | "elsewhere";
   /**
    * Signs `message` with ECDSA and SHA-256: r | s, 64 bytes, s in the lower half, as the ledger requires.
@@ -200,6 +203,11 @@ export async function adoptRoot(folder: string, text: string, now = Math.floor(D
  * @throws SwarmkeepError `no-root`, `bad-root`, and file errors.
  */
 export async function openRoot(folder: string, sealer: Sealer, custody?: Custody): Promise<RootAuthority> {
+  return openRootOf((await readRootCertificate(folder)).encoded, folder, sealer, custody);
+}
+
+/** Reads the certificate of the folder's current root CA. @throws SwarmkeepError `no-root`, `bad-root` */
+export async function readRootCertificate(folder: string): Promise<X509Certificate> {
   const content = await readIfPresent(join(folder, CERTIFICATE_FILE), 16_384);
   if (content === undefined) {
     throw new SwarmkeepError(`${folder} contains no root CA`, {
@@ -209,7 +217,7 @@ export async function openRoot(folder: string, sealer: Sealer, custody?: Custody
       details: { folder },
     });
   }
-  return openRootOf(certificateOf(decodeText(content)), folder, sealer, custody);
+  return checked(() => verifyRootCertificate(certificateOf(decodeText(content)), nativeSignatures));
 }
 
 /** Returns the folder for a key that is to replace the root's, whether it exists or not. */
@@ -265,24 +273,22 @@ export async function openRootOf(
   custody?: Custody,
 ): Promise<RootAuthority> {
   const key = rootKey(certificate);
-  const folder = keyFolder(top, key);
+  const [folder, known] = [keyFolder(top, key), { certificate, key, folder: top }];
   const inCustody = await readCustodyLink(join(folder, CUSTODY_FILE), "p256", custody);
   // Compare the keys, because the custody link may be left over from an earlier, failed `mesh init`.
   if (inCustody !== undefined && equalBytes(p256.Point.fromBytes(key.bytes).toBytes(false), inCustody.publicKey)) {
-    return { certificate, key, keptIn: "custody", sign: (_, message) => custodySigner(inCustody)(message) };
+    return { ...known, keptIn: "custody", sign: (_, message) => custodySigner(inCustody)(message) };
   }
   const pkcs8 = await sealer.readIfPresent(join(folder, KEY_FILE), KEY_PURPOSE);
   if (pkcs8 === undefined) {
     const inToken = await readTokenRoot(folder, key);
-    if (inToken !== undefined)
-      return { certificate, key, keptIn: "token", sign: async (_, message) => inToken(message) };
-    return { certificate, key, keptIn: "elsewhere", sign: externalSigner(top, key) };
+    if (inToken !== undefined) return { ...known, keptIn: "token", sign: async (_, message) => inToken(message) };
+    return { ...known, keptIn: "elsewhere", sign: externalSigner(top, key) };
   }
   const privateKey = createPrivateKey({ key: Buffer.from(pkcs8), format: "der", type: "pkcs8" });
   pkcs8.fill(0);
   return {
-    certificate,
-    key,
+    ...known,
     keptIn: "file",
     sign: async (_, message) =>
       normalizeP256Signature(sign("sha256", message, { key: privateKey, dsaEncoding: "ieee-p1363" })),

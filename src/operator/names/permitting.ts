@@ -4,13 +4,11 @@
  */
 import { covers, isHostName } from "../../base/encoding/x509/name-spaces.js";
 import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
-import { meshDomain, meshLabel } from "../../base/encoding/x509/x509-names.js";
 import { MAXIMUM_NAME_SPACES, MAXIMUM_SHARED_NAMES } from "../../base/encoding/x509/x509-own-names.js";
-import { verifyCrossCertificate } from "../../base/encoding/x509/x509-root.js";
+import { readMeshFacts } from "../../base/encoding/x509/x509-root.js";
 import { isPermittedBy } from "../../base/encoding/x509/x509-root-use.js";
 import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
-import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import {
@@ -20,9 +18,10 @@ import {
   hasCurrentProfile,
 } from "../compat/name-support.js";
 import { type CertifiedContent, postCertificate } from "../mesh/certification.js";
-import { permittedHosts } from "../../ca/core/x509/x509-authority.js";
+import { namesOf } from "../mesh/certified-names.js";
+import { expectOwnNames } from "../mesh/own-certificates.js";
 import { type ChainChange, IssuerOperator } from "../issuer/issuer-operator.js";
-import { type OperatedMesh, crossCertificateInOffice, operatedMesh } from "../issuer/operated-mesh.js";
+import { crossCertificateInOffice, operatedMesh } from "../issuer/operated-mesh.js";
 import type { RootOwner } from "../issuer/second-root.js";
 
 export interface NameChange {
@@ -59,8 +58,9 @@ export async function changeOwnNames(
   change: NameChange,
 ): Promise<ChangedNames> {
   const mesh = await operatedMesh(ledger);
-  const { names: before = [], hosts } = await mesh.keys();
-  const { shared: sharedBefore = [] } = hosts;
+  const cross = await crossCertificateInOffice(ledger, mesh.generation);
+  await expectOwnNames(ledger, keeper.root.folder);
+  const { names: before, shared: sharedBefore } = namesOf(cross);
   const shared = change.shared === undefined ? sharedBefore : checkedSharedNames(change.shared);
   const newlyShared = shared.filter((name) => !sharedBefore.includes(name));
   const permitted = changedNameSpaces(before, change);
@@ -71,12 +71,12 @@ export async function changeOwnNames(
   if (second !== undefined) expectPermittedBy(second, "P-256 root", [...added, ...newlyShared]);
   await expectRangesRead(mesh.holders, added, change.force === true);
   if (newlyShared.length > 0) await expectSharedNames(mesh.holders, change.force === true);
-  const secondListFormat = change.updatesProfile === true && !(await hasCurrentProfile(mesh));
+  const secondListFormat = change.updatesProfile === true && !hasCurrentProfile(cross);
   if (secondListFormat) await expectSecondListFormat(mesh.holders, change.force === true);
   const isSame = !secondListFormat && permitted.join() === before.join() && shared.join() === sharedBefore.join();
   const receipt = isSame
     ? undefined
-    : await certifyNames(ledger, keeper, sender, mesh, { names: permitted, shared, secondListFormat });
+    : await certifyNames(ledger, keeper, sender, cross, { names: permitted, shared, secondListFormat });
   return { permitted, shared, receipt, p256: second && (await issuer.constrain()) };
 }
 
@@ -88,14 +88,12 @@ async function certifyNames(
   ledger: MeshLedger,
   { root }: RootOwner,
   sender: TransactionSender,
-  mesh: OperatedMesh,
+  cross: X509Certificate,
   content: Pick<CertifiedContent, "names" | "shared" | "secondListFormat">,
 ): Promise<Receipt | undefined> {
-  const { encoded } = await crossCertificateInOffice(ledger, mesh.generation);
-  const facts = verifyCrossCertificate(encoded, decodeX509Certificate(mesh.rootCertificate, "root"), nativeSignatures);
-  const hosts = permittedHosts(encoded);
-  const dns = hosts.dns.filter((host) => host !== meshDomain(meshLabel(mesh.meshId)));
-  return (await postCertificate(ledger, root, sender, { facts, hosts: { ...hosts, dns }, ...content })).receipt;
+  const { hosts } = namesOf(cross);
+  const facts = readMeshFacts(cross, "crossCertificate");
+  return (await postCertificate(ledger, root, sender, { facts, hosts, ...content })).receipt;
 }
 
 /**

@@ -9,9 +9,7 @@ import { join } from "node:path";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { toHex0x } from "../../base/encoding/hex.js";
 import { Refusal } from "../../base/encoding/refusal.js";
-import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
-import { readOwnNames } from "../../base/encoding/x509/x509-own-names.js";
-import { readMeshFacts } from "../../base/encoding/x509/x509-root.js";
+import { MAXIMUM_X509_LENGTH, type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import type { TransactionSender } from "../../ledger/sender.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
@@ -21,8 +19,11 @@ import { statementDigest } from "../../base/statements/eip712.js";
 import { decodeText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
-import { certifyUnderRoot, newestCrossCertificate } from "../mesh/certification.js";
+import { certifyUnderRoot, groupFacts, newestCrossCertificate } from "../mesh/certification.js";
+import { type CertifiedNames, namesOf } from "../mesh/certified-names.js";
 import type { OperatorFolder } from "../mesh/operator-folder.js";
+import { expectOwnNames, inheritedCertificates, recordAsOwn } from "../mesh/own-certificates.js";
+import { type StatedNames, modelOf, namesAfterTheft } from "./proposed-names.js";
 import {
   ROOT_LIFETIMES,
   type RootAuthority,
@@ -35,7 +36,6 @@ import {
 import { expectChangeableRoot, expectInForce, readRoots, waitingRoot } from "../mesh/root-state.js";
 import { ROOT_REPLACEMENT, type ReplacementProposal, proposedRoot } from "../proposals/kinds/root-replacement.js";
 import { openValidators } from "../../ca/client/swarm-signature.js";
-import { hostTexts } from "../../ca/core/names/validator-hosts.js";
 import {
   hasSameKey,
   isRenewal,
@@ -43,8 +43,8 @@ import {
   successionValues,
   verifyRootStep,
 } from "../../ca/core/roots/root-steps.js";
-import { permittedHosts } from "../../ca/core/x509/x509-authority.js";
 import { DRAFT_SECONDS } from "../issuer/document-publisher.js";
+import { uncertified } from "../issuer/operated-mesh.js";
 import { openSecondRoot } from "../issuer/second-root.js";
 import { type LedgerRoots, ifValid, lastingSeparator } from "../../ca/client/roots/ledger-roots.js";
 
@@ -67,7 +67,8 @@ async function draftPath({ folder }: OperatorFolder, name: string): Promise<stri
 
 /**
  * Extends the root to `lifetime` seconds from now, and certifies the group keys for as long.
- * @throws SwarmkeepError `root-not-extended`, `root-not-in-force`, `contracts-too-old`, `root-signature-needed`
+ * @throws SwarmkeepError `root-not-extended`, `root-not-in-force`, `contracts-too-old`, `root-signature-needed`,
+ * `certificate-foreign`
  */
 export async function renewRoot(
   { operator, ledger, sender, now }: RootWork,
@@ -76,6 +77,7 @@ export async function renewRoot(
   await expectChangeableRoot(ledger);
   const [{ root, folder }, roots] = [operator, await readRoots(ledger)];
   expectInForce(root, roots);
+  await expectOwnNames(ledger, folder.path);
   const draft = await draftPath(operator, `root-renewal.${lifetime}`);
   const begun = Number(decodeText((await readIfPresent(draft, 64)) ?? new Uint8Array()));
   const isContinued = begun <= now && now < begun + DRAFT_SECONDS;
@@ -104,6 +106,27 @@ export async function renewRoot(
   await selectRoot(folder.path, certificate);
   await certifyUnderRoot(ledger, { ...root, certificate }, sender);
   await rm(draft);
+}
+
+/**
+ * Records the certificates in service as the folder's own, including a renewal of the root.
+ * @param confirm called first, with their newest names and the root's end; a rejection prevents it
+ * @throws SwarmkeepError `keys-uncertified`
+ */
+export async function adoptCertificates(
+  { operator: { folder, root }, ledger }: Pick<RootWork, "operator" | "ledger">,
+  confirm: (names: CertifiedNames, rootEnds: number) => Promise<void>,
+): Promise<CertifiedNames> {
+  const [inService, { current }] = [await inheritedCertificates(ledger), await readRoots(ledger)];
+  const names = namesOf(inService.at(-1) ?? uncertified((await groupFacts(ledger)).generation));
+  await confirm(names, current.notAfter);
+  await recordAsOwn(
+    folder.path,
+    inService.map(({ encoded }) => encoded),
+  );
+  if (isRenewal(current, decodeX509Certificate(root.certificate, "root")))
+    await selectRoot(folder.path, current.encoded);
+  return names;
 }
 
 /** Returns the signature of the current root that names `next` as its successor. */
@@ -190,8 +213,7 @@ function folderOfKey({ folder, root }: OperatorFolder, next: Pick<X509Certificat
 }
 
 /**
- * Path of the cross-certificate that is saved with the proposal. The new root copies its names from there, because a
- * thief of the old key could publish other names in the meantime.
+ * Path of the cross-certificate that is saved with the proposal. After a theft, the new root copies its names from there.
  */
 const modelPath = (operator: OperatorFolder, next: X509Certificate): string =>
   join(folderOfKey(operator, next), "proposed-names.der");
@@ -199,18 +221,23 @@ const modelPath = (operator: OperatorFolder, next: X509Certificate): string =>
 /**
  * Proposes a key of the founder's folder as the next root.
  * @param overlap seconds; 0 if the old key is stolen
- * @returns also the hosts, names and address of the revocation list that the new key will certify
+ * @param stated names in place of the folder's own, if the old key is stolen
+ * @returns also the names that the new key will certify, and those in service if they differ
+ * @throws SwarmkeepError `certificate-foreign`, `names-unknown`
  */
 export async function proposeReplacement(
   { operator, ledger, now }: RootWork,
   certificate: Uint8Array,
   isSpare: boolean,
   overlap: number,
+  stated: StatedNames = {},
 ) {
   const [roots, next] = [await readRoots(ledger), decodeX509Certificate(certificate, "root")];
   if (!isSpare) expectInForce(operator.root, roots);
   await expectUnused(operator, roots, next);
-  const model = await newestCrossCertificate(ledger);
+  if (overlap !== 0) await expectOwnNames(ledger, operator.folder.path);
+  const theft = overlap === 0 ? await namesAfterTheft(ledger, operator.folder.path, stated) : undefined;
+  const model = await (theft === undefined ? newestCrossCertificate(ledger) : modelOf(ledger, next, theft.names));
   if (model !== undefined) await writeAtomically(modelPath(operator, next), model.encoded);
   const waiting = isSpare ? Number((await ledger.contracts.anchor.parameters()).recoverySeconds) : 0;
   const fields = {
@@ -220,29 +247,33 @@ export async function proposeReplacement(
     overlapUntil: BigInt(overlap === 0 ? 0 : Math.min(now + waiting + overlap, roots.current.notAfter)),
     expiry: BigInt(now + PROPOSAL_SECONDS),
   };
-  const names = model === undefined ? [] : [...hostTexts(permittedHosts(model.encoded)), ...readOwnNames(model)];
-  const crlUrl = model && readMeshFacts(model, "crossCertificate").crlUrl;
-  if (crlUrl !== undefined) names.push(crlUrl);
-  return { proposal: await ROOT_REPLACEMENT.propose(ledger, fields, async () => ""), names };
+  const proposal = await ROOT_REPLACEMENT.propose(ledger, fields, async () => "");
+  return { proposal, names: model && namesOf(model), dropped: theft?.dropped };
 }
 
 /**
  * Takes an approved replacement as far as the ledger allows, and certifies the group keys with the new key.
- * @param confirm called before the submission; a rejection prevents it
+ * @param confirm called before the submission, with the names that the new key will certify; a rejection prevents it
  * @returns the new root, or the end of the waiting time
  */
 export async function replaceRoot(
   work: RootWork,
   proposal: ReplacementProposal,
-  confirm: () => Promise<void>,
+  confirm: (names: CertifiedNames | undefined) => Promise<void>,
 ): Promise<{ readonly root: RootAuthority } | { readonly waitsUntil: number }> {
   const { operator, ledger, sender, now } = work;
   const next = proposedRoot(proposal);
-  const model = await readIfPresent(modelPath(operator, next));
+  const saved = await readIfPresent(modelPath(operator, next), MAXIMUM_X509_LENGTH);
+  const model = saved && decodeX509Certificate(saved, "crossCertificate");
   const root = await openRootOf(next.encoded, operator.folder.path, operator.sealer, operator.custody);
   const request = toHex0x(ROOT_REPLACEMENT.digest(proposal));
   const isDone = (await readRoots(ledger)).certificates.some(({ encoded }) => equalBytes(encoded, next.encoded));
-  if (!isDone && (await waitingRoot(ledger))?.request !== request) await submit(work, proposal, root, confirm);
+  if (!isDone && (await waitingRoot(ledger))?.request !== request) {
+    const isStolen = proposal.overlapUntil === 0n;
+    if (!isStolen) await expectOwnNames(ledger, operator.folder.path);
+    const source = isStolen ? model : await newestCrossCertificate(ledger);
+    await submit(work, proposal, root, () => confirm(source && namesOf(source)));
+  }
   const waiting = await waitingRoot(ledger);
   if (waiting?.request === request) {
     if ((await blockTime(ledger.endpoint, "latest")) <= waiting.until) return { waitsUntil: waiting.until };
@@ -252,7 +283,7 @@ export async function replaceRoot(
   const roots = await readRoots(ledger);
   expectInForce(root, roots);
   await selectRoot(operator.folder.path, roots.current.encoded);
-  await certifyUnderRoot(ledger, root, sender, model && decodeX509Certificate(model, "crossCertificate"));
+  await certifyUnderRoot(ledger, root, sender, model);
   // The spare key's certificate may have expired in storage.
   if (roots.current.notAfter < now) await renewRoot({ ...work, operator: { ...operator, root } });
   return { root };

@@ -3,7 +3,7 @@
  * accept.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
-import { concatBytes } from "@noble/hashes/utils.js";
+import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { Signer } from "../../../base/encoding/cose.js";
@@ -18,6 +18,7 @@ import {
   keyIdentifier,
 } from "../../../base/encoding/x509/x509.js";
 import {
+  CRL_DISTRIBUTION_POINTS,
   NAME_CONSTRAINTS,
   crlDistributionPoints,
   nameConstraints,
@@ -85,6 +86,13 @@ function constraintsOf({ root, meshId, hosts: all, names }: Constrained): Uint8A
 /** Whether an issuer's certificate permits exactly these hosts and names. */
 export function hasConstraints({ nameConstraints: value }: X509Certificate, wanted: Constrained): boolean {
   return value !== undefined && equalBytes(value, constraintsOf(wanted));
+}
+
+/** Whether an issuer's certificate has the CRL address that follows from the mesh's, or none if the mesh has none. */
+export function hasCrlUrl({ extensions }: X509Certificate, crlUrl: string | undefined): boolean {
+  const value = extensions.get(bytesToHex(CRL_DISTRIBUTION_POINTS));
+  if (value === undefined || crlUrl === undefined) return value === crlUrl;
+  return equalBytes(extension(CRL_DISTRIBUTION_POINTS, false, value), crlDistributionPoints(rootCrlUrl(crlUrl)));
 }
 
 /** Creates the certificate. The same request gives the same signed bytes, so that an external root signs once. */

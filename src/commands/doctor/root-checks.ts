@@ -1,0 +1,35 @@
+/** Checks for signs that somebody else uses the root key. */
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { when } from "../../base/statements/time.js";
+import { hasSameKey } from "../../ca/core/roots/root-steps.js";
+import type { MeshLedger } from "../../committee/client/ledger.js";
+import { describeNames, namesOf } from "../../operator/mesh/certified-names.js";
+import { IF_FOREIGN, authorshipOf, generationOf } from "../../operator/mesh/own-certificates.js";
+import { readRootCertificate } from "../../operator/mesh/root-ca.js";
+import { IF_STOLEN, readLeftOut, readRoots } from "../../operator/mesh/root-state.js";
+import { type Finding, ok, warning } from "./finding.js";
+
+export async function checkLeftOut(ledger: MeshLedger): Promise<Finding[]> {
+  return (await readLeftOut(ledger)).map((message) => warning("certificate", message, IF_STOLEN));
+}
+
+/** Compares the root's certificates in service with those that a founder's folder has signed. */
+export async function checkAuthorship(ledger: MeshLedger, folder: string): Promise<Finding[]> {
+  const [root, { current }] = [await readRootCertificate(folder), await readRoots(ledger)];
+  // The folder of a spare key signs nothing.
+  if (!hasSameKey(root, current)) return [];
+  const { inService, own, foreign } = await authorshipOf(ledger, folder);
+  const findings = foreign.map((cross) => {
+    const what = `the certificate for the group keys of generation ${generationOf(cross)}`;
+    return warning("certificate", `this folder did not sign ${what}: ${describeNames(namesOf(cross))}`, IF_FOREIGN);
+  });
+  if (!equalBytes(root.encoded, current.encoded) && current.notAfter > root.notAfter) {
+    const message = `this folder did not sign the renewal of the root until ${when(current.notAfter)}`;
+    findings.push(warning("certificate", message, IF_FOREIGN));
+  }
+  if (findings.length > 0 || inService.length === 0) return findings;
+  if (own !== undefined)
+    return [ok("certificate", "this folder has signed the root's certificates that are in service")];
+  const message = "this folder has no record of the certificates that it signed, so it cannot recognise a thief's";
+  return [warning("certificate", message, "Check the names in service, and record them: `swarmkeep mesh root adopt`.")];
+}

@@ -1,0 +1,200 @@
+/** A thief has a copy of the root key, and publishes certificates with the true keys and other names. On real contracts. */
+import { rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+import { network } from "hardhat";
+
+import { Refusal } from "../../../src/base/encoding/refusal.js";
+import { decodeX509Certificate } from "../../../src/base/encoding/x509/x509.js";
+import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
+import { statementDigest } from "../../../src/base/statements/eip712.js";
+import { hostTexts } from "../../../src/ca/core/names/validator-hosts.js";
+import { successionValues } from "../../../src/ca/core/roots/root-steps.js";
+import { checkAuthorship, checkLeftOut } from "../../../src/commands/doctor/root-checks.js";
+import { leftOutStatus } from "../../../src/commands/mesh/left-out.js";
+import { readOperatedMesh } from "../../../src/operator/issuer/operated-mesh.js";
+import { certifyGroupKeys, groupFacts, postCertificate } from "../../../src/operator/mesh/certification.js";
+import { addLaterRoot, createRoot, openRootOf, selectRoot } from "../../../src/operator/mesh/root-ca.js";
+import { ROOT_REPLACEMENT } from "../../../src/operator/proposals/kinds/root-replacement.js";
+import {
+  type RootWork,
+  adoptCertificates,
+  proposeReplacement,
+  renewRoot,
+  replaceRoot,
+} from "../../../src/operator/roots/root-operator.js";
+import { p256HolderOf } from "../../../src/testing/keys.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { makeRoot } from "../../ca/core/fixtures.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { openLedger } from "../../committee/client/mesh-ledger.js";
+import { GROUP_SECRET, ROOT_SECRET, blsSign, deployMesh, genesisOf, officeOf, submit } from "../../contracts/mesh.js";
+import { install } from "../../contracts/move-fixture.js";
+import { codeOf, errorOf } from "../../errors.js";
+import { serve } from "../../ledger/support/serve.js";
+
+const YEAR = 365 * 86_400;
+const OWN = { hosts: ["own.test"], names: ["example.test"], shared: ["own.test"], crlUrl: "http://own.test/mesh.crl" };
+const THIEF = { hosts: ["thief.test"], names: ["added.test"], shared: ["thief.test"], crlUrl: "http://thief.test/a" };
+
+describe("the founder of a mesh whose root key is stolen", function () {
+  this.timeout(120_000);
+  let world: Awaited<ReturnType<typeof open>>;
+  before(async () => void (world = await open()));
+  beforeEach(() => world.reset());
+  after(async () => {
+    await world.close();
+    await removeScratchFolders();
+  });
+
+  async function open() {
+    const mesh = await deployMesh(await network.create(), 1n, { isGenuine: true });
+    await submit(mesh, await genesisOf(mesh));
+    await install(mesh, officeOf(mesh));
+    const now = Math.floor(Date.now() / 1_000);
+    const holder = p256HolderOf(ROOT_SECRET);
+    const certificate = await makeRoot(holder, { notBefore: now - 100, notAfter: now + YEAR });
+    const sealer = await openSealer(join(await scratchFolder(), "seal.json"), "passphrase", LIGHT_KDF);
+    const served = await serve(mesh.on.provider);
+    const ledger = await openLedger(mesh, [served.url]);
+    Object.assign(ledger.mesh, { rootCertificate: certificate });
+    const send = ({ to, data }: { to: string; data: string }) => mesh.stranger.sendTransaction({ to, data });
+    const { restore } = await mesh.on.networkHelpers.takeSnapshot();
+    return {
+      mesh,
+      ledger,
+      reset: restore,
+      /** Returns a new folder with the root key. */
+      async folder(): Promise<RootWork> {
+        const path = await scratchFolder();
+        await selectRoot(path, certificate);
+        const sign = async (_: string, message: Uint8Array) => holder.sign(message);
+        const root = { certificate, key: holder.key, keptIn: "file", folder: path, sign };
+        const folder = { path, file: (...names: string[]) => join(path, ...names) };
+        return { operator: { folder, root, sealer }, ledger, sender: { send }, now } as never;
+      },
+      async close() {
+        ledger.close();
+        await served.close();
+      },
+    };
+  }
+
+  async function certify({ ledger, operator, sender }: RootWork, content: typeof OWN, facts = {}): Promise<void> {
+    const { hosts, crlUrl, ...names } = content;
+    const all = { ...(await groupFacts(ledger)), crlUrl, ...facts };
+    await postCertificate(ledger, operator.root, sender, { facts: all, hosts: { dns: hosts, ip: [] }, ...names });
+  }
+
+  /** Returns the founder's folder after the founder and then the thief have certified their names. */
+  async function robbed(): Promise<RootWork> {
+    const founder = await world.folder();
+    await certify(founder, OWN);
+    await certify(await world.folder(), THIEF);
+    return founder;
+  }
+
+  const newKey = ({ operator, now }: RootWork): Promise<Uint8Array> =>
+    addLaterRoot(operator.folder.path, (empty) => createRoot(empty, operator.sealer, "Second", now - 100));
+
+  /** Submits a proposal in place of the committee, and returns what the new root and the P-256 issuer then get. */
+  async function complete(work: RootWork, { proposal }: Awaited<ReturnType<typeof proposeReplacement>>) {
+    const { ledger, operator } = work;
+    const next = decodeX509Certificate(Buffer.from(proposal.certificate.slice(2), "hex"), "root");
+    const values = successionValues(1, next, false);
+    const old = await operator.root.sign("", statementDigest(ledger.separator("anchor"), "RootSuccession", values));
+    const digest = ROOT_REPLACEMENT.digest(proposal);
+    const consent = await (await openRootOf(next.encoded, operator.folder.path, operator.sealer)).sign("", digest);
+    const link = { ...values, isSpare: false, r: old.slice(0, 32), s: old.slice(32) };
+    const terms = [next.encoded, proposal.overlapUntil, proposal.expiry] as const;
+    const signatures = [consent.slice(0, 32), consent.slice(32), blsSign(GROUP_SECRET, digest)] as const;
+    await world.mesh.anchor.replaceRoot(link, ...terms, ...signatures);
+    await replaceRoot(work, proposal, () => Promise.resolve());
+    const { hosts, names, crlUrl } = await (await readOperatedMesh(ledger)).keys();
+    const own = hostTexts(hosts).filter((host) => !host.endsWith(".swarm.internal"));
+    return { hosts: own, names, shared: hosts.shared, crlUrl };
+  }
+
+  it("gives the new root and the P-256 issuer its own names, and none of the thief's", async () => {
+    const founder = await robbed();
+    const proposed = await proposeReplacement(founder, await newKey(founder), false, 0);
+    await certify(await world.folder(), { ...THIEF, names: ["later.test"] });
+    expect(await complete(founder, proposed)).to.deep.equal(OWN);
+  });
+
+  it("does not sign the thief's names in a certification, a renewal or a planned replacement", async () => {
+    const founder = await robbed();
+    const { ledger, operator, sender } = founder;
+    const attempts = {
+      certification: () => certifyGroupKeys(ledger, operator.root, sender, { again: true }),
+      renewal: () => renewRoot(founder),
+      replacement: async () => proposeReplacement(founder, await newKey(founder), false, YEAR),
+      issuer: async () => (await readOperatedMesh(ledger)).keys(operator.root),
+    };
+    for (const [name, attempt] of Object.entries(attempts))
+      expect(await codeOf(attempt()), name).to.equal("certificate-foreign");
+  });
+
+  it("is told by doctor of a certificate that it did not sign, and of one that validators leave out", async () => {
+    const [founder, thief] = [await world.folder(), await world.folder()];
+    const { ledger, operator } = founder;
+    const found = async (): Promise<string> =>
+      [...(await checkAuthorship(ledger, operator.folder.path)), ...(await checkLeftOut(ledger))]
+        .map(({ level, message }) => `${level} ${message}`)
+        .join("\n");
+    await certify(founder, OWN);
+    expect(await found()).to.match(/^ok [^\n]*$/);
+    await certify(thief, THIEF, { revocationList: new Uint8Array(20).fill(7) });
+    expect(await found()).to.match(/^ok .*\nwarning .* differs from the ledger in the field revocationList/);
+    expect((await leftOutStatus(ledger)).lines.join()).to.match(/^LEFT OUT .* revocationList.* --stolen/);
+    await certify(thief, THIEF);
+    expect(await found()).to.match(/^warning this folder did not sign .* generation 1: .*"added.test"[^\n]*$/);
+    await renewRoot(thief);
+    expect(await found()).to.contain("warning this folder did not sign the renewal of the root");
+    await adoptCertificates(founder, () => Promise.resolve());
+    expect(await found()).to.match(/^ok [^\n]*$/);
+  });
+
+  it("has to state or confirm the names if its folder has no record, even after it has signed them again", async () => {
+    const founder = await robbed();
+    const { ledger, operator, sender } = founder;
+    await rm(operator.folder.file("cross-certificates.pem"));
+    await certifyGroupKeys(ledger, operator.root, sender, { again: true });
+    expect((await checkAuthorship(ledger, operator.folder.path))[0]?.message).to.contain("has no record");
+    const next = await newKey(founder);
+    const { code, message } = await errorOf(proposeReplacement(founder, next, false, 0));
+    expect([code, message.includes("added.test")]).to.deep.equal(["names-unknown", true]);
+    const { names, shared, crlUrl } = OWN;
+    const proposed = await proposeReplacement(founder, next, false, 0, { names, shared, crlUrl });
+    expect(await complete(founder, proposed)).to.deep.equal(OWN);
+    expect((await checkAuthorship(ledger, operator.folder.path))[0]?.level).to.equal("ok");
+  });
+
+  it("sees the names that an older backup would drop, and keeps them once it has adopted them", async () => {
+    const backup = await robbed();
+    const next = await newKey(backup);
+    expect((await proposeReplacement(backup, next, false, 0)).dropped?.names).to.deep.equal(THIEF.names);
+    await errorOf(adoptCertificates(backup, () => Promise.reject(new Refusal("malformed", "not confirmed"))));
+    expect((await proposeReplacement(backup, next, false, 0)).names?.names).to.deep.equal(OWN.names);
+    await adoptCertificates(backup, () => Promise.resolve());
+    const { names, dropped } = await proposeReplacement(backup, next, false, 0);
+    expect([names?.names, dropped]).to.deep.equal([THIEF.names, undefined]);
+  });
+
+  it("refuses to sign with a damaged record", async () => {
+    const founder = await robbed();
+    await writeFile(founder.operator.folder.file("cross-certificates.pem"), "damaged");
+    expect(await codeOf(renewRoot(founder))).to.equal("own-certificates-damaged");
+  });
+
+  it("cannot give an option of a proposal beside --statement, nor names without --stolen", async () => {
+    const replace = async (...words: string[]) =>
+      (await swarmkeepInProcess(["mesh", "root", "replace", "--data", await scratchFolder(), ...words], {})).stderr;
+    for (const option of [["--stolen"], ["--overlap", "1d"], ["--spare", "folder"], ["--domain", "example.test"]]) {
+      expect(await replace("--statement", "file", ...option)).to.match(/--statement .* cannot be used with/);
+    }
+    expect(await replace("--statement", "file", "--yes")).to.contain("no root CA");
+    expect(await replace("--domain", "example.test")).to.contain("only to the replacement of a stolen key");
+  });
+});
