@@ -33,7 +33,7 @@ export interface Authorship {
   readonly inService: readonly X509Certificate[];
   /**
    * The last certificate that this folder has signed and published. Undefined if it has no record of one, as a folder of
-   * a release up to 0.4.0 and that of a spare key.
+   * an earlier release and that of a spare key.
    */
   readonly own: X509Certificate | undefined;
   /** Those in service that this folder has not signed, since its record began. */

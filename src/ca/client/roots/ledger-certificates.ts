@@ -145,7 +145,7 @@ function dateProblem(
 ): string | undefined {
   if (notBefore > time) return `is not valid before ${when(notBefore)}`;
   const endsWithRoot = certificates.some((one) => hasSameKey(one, root) && one.notAfter === notAfter);
-  // Releases before 0.4.0 took the end from the founder's copy of the root, which an external CA may have renewed. That
+  // Earlier releases took the end from the founder's copy of the root, which an external CA may have renewed. That
   // must not leave a generation without a certificate.
   const isOnlyOne = previous === undefined && notAfter > root.notAfter;
   const isShortened = notAfter < Math.min(previous?.certificate.notAfter ?? 0, root.notAfter);
