@@ -14,9 +14,11 @@ export const SUBJECTS: Readonly<Record<string, { readonly sources: string[]; rea
   verifiers: {
     sources: [
       "src/ca/core/{certificate,presentation,verify,required-scope,bundle,roots/*}.ts",
-      "src/ca/core/{signed-message,verify-message,drl,head-memory,grace}.ts",
+      "src/ca/core/{signed-message,verify-message,drl,head-mark,head-memory,grace}.ts",
     ],
-    tests: ["test/ca/core/{certificate,verify,bundle,roots/*,succession,signed-message,drl,head-memory,grace}.test.ts"],
+    tests: [
+      "test/ca/core/{certificate,verify,bundle,roots/*,succession,signed-message,drl,head-memory,head-model,grace}.test.ts",
+    ],
   },
   proofs: {
     sources: ["src/ledger/{state-proof,trie-proof,block-header,receipts/*}.ts"],

@@ -33,6 +33,8 @@ interface ItemRequest {
    * @throws Refusal
    */
   readonly verify: (body: Uint8Array) => unknown;
+  /** Whether a stored copy has become misleading before its expiry. */
+  readonly isOutdated?: (body: Uint8Array) => boolean;
   readonly limits?: FetchLimits;
 }
 
@@ -104,13 +106,20 @@ export class Handover {
   /** Proofs are cached by word of the revocation bitmap, since one proof covers all devices in a word. */
   #proofRequest(index: number, algorithm: GroupAlgorithm): ItemRequest {
     const verify = (body: Uint8Array): unknown => this.#readers.proof(body, index, algorithm);
-    return { key: `${algorithm} ${drlPosition(index).position}`, path: proofPath(index, algorithm), verify };
+    const isOutdated = (body: Uint8Array): boolean => this.#readers.hidesListing(body, index);
+    return {
+      key: `${algorithm} ${drlPosition(index).position}`,
+      path: proofPath(index, algorithm),
+      verify,
+      isOutdated,
+    };
   }
 
   async #get(request: ItemRequest): Promise<Uint8Array> {
     const valid = (): Item | undefined => {
       const item = this.#items.get(request.key);
-      return item !== undefined && seconds(this.#context.clock) < item.expires ? item : undefined;
+      if (item === undefined || request.isOutdated?.(item.body) === true) return undefined;
+      return seconds(this.#context.clock) < item.expires ? item : undefined;
     };
     const copy = valid();
     if (copy !== undefined && Math.abs(seconds(this.#context.clock) - copy.fetched) < FRESH_SECONDS) return copy.body;

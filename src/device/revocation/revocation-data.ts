@@ -5,9 +5,11 @@ import {
   type SignedDrlHead,
   decodeDrlProof,
   decodeSignedDrlHead,
+  showsListed,
   verifyDrlHead,
   verifyDrlProof,
 } from "../../ca/core/drl.js";
+import { wasListed } from "../../ca/core/head-mark.js";
 import type { HeadMemory } from "../../ca/core/head-memory.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
@@ -57,6 +59,8 @@ export interface RevocationReaders {
   head(body: Uint8Array): SignedDrlHead;
   /** Returns the proof, also one that shows a revocation. */
   proof(body: Uint8Array, index: number, algorithm: GroupAlgorithm, graceSeconds?: number): Uint8Array;
+  /** Whether the device has seen a revocation or hold that a proof, verified earlier, does not show. */
+  hidesListing(body: Uint8Array, index: number): boolean;
   crl(body: Uint8Array): void;
 }
 
@@ -82,6 +86,12 @@ export function revocationReaders(
       }
       verifyFetchedProof(proof, index, { trust: mesh.trust, now: seconds(clock), memory, checks, graceSeconds });
       return body;
+    },
+
+    hidesListing(body, index) {
+      const [proof, list] = [decodeDrlProof(body), memory.mark?.list];
+      if (list === undefined || !wasListed(list, index, proof.head.issued, Infinity)) return false;
+      return !showsListed(proof, index);
     },
 
     crl(body) {

@@ -6,7 +6,7 @@ import { connect as connectTls } from "node:tls";
 
 import { expect } from "chai";
 
-import { decodeDrlProof, encodeDrlProof } from "../../../src/ca/core/drl.js";
+import { checkNotRevoked, decodeDrlProof, encodeDrlProof } from "../../../src/ca/core/drl.js";
 import type { Agent } from "../../../src/device/agent.js";
 import { createNearby } from "../../../src/device/nearby/local-network.js";
 import { Lookups } from "../../../src/device/nearby/lookups.js";
@@ -25,6 +25,7 @@ import { CA_PATH, WHOLE_BUNDLE } from "../../../src/ca/core/paths.js";
 import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
 import { COSE_ALG } from "../../../src/base/statements/cose.js";
 import { eventually } from "../../e2e/waiting.js";
+import { codeOf } from "../../errors.js";
 import { type TestDeviceOptions, expectFailure, makeDevice, openTestDevice } from "../device-fixture.js";
 import { type TlsMesh, startTlsMesh } from "../tls-mesh.js";
 
@@ -88,8 +89,8 @@ describe("a device on a local network", function () {
     return events;
   }
 
-  async function startNeighbour(): Promise<string> {
-    const events = await startServing(async (agent) => [await agent.enrol(), await agent.drlProof()]);
+  async function startNeighbour(onAgent?: (agent: Agent) => unknown): Promise<string> {
+    const events = await startServing(async (agent) => [onAgent?.(agent), await agent.enrol(), await agent.drlProof()]);
     const { address, port } = await eventually("it is announced", async () => events.find((one) => "port" in one), 30);
     found.push({ role: "neighbour", local: `${address}:${port}` });
     return `${address}:${port}`;
@@ -244,6 +245,21 @@ describe("a device on a local network", function () {
       await expectFailure(get(neighbour, `${CA_PATH.drlProof}/1`), "no-uplink");
       tls.mesh.clock.now = () => Date.now() + 901_000;
       await expectFailure(get(neighbour, `${CA_PATH.drlProof}/${NEIGHBOUR}`), "no-uplink");
+    });
+
+    it("hands over no stored proof of a device whose revocation it has seen since", async () => {
+      let own: Agent | undefined;
+      const neighbour = await startNeighbour((agent) => (own = agent));
+      const proofOf = (index: number) => get(neighbour, `${CA_PATH.drlProof}/${index}`);
+      await proofOf(NEIGHBOUR + 1);
+      tls.mesh.revoked.add(NEIGHBOUR + 1);
+      tls.mesh.nextHead();
+      await own?.drlProof();
+      await tls.close();
+      // Its own update may have replaced the stored proof meanwhile.
+      const checked = proofOf(NEIGHBOUR + 1).then((proof) => checkNotRevoked(decodeDrlProof(proof), NEIGHBOUR + 1));
+      expect(await codeOf(checked)).to.be.oneOf(["no-uplink", "revoked"]);
+      await proofOf(NEIGHBOUR + 2);
     });
 
     it("asks validators once for many neighbours, and hands over nothing that it has not verified", async () => {

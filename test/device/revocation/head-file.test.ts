@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, readFile, readdir, symlink, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { chown, mkdir, readFile, readdir, stat, symlink, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
@@ -93,6 +93,15 @@ describe("the memory of heads on disk", () => {
       await writeFile(entry, content);
       expect(await codeOf(openHeadMemory(path))).to.equal("head-file-damaged");
     }
+  });
+
+  it("leaves its files to the owner of the device's folder, also if root writes them", async () => {
+    const folder = dirname(path);
+    if (process.geteuid?.() === 0) await chown(folder, 4_321, 4_321);
+    (await openHeadMemory(path)).remember({ number: 1, issued: 1, root }, statement);
+    const names = await readdir(folder, { recursive: true });
+    const owners = await Promise.all(names.map(async (name) => (await stat(join(folder, name))).uid));
+    expect(owners).to.deep.equal(Array(3).fill((await stat(folder)).uid));
   });
 
   it("does not write through a link in place of its folder", async () => {
