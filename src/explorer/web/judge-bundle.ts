@@ -1,6 +1,6 @@
 /** Verifies a trust bundle in the browser, under the root and the group keys on the ledger. */
 import { sha256 } from "@noble/hashes/sha2.js";
-import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { X509Certificate } from "../../base/encoding/x509/x509.js";
@@ -9,7 +9,7 @@ import { verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
 import { HANDOVER_SECONDS } from "../../base/statements/cose.js";
 import { decodeBundle, rootsIn } from "../../ca/core/bundle.js";
 import { type TrustedBundle, nextBundle } from "../../ca/core/next-bundle.js";
-import { type FormerKeys, checkGeneration } from "../../committee/core/succession.js";
+import { checkGeneration } from "../../committee/core/succession.js";
 import type { Trust } from "../views/certificates/view.js";
 import { CHECKS, type Mesh, expectRoot } from "./judge-trust.js";
 import { type Facts, Trial } from "./trial.js";
@@ -24,10 +24,9 @@ export function judgeBundle(encoded: Uint8Array, trust: Trust, mesh: Mesh, time:
   );
   let next: TrustedBundle | undefined;
   trial.try("Chain of trust", "root, group keys and committee list are signed correctly", () => {
-    const groupKeys = { ...mesh, former: formerKeys(trust) };
     const isOnLedger = bundle.rootHistory !== undefined && bytesToHex(sha256(current.encoded)) === trust.laterRoot;
     const laterRoot = isOnLedger ? sha256(current.encoded) : undefined;
-    const pins = { ...mesh, rootFingerprint: sha256(bundle.root), laterRoot, groupKeys, now: time };
+    const pins = { ...mesh, rootFingerprint: sha256(bundle.root), laterRoot, groupKeys: mesh, now: time };
     next = nextBundle(undefined, encoded, pins, CHECKS);
   });
   trial.try("Generation", "its newest group keys match the ledger", () => {
@@ -43,10 +42,4 @@ export function judgeBundle(encoded: Uint8Array, trust: Trust, mesh: Mesh, time:
     ["Committee list", bundle.committeeList === undefined ? "none" : "included"],
   ];
   return trial.verdict("trust bundle", "Valid: devices of this mesh can pin its root.", facts);
-}
-
-function formerKeys({ generations: [newest, before] }: Trust): FormerKeys | undefined {
-  if (newest?.since === undefined || before === undefined) return undefined;
-  const keys = { bls: hexToBytes(before.bls), ed25519: hexToBytes(before.ed25519) };
-  return { generation: before.generation, keys, since: newest.since };
 }

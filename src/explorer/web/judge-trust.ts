@@ -9,17 +9,20 @@ import { trustFrom } from "../../ca/core/bundle.js";
 import { type DrlProof, checkNotRevoked, decodeDrlProof, verifyDrlHead } from "../../ca/core/drl.js";
 import { HeadMemory } from "../../ca/core/head-memory.js";
 import { Refusal } from "../../base/encoding/refusal.js";
-import { type SignatureChecks, nobleSignatures } from "../../base/encoding/signatures.js";
+import { type GroupKeys, type SignatureChecks, nobleSignatures } from "../../base/encoding/signatures.js";
 import { nobleBls } from "../../base/crypto/bls.js";
+import { type FormerKeys, type GenerationTrust, keysOf } from "../../committee/core/succession.js";
 import type { Trust } from "../views/certificates/view.js";
 import type { Trial } from "./trial.js";
 
 export const CHECKS: SignatureChecks = { bls: nobleBls, device: nobleSignatures };
 
-export function meshOf(trust: Trust): ReturnType<typeof trustFrom> {
+export type Mesh = ReturnType<typeof trustFrom> & GenerationTrust;
+
+export function meshOf(trust: Trust): Mesh {
   const [newest] = trust.generations;
   if (newest === undefined) throw new Refusal("generation-unknown", "the mesh has no group keys yet");
-  return trustFrom({
+  const mesh = trustFrom({
     generation: newest.generation,
     keys: { bls: hexToBytes(newest.bls), ed25519: hexToBytes(newest.ed25519) },
     meshId: hexToBytes(trust.meshId),
@@ -28,9 +31,24 @@ export function meshOf(trust: Trust): ReturnType<typeof trustFrom> {
     registry: hexToBytes(trust.registry),
     revocationList: hexToBytes(trust.revocationList),
   });
+  return { ...mesh, former: formerKeys(trust) };
 }
 
-export type Mesh = ReturnType<typeof meshOf>;
+function formerKeys({ generations: [newest, before] }: Trust): FormerKeys | undefined {
+  if (newest?.since === undefined || before === undefined) return undefined;
+  const keys = { bls: hexToBytes(before.bls), ed25519: hexToBytes(before.ed25519) };
+  return { generation: before.generation, keys, since: newest.since };
+}
+
+/** Adds the check of a certificate's generation to `trial`, and returns the keys for its signature. */
+export function tryGeneration(trial: Trial, generation: number, mesh: Mesh, time: number): GroupKeys {
+  let { keys } = mesh;
+  const standing = generation === mesh.generation ? "the newest" : "in the handover period to the newest";
+  trial.try("Group keys", `generation ${generation}, ${standing}`, () => {
+    keys = keysOf(generation, mesh, time);
+  });
+  return keys;
+}
 
 export const memory = (): HeadMemory => new HeadMemory(undefined, () => undefined);
 

@@ -27,10 +27,9 @@ import { GROUP_KEYS, readMeshFacts, verifyRootCertificate } from "../../base/enc
 import { when } from "../../base/statements/time.js";
 import { X509_OID } from "../../base/statements/x509.js";
 import type { Trust } from "../views/certificates/view.js";
-import { type Mesh, expectRoot, proofFor, tryRevocation } from "./judge-trust.js";
+import { type Mesh, expectRoot, proofFor, tryGeneration, tryRevocation } from "./judge-trust.js";
 import { type Facts, Trial } from "./trial.js";
 import type { Verdict } from "./verdict.js";
-import { checkGeneration } from "../../committee/core/succession.js";
 
 export async function judgeX509(encoded: Uint8Array, trust: Trust, mesh: Mesh, time: number): Promise<Verdict> {
   const { extensions } = decodeX509Certificate(encoded, "certificate");
@@ -64,11 +63,9 @@ function tryLeaf(
     if (leaf.authority.label === label) return;
     throw new Refusal("wrong-mesh", `the certificate belongs to mesh ${leaf.authority.label}, not to ${label}`);
   });
-  trial.try("Group keys", `generation ${leaf.generation}, the newest`, () =>
-    checkGeneration(leaf.generation, mesh.generation),
-  );
+  const keys = tryGeneration(trial, leaf.generation, mesh, time);
   trial.try("Signature", "by the Ed25519 group key", () =>
-    checkSignedBySwarm(leaf.x509, mesh.keys.ed25519, nobleSignatures, "certificate"),
+    checkSignedBySwarm(leaf.x509, keys.ed25519, nobleSignatures, "certificate"),
   );
   trial.try("Time", "within the validity period", () => checkValidity(leaf, time));
 }

@@ -30,12 +30,11 @@ import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { decodeCrl } from "../../ca/core/x509/x509-crl.js";
 import { nobleBls } from "../../base/crypto/bls.js";
 import { COSE_ALG, KEY_TYPE } from "../../base/statements/cose.js";
-import { CHECKS, type Mesh, memory, meshOf, proofFor, tryRevocation } from "./judge-trust.js";
+import { CHECKS, type Mesh, memory, meshOf, proofFor, tryGeneration, tryRevocation } from "./judge-trust.js";
 import { judgeBundle } from "./judge-bundle.js";
 import { judgeCrl, judgeX509 } from "./judge-x509.js";
 import { type Facts, Trial, capital, none } from "./trial.js";
 import type { Case, Verdict } from "./verdict.js";
-import { checkGeneration } from "../../committee/core/succession.js";
 
 const CLASSES = ["sensor", "actuator", "gateway"];
 
@@ -165,11 +164,9 @@ function headFacts({ number, issued, expires, words, blockNumber }: DrlHead): Fa
 async function judgeCertificate(certificate: Certificate, mesh: Mesh, time: number): Promise<Verdict> {
   const trial = new Trial();
   trial.try("Encoding", "the encoding that the protocol requires", () => undefined);
-  trial.try("Group keys", `generation ${certificate.generation}, the newest`, () =>
-    checkGeneration(certificate.generation, mesh.generation),
-  );
+  const keys = tryGeneration(trial, certificate.generation, mesh, time);
   trial.try("Signature", "by the committee of this mesh, chain and contract", () =>
-    checkCertificateSignature(certificate, mesh, CHECKS),
+    checkCertificateSignature(certificate, { ...mesh, keys }, CHECKS),
   );
   trial.try("Time", "within the validity period", () => checkValidity(certificate, time));
   const proof = await proofFor(certificate.index);
@@ -185,8 +182,10 @@ async function judgeCertificate(certificate: Certificate, mesh: Mesh, time: numb
 }
 
 function judgePresentation(encoded: Uint8Array, mesh: Mesh, time: number): Verdict {
-  const { certificate, answer: encodedAnswer } = decodePresentation(encoded);
+  const { certificate, drlProof, answer: encodedAnswer } = decodePresentation(encoded);
   const decoded = decodeCertificate(certificate);
+  // Decode in the order of all verifiers, so that the first fault gives the same code.
+  decodeDrlProof(drlProof);
   const answer = decodeAnswer(encodedAnswer);
   const trial = new Trial();
   trial.try("Presentation", "certificate, revocation proof and answer belong together and are signed", () => {
