@@ -66,11 +66,15 @@ def next_trust(last, bundle, pins, now, confirmed=None):
     contracts = last.contracts if last else pins.contracts
     if contracts and trust.contracts != contracts:
         raise Refused("wrong-mesh", "the bundle names other contracts than the known ones")
-    if known is None or trust.fingerprint == confirmed or known == (trust.generation, trust.group_key):
-        return trust
-    raise Refused("generation-old" if trust.generation < known[0] else "wrong-mesh",
-                  f"the bundle has other group keys, of generation {trust.generation}: if the mesh's founder confirms "
-                  "them, run `device.py confirm` with the fingerprint that `swarmkeep mesh certify` printed")
+    if known is None and confirmed not in (None, trust.fingerprint):
+        raise Refused("wrong-mesh", "the bundle has other group keys than the confirmed ones")
+    if known not in (None, (trust.generation, trust.group_key)) and trust.fingerprint != confirmed:
+        raise Refused("generation-old" if trust.generation < known[0] else "wrong-mesh",
+                      f"the bundle has other group keys, of generation {trust.generation}: if the mesh's founder "
+                      "confirms them, run `device.py confirm` with the fingerprint of `swarmkeep mesh certify`")
+    if last and last.members and not trust.members:
+        raise Refused("no-committee", "the bundle has no committee list")
+    return trust
 
 
 def read_trust(bundle, pins, now):

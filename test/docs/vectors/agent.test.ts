@@ -1,4 +1,5 @@
 /** The agent runs the published vectors. */
+import { join } from "node:path";
 import { mock } from "node:test";
 
 import { expect } from "chai";
@@ -8,13 +9,43 @@ import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js
 import { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { verifyBundle } from "../../../src/ca/core/bundle.js";
 import { MeshClock } from "../../../src/device/mesh/mesh-clock.js";
+import { Mesh } from "../../../src/device/mesh/mesh.js";
 import type { Transport } from "../../../src/device/mesh/transport.js";
-import { TIMES, type TimeStep } from "./file.js";
+import type { DeviceStore } from "../../../src/device/store.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { TIMES, type TimeStep, UPDATES, expectSequences, pinsOf } from "./file.js";
 
 const checks = { bls: blstBls, device: nativeSignatures };
 
 describe("the vectors, in the agent", () => {
   afterEach(() => mock.restoreAll());
+
+  after(removeScratchFolders);
+
+  it("updates, with a restart before each step", () =>
+    expectSequences(UPDATES, async () => {
+      const folder = await scratchFolder();
+      let stored: Uint8Array | undefined;
+      return async (step) => {
+        const store = {
+          provisioning: { ...pinsOf(step), scope: "geo:u33d" },
+          folder: { file: (name: string) => join(folder, name) },
+          latencies: async () => new Map(),
+          certifiedMembers: async () => new Set(),
+          bundle: async () => stored,
+          saveBundle: async (bundle: Uint8Array) => void (stored = bundle),
+          pemFile: async () => undefined,
+          savePemFile: async () => undefined,
+        } as unknown as DeviceStore;
+        const clock = { now: () => 1000 * (step.now as number), sleep: async () => undefined };
+        const transport = () => expect.fail("the agent connects to a validator");
+        const mesh = await Mesh.open({ store, checks, clock, transport, random: () => 0 });
+        const isNew = await mesh.adopt(step.bundle, step.recovered ?? undefined);
+        const state = { generation: mesh.trust.generation, isNew, hasHandover: mesh.trust.former !== undefined };
+        if (step.expect === "accepted") expect(step, step.name).to.include(state);
+        return "accepted";
+      };
+    }));
 
   it("times", async () => {
     for (const steps of TIMES) {

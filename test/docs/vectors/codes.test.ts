@@ -41,7 +41,7 @@ describe("the vectors", () => {
   }
 
   it("have only codes that the pages of the protocol state", () => {
-    const pages = ["verification", "certificates", "root"]
+    const pages = ["verification", "certificates"]
       .map((page) => readFileSync(`docs/protocol/${page}.md`, "utf8"))
       .join();
     const codes = [...resultsOf(Object.values(verifiers).flat())].filter((code) => code !== "accepted");

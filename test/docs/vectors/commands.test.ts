@@ -7,8 +7,19 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
-import { BUNDLES, type BundleCase, MESSAGES, type MessageCase, PRESENTATIONS, type PresentationCase } from "./file.js";
-import { MEMORIES, type VerifierCase, expectResults, expectSequences } from "./file.js";
+import {
+  BUNDLES,
+  type BundleCase,
+  MEMORIES,
+  MESSAGES,
+  type MessageCase,
+  PRESENTATIONS,
+  type PresentationCase,
+  UPDATES,
+  type VerifierCase,
+  expectResults,
+  expectSequences,
+} from "./file.js";
 
 const hasClock = ({ now }: BundleCase): boolean => now !== null;
 
@@ -62,6 +73,10 @@ async function verifyBundle(folder: string, one: BundleCase): Promise<string> {
   return result === "option-missing" ? "accepted" : result;
 }
 
+function recover(folder: string, one: BundleCase, fingerprint: Uint8Array): Promise<string> {
+  return command(folder, one, ["cert", "recover", "--fingerprint", bytesToHex(fingerprint)]);
+}
+
 describe("the vectors, in the commands", () => {
   after(removeScratchFolders);
 
@@ -70,6 +85,15 @@ describe("the vectors, in the commands", () => {
     const cases = BUNDLES.filter((one) => hasClock(one) && one.name !== "another pinned mesh");
     return expectResults(cases, async (one) => verifyBundle(await scratchFolder(), one));
   });
+
+  it("updates of a verifier that pins only the root", () =>
+    expectSequences(
+      UPDATES.filter(([first]) => first?.groupKeys === null && first.laterRoot === null),
+      async () => {
+        const folder = await scratchFolder();
+        return (step) => (step.recovered === null ? verifyBundle(folder, step) : recover(folder, step, step.recovered));
+      },
+    ));
 
   it("presentations", () =>
     expectResults(PRESENTATIONS.filter(hasClock), async (one) => verifyPresentation(await scratchFolder(), one)));
@@ -81,7 +105,10 @@ describe("the vectors, in the commands", () => {
       MEMORIES.filter((steps) => steps.every(hasClock)),
       async () => {
         const folder = await scratchFolder();
-        return (step) => ("message" in step ? verifyMessage(folder, step) : verifyPresentation(folder, step));
+        return async (step) => {
+          if (step.recovered !== undefined) await recover(folder, step, step.recovered);
+          return "message" in step ? verifyMessage(folder, step) : verifyPresentation(folder, step);
+        };
       },
     ));
 });

@@ -68,7 +68,7 @@ export interface TimeStep extends Omit<BundleCase, "now"> {
   readonly answer: Uint8Array;
   readonly roundTrip: number;
 }
-export type MemoryStep = PresentationCase | MessageCase;
+export type MemoryStep = (PresentationCase | MessageCase) & { readonly recovered?: Uint8Array };
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -2,46 +2,46 @@
 import { expect } from "chai";
 
 import {
+  type Accepted,
+  type CommitteeMember,
+  type HeadMark,
   HeadMemory,
   type MeshTrust,
-  type SignatureChecks,
-  nobleBls,
-  nobleSignatures,
-} from "../../../src/api/verify.js";
-import {
-  type Accepted,
   type Refused,
+  type SignatureChecks,
+  nextBundle,
+  nobleSignatures,
   verifyBundle,
   verifyMessage,
   verifyPresentation,
 } from "../../../src/api/verify.js";
-import { type CommitteeMember, type HeadMark, nextBundle } from "../../../src/api/verify.js";
 import { nobleEdwards } from "../../../src/base/crypto/edwards.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { nativeSignatures, rememberingValid } from "../../../src/base/runtime/device-signatures.js";
 import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { COSE_ALG } from "../../../src/base/statements/cose.js";
 import { verifySignedTime } from "../../../src/ca/core/signed-time.js";
-import { BUNDLES, type BundleCase, MESSAGES, PRESENTATIONS, SIGNATURES, expectResults } from "./file.js";
-import { MEMORIES, type MemoryStep, TIMES, UPDATES, expectSequences, pinsOf } from "./file.js";
+import { rememberingNobleBls } from "./noble-bls.js";
+import {
+  BUNDLES,
+  type BundleCase,
+  MEMORIES,
+  MESSAGES,
+  type MemoryStep,
+  PRESENTATIONS,
+  SIGNATURES,
+  TIMES,
+  UPDATES,
+  expectResults,
+  expectSequences,
+  pinsOf,
+} from "./file.js";
 
 const resultOf = (result: Accepted | Refused): string => (result.accepted ? "accepted" : result.refusal.code);
 const validity = (isValid: boolean): string => (isValid ? "accepted" : "bad-signature");
 
-/** Many cases share signatures, and a pairing in JavaScript is slow. */
-function once({ verify }: SignatureChecks["bls"]): SignatureChecks["bls"] {
-  const results = new Map<string, boolean>();
-  return {
-    verify(...input) {
-      const name = input.map((bytes) => bytes.join()).join(" ");
-      if (!results.has(name)) results.set(name, verify(...input));
-      return results.get(name) as boolean;
-    },
-  };
-}
-
 const BACKENDS: Readonly<Record<string, SignatureChecks>> = {
-  noble: { bls: once(nobleBls), device: nobleSignatures },
+  noble: { bls: rememberingNobleBls, device: nobleSignatures },
   "blst and OpenSSL": { bls: blstBls, device: rememberingValid(nativeSignatures) },
 };
 

@@ -5,8 +5,21 @@ import { type CborValue, encodeCbor } from "../../../../src/base/encoding/cbor.j
 import { derOid, derSequence } from "../../../../src/base/encoding/der.js";
 import { extension } from "../../../../src/base/encoding/x509/x509.js";
 import { type Fields, type Section, expecting, needing, part } from "./format.js";
-import { DAY, FIRST, NOW, OTHER_CHAIN, SECOND, THIRD, altered, ed25519Signer, mapOf } from "./keys.js";
-import { p256Signer, seed, sign1, stranger } from "./keys.js";
+import {
+  DAY,
+  FIRST,
+  NOW,
+  OTHER_CHAIN,
+  SECOND,
+  THIRD,
+  altered,
+  ed25519Signer,
+  mapOf,
+  p256Signer,
+  seed,
+  sign1,
+  stranger,
+} from "./keys.js";
 import { withHighS } from "./signatures.js";
 import {
   BUNDLE_1,

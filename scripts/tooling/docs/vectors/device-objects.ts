@@ -9,8 +9,23 @@ import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { certificateSerial } from "../../../../src/ca/core/certificate.js";
 import { DrlTree } from "../../../../src/ca/core/drl-tree.js";
 import { part } from "./format.js";
-import { type CoseChanges, DAY, DOMAIN, FIRST, MESH, NOW, type Signer, domainOf, ed25519Signer } from "./keys.js";
-import { headerOf, keyOf, mapOf, p256Signer, seed, sign1 } from "./keys.js";
+import {
+  type CoseChanges,
+  DAY,
+  DOMAIN,
+  FIRST,
+  MESH,
+  NOW,
+  type Signer,
+  domainOf,
+  ed25519Signer,
+  headerOf,
+  keyOf,
+  mapOf,
+  p256Signer,
+  seed,
+  sign1,
+} from "./keys.js";
 
 export const INDEX = 260;
 export const [DEVICE, P256_DEVICE] = [ed25519Signer("device"), p256Signer("device")];

@@ -1,14 +1,37 @@
 /** Vectors of the memory of heads: sequences of presentations and messages that one verifier is shown. */
+import { sha256 } from "@noble/hashes/sha2.js";
+
 import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { COSE_ALG } from "../../../../src/base/statements/cose.js";
-import { BLS_PROOF, CHALLENGE, HEAD_LIFETIME, INDEX, ISSUED, PRESENTATION, AUDIENCE } from "./device-objects.js";
-import { type ProofChanges, answer, certificate, proof, proofItems, serialOf } from "./device-objects.js";
+import {
+  AUDIENCE,
+  BLS_PROOF,
+  CHALLENGE,
+  HEAD_LIFETIME,
+  INDEX,
+  ISSUED,
+  PRESENTATION,
+  type ProofChanges,
+  answer,
+  certificate,
+  proof,
+  proofItems,
+  serialOf,
+} from "./device-objects.js";
 import { type Fields, type Section, expecting, needing, part, sequence } from "./format.js";
 import { DAY, FIRST, NOW, SECOND, stranger } from "./keys.js";
 import { message } from "./messages.js";
-import { HANDOVER_ENDS, LATE_PROOF, LONG_CERTIFICATE, SECOND_CERTIFICATE, VERIFIER } from "./presentations.js";
-import { SECOND_PROOF, proving, showing } from "./presentations.js";
-import { BUNDLE_2, RECOVERED } from "./trust-objects.js";
+import {
+  HANDOVER_ENDS,
+  LATE_PROOF,
+  LONG_CERTIFICATE,
+  SECOND_CERTIFICATE,
+  SECOND_PROOF,
+  VERIFIER,
+  proving,
+  showing,
+} from "./presentations.js";
+import { BUNDLE_2, CROSS_2, RECOVERED } from "./trust-objects.js";
 
 const LATER = ISSUED + 40;
 const [NEIGHBOUR, FAR] = [INDEX + 1, 600];
@@ -73,6 +96,7 @@ const presentations = [
     expecting("accepted", "an ordinary number after the recovery", {
       ...showing({ certificate: SECOND_CERTIFICATE, proof: SECOND_PROOF }),
       bundle: RECOVERED,
+      recovered: sha256(CROSS_2),
     }),
   ]),
   sequence(

@@ -4,12 +4,40 @@ import { getAddress, hexlify } from "ethers";
 
 import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { COSE_ALG, COSE_TYP } from "../../../../src/base/statements/cose.js";
-import { BLS_CERTIFICATE, BLS_PROOF, CERTIFICATE, type CertificateChanges, DEVICE } from "./device-objects.js";
-import { HEAD_LIFETIME, INDEX, ISSUED, NOT_BEFORE, P256_CERTIFICATE, P256_DEVICE, PROOF } from "./device-objects.js";
-import { certificate, proof, serialOf } from "./device-objects.js";
+import {
+  BLS_CERTIFICATE,
+  BLS_PROOF,
+  CERTIFICATE,
+  type CertificateChanges,
+  DEVICE,
+  HEAD_LIFETIME,
+  INDEX,
+  ISSUED,
+  NOT_BEFORE,
+  P256_CERTIFICATE,
+  P256_DEVICE,
+  PROOF,
+  certificate,
+  proof,
+  serialOf,
+} from "./device-objects.js";
 import { type Fields, type Section, expecting, needing, part } from "./format.js";
-import { DAY, DOMAIN, FIRST, MESH, NOW, OTHER_CHAIN, type Signer, altered, mapOf, seed } from "./keys.js";
-import { p256Signer, replaced, sign1, stranger } from "./keys.js";
+import {
+  DAY,
+  DOMAIN,
+  FIRST,
+  MESH,
+  NOW,
+  OTHER_CHAIN,
+  type Signer,
+  altered,
+  mapOf,
+  p256Signer,
+  replaced,
+  seed,
+  sign1,
+  stranger,
+} from "./keys.js";
 import { HANDOVER_ENDS, LATE_PROOF, LONG_CERTIFICATE, SECOND_CERTIFICATE, VERIFIER } from "./presentations.js";
 import { withHighS } from "./signatures.js";
 import { BUNDLE_2, RECOVERED } from "./trust-objects.js";

@@ -28,8 +28,22 @@ import {
   proofItems,
 } from "./device-objects.js";
 import { type Fields, type Section, expecting, needing, part } from "./format.js";
-import { DAY, DOMAIN, FIRST, NOW, OTHER_CHAIN, SECOND, THIRD, altered, ed25519Signer, headerOf } from "./keys.js";
-import { mapOf, replaced, seed, stranger } from "./keys.js";
+import {
+  DAY,
+  DOMAIN,
+  FIRST,
+  NOW,
+  OTHER_CHAIN,
+  SECOND,
+  THIRD,
+  altered,
+  ed25519Signer,
+  headerOf,
+  mapOf,
+  replaced,
+  seed,
+  stranger,
+} from "./keys.js";
 import { IDENTITY_SIGNER, SMALL_KEY_SIGNER, withHighS } from "./signatures.js";
 import { BUNDLE_1, BUNDLE_2, BUNDLE_3, PINS, RECOVERED, SINCE } from "./trust-objects.js";
 

@@ -1,13 +1,42 @@
 /** Vectors of the rule for the next bundle: sequences of bundles that one verifier is offered. */
 import { sha256 } from "@noble/hashes/sha2.js";
 
-import { NEW_CROSS_1, NEW_CROSS_2, NEW_ROOT, RENEWED, RENEWED_ROOT, REPLACED } from "./bundles.js";
-import { THIRD_CROSS_1, THIRD_ROOT, TO_NEW_ROOT } from "./bundles.js";
+import {
+  NEW_CROSS_1,
+  NEW_CROSS_2,
+  NEW_ROOT,
+  RENEWED,
+  RENEWED_ROOT,
+  REPLACED,
+  THIRD_CROSS_1,
+  THIRD_ROOT,
+  TO_NEW_ROOT,
+} from "./bundles.js";
 import { type Fields, type Section, expecting, needing, part, sequence } from "./format.js";
 import { DAY, FIRST, type Group, MESH, NOW, SECOND, THIRD, seed, stranger } from "./keys.js";
-import { BUNDLE_1, BUNDLE_2, BUNDLE_3, type BundleParts, CROSS_1, CROSS_2, LIST_2, LIST_3 } from "./trust-objects.js";
-import { PINS, RECOVERED, ROOT, SINCE, TO_SECOND, TO_THIRD } from "./trust-objects.js";
-import { bundle, committee, cross, history, renewal, replacement, succession } from "./trust-objects.js";
+import {
+  BUNDLE_1,
+  BUNDLE_2,
+  BUNDLE_3,
+  type BundleParts,
+  CROSS_1,
+  CROSS_2,
+  LIST_2,
+  LIST_3,
+  PINS,
+  RECOVERED,
+  ROOT,
+  SINCE,
+  TO_SECOND,
+  TO_THIRD,
+  bundle,
+  committee,
+  cross,
+  history,
+  renewal,
+  replacement,
+  succession,
+} from "./trust-objects.js";
 
 const keysOf = ({ generation, bls, ed25519 }: Group) => ({
   generation,
@@ -45,6 +74,7 @@ const LATER_LIST_2 = part("later-committee-2", committee(SECOND, { tick: 1_001 }
 const elsewhere = (changes: Partial<typeof MESH>): Fields => of({ crosses: [cross(ROOT, FIRST, changes)], list: null });
 const OTHER_ADDRESS = seed("other contract").slice(12);
 const OTHER_LIST = elsewhere({ revocationList: OTHER_ADDRESS });
+const EXPIRING = part("bundle-expiring", bundle({ crosses: [cross(ROOT, FIRST, { notAfter: NOW })] }));
 const confirmed = { recovered: sha256(CROSS_2) };
 
 const underTheRoot = [
@@ -53,6 +83,7 @@ const underTheRoot = [
     expecting("wrong-mesh", "other keys as the next generation", { bundle: NEXT_GENERATION }),
     expecting("wrong-mesh", "another chain", elsewhere({ chainId: 1 })),
     expecting("wrong-mesh", "another anchor", elsewhere({ anchor: OTHER_ADDRESS })),
+    expecting("wrong-mesh", "another registry", elsewhere({ registry: OTHER_ADDRESS })),
     expecting("wrong-mesh", "another revocation list", OTHER_LIST),
     first,
   ]),
@@ -75,6 +106,7 @@ const underTheRoot = [
   sequence(
     "without group keys, the root decides the first bundle",
     [
+      expecting("wrong-mesh", "a bundle without the confirmed keys", { bundle: BUNDLE_1, ...confirmed }),
       taking("the second generation", RECOVERED, 2),
       expecting("generation-old", "the first generation", { bundle: BUNDLE_1 }),
     ],
@@ -90,7 +122,7 @@ const underTheRoot = [
   sequence(
     "an expired bundle still names the trusted keys",
     [
-      taking("a bundle that expires", bundle({ crosses: [cross(ROOT, FIRST, { notAfter: NOW })] }), 1),
+      taking("a bundle that expires", EXPIRING, 1),
       expecting("wrong-mesh", "other keys", { bundle: SAME_GENERATION, now: NOW + 1 }),
       taking("the same keys, certified again", BUNDLE_1, 1, { now: NOW + 1 }),
     ],
@@ -106,6 +138,10 @@ const successions = needing("bls", [
     taking("a later list", bundle({ list: LATER_LIST_1 }), 1),
     keeping("an earlier list", BUNDLE_1, 1),
     keeping("no list", bundle({ list: null }), 1),
+  ]),
+  sequence("an expired bundle, and one without a committee list", [
+    taking("a bundle that expires", EXPIRING, 1),
+    expecting("expired", "the same keys, without a list", { ...of({ list: null }), now: NOW + 1 }),
   ]),
   sequence("re-keys, one at a time", [
     first,
