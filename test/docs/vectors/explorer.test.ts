@@ -8,18 +8,17 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { nobleBls } from "../../../src/base/crypto/bls.js";
-import { blstBls } from "../../../src/base/runtime/blst.js";
-import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
+import { nobleSignatures } from "../../../src/base/encoding/signatures.js";
 import { rootsIn, verifyBundle } from "../../../src/ca/core/bundle.js";
 import { decodePresentation } from "../../../src/ca/core/presentation.js";
 import type { Trust } from "../../../src/explorer/views/certificates/view.js";
 import type { Case, Verdict } from "../../../src/explorer/web/verdict.js";
 import { BUNDLES, type BundleCase, PRESENTATIONS, expectResults } from "./file.js";
-import { rememberingNobleBls } from "./noble-bls.js";
+import { NOBLE } from "./noble.js";
 
 /** Returns what the ledger of a mesh with this valid bundle would show. */
 function ledgerOf({ bundle, rootFingerprint }: BundleCase): Trust {
-  const mesh = verifyBundle(bundle, { rootFingerprint, now: undefined }, { bls: blstBls, device: nativeSignatures });
+  const mesh = verifyBundle(bundle, { rootFingerprint, now: undefined }, NOBLE);
   const generations = mesh.generations.toReversed().map(({ generation, keys, link }) => ({
     generation,
     bls: bytesToHex(keys.bls),
@@ -44,7 +43,9 @@ describe("the vectors, in the explorer", () => {
   let answer: (verdict: Verdict) => void;
 
   before(async () => {
-    mock.method(nobleBls, "verify", rememberingNobleBls.verify);
+    mock.method(nobleBls, "verify", NOBLE.bls.verify);
+    mock.method(nobleSignatures, "verifyEd25519", NOBLE.device.verifyEd25519);
+    mock.method(nobleSignatures, "verifyP256", NOBLE.device.verifyP256);
     Object.assign(globalThis, { self: worker, postMessage: (verdict: Verdict) => answer(verdict) });
     // The worker's source has the types of a browser, which the tests' compiler settings lack.
     await import(new URL("../../../src/explorer/web/judge.ts", import.meta.url).href);

@@ -10,7 +10,6 @@ import {
   type Refused,
   type SignatureChecks,
   nextBundle,
-  nobleSignatures,
   verifyBundle,
   verifyMessage,
   verifyPresentation,
@@ -21,7 +20,7 @@ import { nativeSignatures, rememberingValid } from "../../../src/base/runtime/de
 import { loadSodiumEdwards } from "../../../src/base/runtime/sodium.js";
 import { COSE_ALG } from "../../../src/base/statements/cose.js";
 import { verifySignedTime } from "../../../src/ca/core/signed-time.js";
-import { rememberingNobleBls } from "./noble-bls.js";
+import { NOBLE } from "./noble.js";
 import {
   BUNDLES,
   type BundleCase,
@@ -41,7 +40,7 @@ const resultOf = (result: Accepted | Refused): string => (result.accepted ? "acc
 const validity = (isValid: boolean): string => (isValid ? "accepted" : "bad-signature");
 
 const BACKENDS: Readonly<Record<string, SignatureChecks>> = {
-  noble: { bls: rememberingNobleBls, device: nobleSignatures },
+  noble: NOBLE,
   "blst and OpenSSL": { bls: blstBls, device: rememberingValid(nativeSignatures) },
 };
 
