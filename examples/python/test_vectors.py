@@ -1,11 +1,14 @@
 """Runs the vectors of the protocol (docs/protocol/vectors.md): python3 -m unittest"""
 
 import json
+import tempfile
 import unittest
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
+from unittest import mock
 
+from device import Device
 from encoding import EDDSA, Refused, ed25519_key, verify
 from heads import HeadMemory
 from message import verify_message
@@ -117,6 +120,26 @@ class Vectors(unittest.TestCase):
             for step in steps:
                 if self.check(step, run_update, device):
                     break
+
+    def test_a_device_keeps_its_keys_and_heads_in_its_folder(self):
+        [recovery] = [steps for steps in sequences("updates") if steps[0].name.startswith("a recovery:")]
+        [hold] = [steps for steps in sequences("memories") if steps[0].name.startswith("a hold and its release:")]
+
+        def offer(step):
+            with mock.patch.object(Device, "fetch", lambda _, path, hosts, check: (step.bundle, check(step.bundle))):
+                Device(folder).refresh_trust(step.recovered)
+
+        def show(step):
+            Device(folder).judge(step.presentation, step.challenge, step.audience, step.scope)
+
+        delivery = SimpleNamespace(pins=pins_of(recovery[0]), validators=[])
+        with tempfile.TemporaryDirectory() as folder, mock.patch.object(Device, "provisioning", delivery), \
+                mock.patch("time.time", lambda: recovery[0].now):
+            self.check(recovery[0], offer)
+            for step in hold:
+                self.check(step, show)
+            for step in recovery[1:]:
+                self.check(step, offer)
 
 
 if __name__ == "__main__":
