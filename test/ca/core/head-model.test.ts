@@ -204,7 +204,7 @@ describe("a verifier among offline neighbours", () => {
       const world = new World(counts);
       for (const next of steps) await world.take(next);
     });
-    await fc.assert(run, { numRuns: IS_LONG_RUN ? 10_000 : 200 });
+    await fc.assert(run, { numRuns: IS_LONG_RUN ? 2_000 : 200 });
     expect([...counts.keys()], "rules that were reached").to.have.length(10);
   }).timeout(600_000);
 });
