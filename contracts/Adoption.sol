@@ -3,7 +3,6 @@ pragma solidity ^0.8.37;
 
 import {SwarmGoverned} from "./SwarmStatements.sol";
 import {IAdoption} from "./interfaces/IAdoption.sol";
-import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 
 /// @title Base of contracts that copy the records of their predecessor when a mesh moves
 abstract contract Adoption is SwarmGoverned {
@@ -21,11 +20,6 @@ abstract contract Adoption is SwarmGoverned {
     /// @dev Registrars cannot write before the move: the copy could otherwise differ from the original.
     function _requireMoved() internal view {
         if (_predecessor != address(0) && !_hasOffice()) revert IAdoption.MovePending();
-    }
-
-    function _isOfSameKeys() internal view returns (bool) {
-        IGroupKeys predecessor = IGroupKeys(anchor.predecessor().groupKeys());
-        return keccak256(abi.encode(groupKeys.blsKey())) == keccak256(abi.encode(predecessor.blsKey()));
     }
 
     function _hasOffice() internal view returns (bool) {

@@ -8,6 +8,7 @@ import {IKeyCeremony} from "./interfaces/IKeyCeremony.sol";
 import {IRotation} from "./interfaces/IRotation.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
+import {Quorum} from "./libraries/Quorum.sol";
 import {Seats} from "./libraries/Seats.sol";
 import {MeshContract} from "./MeshContract.sol";
 
@@ -173,6 +174,25 @@ abstract contract CeremonyInvitations is MeshContract, IKeyCeremony {
             invitedRanks |= 1 << receiver.rank;
         }
         (c.invitedRanks, c.failedRanks) = (invitedRanks, failedRanks);
+    }
+
+    /// @dev Marks the receivers to be invited last after an attempt that was not activated. Those that did not
+    /// acknowledge are at fault if acknowledgements are missing. Otherwise some receivers have acknowledged a wrong
+    /// outcome or withheld their signatures, and the contract cannot tell which: the first attempts then replace all
+    /// receivers. Later attempts replace one at a time, so that every run of consecutive candidates gets its turn. One
+    /// of these runs has at most f faulty candidates if fewer than a third of all are faulty.
+    function _blameReceivers(Ceremony storage c, Status memory status) internal {
+        bool isUnexplained = status.acknowledged.count() >= Quorum.acknowledgements(status.seats);
+        uint256 blamed = _ranksOf(c, isUnexplained ? status.accepted : status.accepted.without(status.acknowledged));
+        uint256 failed = c.failedRanks;
+        // Forget earlier failures if they would lead to the same invitations again.
+        if (blamed & ~failed == 0) failed = 0;
+        blamed &= ~failed;
+        unchecked {
+            // Keeps the lowest bit.
+            if (isUnexplained && status.attempt > LAST_DOUBLING) blamed &= ~(blamed - 1);
+        }
+        c.failedRanks = failed | blamed;
     }
 
     /// @dev Appends eligible candidates to `next`, from position `found` on, among those whose ranks are in the bitmap

@@ -18,7 +18,7 @@ abstract contract Equivocations is SwarmGoverned, IEquivocations {
         uint64 epoch;
     }
 
-    /// @dev Kinds of ordered statements, numbered as in votes (docs/protocol/http.md, section 9). Statements without a
+    /// @dev Kinds of ordered statements, numbered as in votes (docs/protocol/http.md, section 1). Statements without a
     /// sequence number have no kind here, so signing them cannot be slashed.
     uint8 private constant DRL_HEAD = 1;
     uint8 private constant CHECKPOINT = 2;

@@ -6,7 +6,7 @@ import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 import {Adoption} from "./Adoption.sol";
 import {ShardMap} from "./ShardMap.sol";
 import {SwarmGoverned} from "./SwarmStatements.sol";
-import {IAdoption} from "./interfaces/IAdoption.sol";
+import {IAdopter, IAdoption} from "./interfaces/IAdoption.sol";
 import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
@@ -47,9 +47,6 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     uint256 private constant MAXIMUM_BATCHES = 16_384;
     uint256 private constant MINIMUM_LIFETIME = 60;
     uint256 private constant MAXIMUM_LIFETIME = 366 days;
-    /// @dev Time after a move in which no handover stops the copying of late changes. Without it, any tenant could
-    /// suppress the holds that other tenants placed just before the move.
-    uint256 private constant LATE_COPY_SECONDS = 1 days;
     uint256 private constant JOIN_METHODS = 15;
     /// @dev Devices in one word of the revocation list. No two batches share a word.
     uint256 private constant BATCH_ALIGNMENT = 256;
@@ -78,8 +75,6 @@ contract FleetRegistry is IFleetRegistry, Adoption {
     uint64 private _decisionsBeforeCopy;
     mapping(uint64 fleetId => Handover handover) private _handovers;
     Decision[] private _decisions;
-    /// @dev Whether a registrar has handed a fleet that was copied from the predecessor to another account.
-    bool private _isCopiedFleetHandedOver;
 
     /// @dev Deploys {ShardMap} first, so its address can be derived from this contract's address and the genesis need
     /// not list it.
@@ -161,7 +156,6 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         _requireRegistrar(grantId);
         _checkTransfer(fleetId, grantId, grantScopes, policy);
 
-        if (msg.sender != registrar && fleetId <= adoptedFleets) _isCopiedFleetHandedOver = true;
         _transfer(fleetId, grantId);
     }
 
@@ -210,7 +204,7 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         }
     }
 
-    /// @inheritdoc IAdoption
+    /// @inheritdoc IAdopter
     function closeAdoption() external {
         _requireCaller(address(groupKeys));
         IFleetRegistry predecessor = IFleetRegistry(_predecessor);
@@ -311,8 +305,7 @@ contract FleetRegistry is IFleetRegistry, Adoption {
 
     /// @inheritdoc IFleetRegistry
     function trustsFormerRegistrars() external view returns (bool) {
-        if (_decisions.length != 0) return false;
-        return !_isCopiedFleetHandedOver || block.timestamp < groupKeys.move().time + LATE_COPY_SECONDS;
+        return !_hasOffice();
     }
 
     /// @inheritdoc IFleetRegistry

@@ -56,7 +56,7 @@ contract Generations is IGenerations, SwarmGoverned {
         _consumeStatement(Statements.rekeyAfter(generation, ceremony.current(), expiry), expiry, signature);
 
         (_isRecovery, _members) = (false, groupKeys.committee());
-        number = ceremony.startRekey(false);
+        number = ceremony.startRekey(_hasHandoverFailed());
         emit RekeyStarted(number, generation);
     }
 
@@ -106,6 +106,7 @@ contract Generations is IGenerations, SwarmGoverned {
         BLS12381.G2Point calldata signature
     ) external {
         _requireReplacement(number, true);
+        if (block.timestamp > recovery.activationDeadline()) revert RecoveryLapsed();
 
         ceremony.activate(number, attempt, outcome, signature);
     }
@@ -113,6 +114,13 @@ contract Generations is IGenerations, SwarmGoverned {
     /// @inheritdoc IGenerations
     function members() external view returns (address[] memory) {
         return _members;
+    }
+
+    /// @dev Whether the newest ceremony is a handover of which an attempt has failed. Such a handover gives way to a
+    /// re-key, because drawn candidates could otherwise prevent the replacement of the keys for as long as they stall.
+    function _hasHandoverFailed() private view returns (bool) {
+        IKeyCeremony.Status memory status = ceremony.statusOf(ceremony.current());
+        return status.kind == IKeyCeremony.Kind.Resharing && status.attempt > 1;
     }
 
     function _requireReplacement(

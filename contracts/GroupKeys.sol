@@ -2,7 +2,8 @@
 pragma solidity ^0.8.37;
 
 import {MeshContract} from "./MeshContract.sol";
-import {IAdoption} from "./interfaces/IAdoption.sol";
+import {IAdopter, IAdoption} from "./interfaces/IAdoption.sol";
+import {IGenerations} from "./interfaces/IGenerations.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {IKeyCeremony} from "./interfaces/IKeyCeremony.sol";
 import {IRevocationList} from "./interfaces/IRevocationList.sol";
@@ -12,10 +13,13 @@ import {BLS12381} from "./libraries/BLS12381.sol";
 import {Quorum} from "./libraries/Quorum.sol";
 import {Seats} from "./libraries/Seats.sol";
 import {Statements} from "./libraries/Statements.sol";
+import {Successors} from "./libraries/Successors.sol";
+import {Witnesses} from "./libraries/Witnesses.sol";
 
 /// @title Implements {IGroupKeys}
 contract GroupKeys is IGroupKeys, MeshContract {
     using Seats for uint40;
+    using Witnesses for Witnesses.Records;
 
     /// @dev A committee of the current generation, or the last one of the previous generation.
     struct Term {
@@ -24,6 +28,9 @@ contract GroupKeys is IGroupKeys, MeshContract {
         bytes32 verificationRoot;
         address[] committee;
     }
+
+    /// @dev How long after the planned end of its epoch a committee that nobody replaces still binds stakes.
+    uint256 private constant LONGEST_OVERDUE = 90 days;
 
     /// @dev The committee in office and the previous one. A new committee overwrites the older of the two, which costs
     /// a quarter of new storage.
@@ -42,6 +49,9 @@ contract GroupKeys is IGroupKeys, MeshContract {
     bytes32 public edKey;
     bytes32 private _keysHash;
     Move private _move;
+    /// @inheritdoc IGroupKeys
+    bool public areKeysDisabled;
+    Witnesses.Records private _witnesses;
 
     uint64 private immutable _deployedIn = uint64(block.number);
     address private immutable _deployer = msg.sender;
@@ -64,6 +74,10 @@ contract GroupKeys is IGroupKeys, MeshContract {
             if (before == 0 && _predecessor != address(0)) revert IAdoption.MovePending();
             if (next.generation != current + 1) revert WrongGeneration(next.generation, current);
             if (!BLS12381.isValidPublicKey(next.blsKey) || next.edKey == 0) revert InvalidGroupKey();
+            if (anchor.beneficiary() != address(0)) revert MeshClosed();
+            // Only a recovery replaces disabled keys. The committees before it may be the thief's.
+            if (areKeysDisabled) _witnesses.clear();
+            areKeysDisabled = false;
             (_generation, _blsKey, edKey, _keysHash) = (next.generation, next.blsKey, next.edKey, keysHash);
         }
 
@@ -116,6 +130,7 @@ contract GroupKeys is IGroupKeys, MeshContract {
         if (IGroupKeys(_predecessor).inProbation()) revert PredecessorBusy(0);
         _requireIdleCeremony(anchor.predecessor().ceremony());
         _requireStaked(last.committee);
+        if (Successors.releaseOf(anchor.predecessor()) >= 5) _adoptWitnesses();
 
         last.epoch++;
         (_generation, _blsKey, edKey) = (last.generation, last.blsKey, last.edKey);
@@ -125,14 +140,39 @@ contract GroupKeys is IGroupKeys, MeshContract {
         (term.verificationRoot, term.committee) = (last.verificationRoot, last.committee);
         since = uint64(block.timestamp);
         _move = Move({blockNumber: uint64(block.number), deployedIn: _deployedIn, time: uint64(block.timestamp)});
-        IAdoption(anchor.registry()).closeAdoption();
-        IAdoption(anchor.fleets()).closeAdoption();
-        IAdoption(anchor.revocations()).closeAdoption();
+        IAdopter(anchor.registry()).closeAdoption();
+        IAdopter(anchor.fleets()).closeAdoption();
+        IAdopter(anchor.revocations()).closeAdoption();
+        IAdopter(anchor.rotation()).closeAdoption();
+        anchor.closeAdoption();
         _emitTaken(last);
     }
 
     /// @inheritdoc IGroupKeys
+    function disableKeys() external {
+        if (msg.sender != address(anchor)) _requireCaller(recovery());
+
+        areKeysDisabled = true;
+        emit KeysDisabled(_generation);
+    }
+
+    /// @inheritdoc IGroupKeys
+    function recordWitness() external {
+        IValidatorRegistry registry = IValidatorRegistry(anchor.registry());
+        if (msg.sender != anchor.rotation()) _requireCaller(address(registry));
+        if (!_witnesses.isDue(_witnessPeriod())) return;
+
+        Term storage term = _term();
+        _addWitness(Witness(term.epoch, uint64(block.timestamp), uint64(registry.candidateCount()), term.committee));
+    }
+
+    /// @inheritdoc IGroupKeys
     function verify(bytes32 digest, BLS12381.G2Point calldata signature) external view returns (bool) {
+        return !areKeysDisabled && isSigned(digest, signature);
+    }
+
+    /// @inheritdoc IGroupKeys
+    function isSigned(bytes32 digest, BLS12381.G2Point calldata signature) public view returns (bool) {
         // Before the first committee the key is the point at infinity, for which every signature is rejected.
         return BLS12381.verify(_blsKey, digest, bytes(Statements.DST_SIGNATURE), signature);
     }
@@ -156,6 +196,16 @@ contract GroupKeys is IGroupKeys, MeshContract {
     function generation() public view returns (uint64) {
         uint64 own = _generation;
         return own != 0 || _predecessor == address(0) ? own : IGroupKeys(_predecessor).generation();
+    }
+
+    /// @inheritdoc IGroupKeys
+    function recovery() public view returns (address) {
+        return address(IGenerations(IKeyCeremony(anchor.ceremony()).generations()).recovery());
+    }
+
+    /// @inheritdoc IGroupKeys
+    function witnesses() external view returns (Witness[] memory) {
+        return _witnesses.valid(_witnessPeriod());
     }
 
     /// @inheritdoc IGroupKeys
@@ -211,7 +261,7 @@ contract GroupKeys is IGroupKeys, MeshContract {
 
     /// @inheritdoc IGroupKeys
     function isBound(address account) external view returns (bool) {
-        if (anchor.hasMovedOn()) return false;
+        if (anchor.isClosed() || _isOverdue()) return false;
         if (_seatIn(_term(), account) != 0) return true;
         if (inProbation() && _seatIn(_terms[_current ^ 1], account) != 0) return true;
         IKeyCeremony ceremony = IKeyCeremony(anchor.ceremony());
@@ -224,6 +274,33 @@ contract GroupKeys is IGroupKeys, MeshContract {
 
     function _term() private view returns (Term storage) {
         return _terms[_current];
+    }
+
+    /// @dev Whether the mesh has had no new committee for so long that none can be expected. The time of the genesis
+    /// counts until there is a first committee.
+    function _isOverdue() private view returns (bool) {
+        uint256 from = since == 0 ? anchor.start() : since;
+        return block.timestamp > from + anchor.parameters().epochSeconds + LONGEST_OVERDUE;
+    }
+
+    function _witnessPeriod() private view returns (uint256) {
+        return anchor.parameters().recoverySeconds;
+    }
+
+    function _addWitness(Witness memory witness) private {
+        _witnesses.add(witness);
+        emit WitnessRecorded(witness.epoch, Witnesses.endOf(witness.time, _witnessPeriod()));
+    }
+
+    /// @dev Keeps a thief of the group keys from escaping a recovery by completing a move that the root CA has signed.
+    function _adoptWitnesses() private {
+        if (IGroupKeys(_predecessor).areKeysDisabled()) revert FormerKeysDisabled();
+        Witness[] memory former = IGroupKeys(_predecessor).witnesses();
+        for (uint256 i = 0; i < former.length; i++) {
+            // Candidates have other positions here, so none is known to precede the record.
+            former[i].candidates = 0;
+            _addWitness(former[i]);
+        }
     }
 
     function _emitTaken(Office memory taken) private {

@@ -294,7 +294,7 @@ contract KeyCeremony is CeremonyInvitations {
             if (!isEnough || !isSecondRound) {
                 if (_inviteNext(c, false) == 0) {
                     if (isSecondRound && status.kind == Kind.KeyReplacement) {
-                        return _failAttempt(c, ceremony, status, 0, 0);
+                        return _failAttempt(c, ceremony, status, 0);
                     }
                     // No candidate is left. An absence of seconds must not leave a seat empty for a whole epoch, so
                     // candidates that missed their window are invited again, in the same order.
@@ -322,7 +322,7 @@ contract KeyCeremony is CeremonyInvitations {
             _requirePhaseOver(status);
             _slashMissingDealers(c, status, missing);
         }
-        if (status.dealt.count() < status.dealersNeeded) return _failAttempt(c, ceremony, status, 0, missing);
+        if (status.dealt.count() < status.dealersNeeded) return _failAttempt(c, ceremony, status, missing);
 
         uint64 deadline = _enterPhase(c, Phase.Complain);
         emit Dealings(ceremony, status.attempt, status.dealt, deadline);
@@ -350,7 +350,7 @@ contract KeyCeremony is CeremonyInvitations {
         if (status.acknowledged != status.accepted) _requirePhaseOver(status);
         uint40 good = _goodDealings();
         if (good.count() < status.dealersNeeded) {
-            return _failAttempt(c, ceremony, status, 0, Seats.firstOf(status.dealers).without(good));
+            return _failAttempt(c, ceremony, status, Seats.firstOf(status.dealers).without(good));
         }
 
         status.counted = good.lowest(status.dealersNeeded);
@@ -362,22 +362,16 @@ contract KeyCeremony is CeremonyInvitations {
     function _endAcknowledge(Ceremony storage c, uint64 ceremony) private {
         Status memory status = c.status;
         _requirePhaseOver(status);
-        _failAttempt(c, ceremony, status, status.accepted.without(status.acknowledged), 0);
+        _blameReceivers(c, status);
+        _failAttempt(c, ceremony, status, 0);
     }
 
     /// @dev Ends a failed attempt. A key replacement is abandoned, so that it does not delay a rotation. Other
     /// ceremonies start the next attempt, in which the candidates at fault are invited last. This does not apply to the
     /// dealers of a resharing, who are current members and need no invitation.
-    /// @param receivers Seats of receivers at fault.
     /// @param dealers Seats of dealers at fault.
-    function _failAttempt(
-        Ceremony storage c,
-        uint64 ceremony,
-        Status memory status,
-        uint40 receivers,
-        uint40 dealers
-    ) private {
-        uint40 by = receivers | status.refuted;
+    function _failAttempt(Ceremony storage c, uint64 ceremony, Status memory status, uint40 dealers) private {
+        uint40 by = status.refuted;
         if (status.kind != Kind.Resharing) by |= dealers | status.disqualified;
         c.failedRanks |= _ranksOf(c, by);
         emit AttemptFailed(ceremony, status.attempt, status.phase);

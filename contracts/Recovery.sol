@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.37;
 
+import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
+
 import {SwarmGoverned} from "./SwarmStatements.sol";
 import {IGenerations} from "./interfaces/IGenerations.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
@@ -18,6 +20,11 @@ import {Statements} from "./libraries/Statements.sol";
 contract Recovery is IRecovery, SwarmGoverned {
     using Seats for uint40;
 
+    /// @dev Time in which a request has to be carried out, from the end of its window.
+    uint64 private constant REQUEST_LIFETIME = 30 days;
+    /// @dev Candidates that one call removes, at up to 60,000 gas each.
+    uint256 private constant REMOVALS_AT_ONCE = 128;
+
     /// @inheritdoc IRecovery
     IGenerations public immutable generations;
     /// @inheritdoc IRecovery
@@ -29,6 +36,15 @@ contract Recovery is IRecovery, SwarmGoverned {
     ITrustAnchor.Member[] private _members;
     /// @dev Number of the root key that signed the newest request.
     uint64 private _rootNumber;
+    /// @inheritdoc IRecovery
+    uint64 public expiry;
+    /// @inheritdoc IRecovery
+    uint64 public activationDeadline;
+    /// @inheritdoc IRecovery
+    bool public isDeclared;
+    /// @dev Positions [next, end) of the candidates that stolen keys may have admitted, and that are not removed yet.
+    uint64 private _nextSuspect;
+    uint64 private _suspectsEnd;
 
     constructor(
         ITrustAnchor anchor_,
@@ -44,7 +60,10 @@ contract Recovery is IRecovery, SwarmGoverned {
     function requestRecovery(Request calldata asked, bytes32 r, bytes32 s) external {
         // Until the mesh has moved here, its keys are recovered at the predecessor.
         uint64 current = groupKeys.epoch() == 0 ? 0 : groupKeys.generation();
-        if (current == 0 || asked.generation != current) revert WrongGeneration(asked.generation, current);
+        // A thief whose candidates have every seat could otherwise void each request by a re-key just before it.
+        bool isOutdated = asked.isCompromised ? asked.generation == 0 : asked.generation < current;
+        if (current == 0 || isOutdated || asked.generation > current) revert WrongGeneration(asked.generation, current);
+        _requireUndissolved();
         if (asked.number != _standing.number + 1) revert WrongRequest(asked.number, _standing.number + 1);
         _checkMembers(asked.members);
         bytes32 membersHash = keccak256(abi.encode(asked.members));
@@ -55,26 +74,25 @@ contract Recovery is IRecovery, SwarmGoverned {
         uint64 until = asked.isCompromised ? 0 : uint64(block.timestamp) + anchor.parameters().recoverySeconds;
         _standing = Standing({
             number: asked.number,
-            generation: asked.generation,
+            generation: current,
             until: until,
             isCompromised: asked.isCompromised,
             stage: Stage.Requested
         });
-        _rootNumber = rootNumber;
+        (_rootNumber, isDeclared) = (rootNumber, false);
+        expiry = uint64(Math.max(until, block.timestamp)) + REQUEST_LIFETIME;
         delete _members;
         for (uint256 i = 0; i < asked.members.length; i++) _members.push(asked.members[i]);
-        emit RecoveryRequested(asked.number, asked.generation, asked.isCompromised, until, asked.members);
+        emit RecoveryRequested(asked.number, current, asked.isCompromised, until, asked.members);
     }
 
     /// @inheritdoc IRecovery
     function cancelRecovery(uint64 number, BLS12381.G2Point calldata signature) external {
-        _requireStage(number, Stage.Requested);
+        _requireStage(number, _stage() == Stage.Begun ? Stage.Begun : Stage.Requested);
         if (_standing.isCompromised) revert NotCancellable(number);
-        uint64 until = _standing.until;
-        if (block.timestamp > until) revert WindowOver(until, block.timestamp);
         _requireSwarmSignature(Statements.recoveryCancellation(number), signature);
 
-        _standing.stage = Stage.Cancelled;
+        (_standing.stage, activationDeadline) = (Stage.Cancelled, 0);
         emit RecoveryCancelled(number);
     }
 
@@ -82,25 +100,38 @@ contract Recovery is IRecovery, SwarmGoverned {
     function declareCompromise(uint64 number) external {
         _requireStage(number, Stage.Requested);
         if (!_standing.isCompromised) revert NotCompromised(number);
-        uint256 seat = groupKeys.seatOf(msg.sender);
-        if (seat == 0) revert NotInOffice(msg.sender);
-        uint64 epoch = groupKeys.epoch();
-        uint40 declared = declarations[number][epoch];
-        if (declared.has(seat)) revert AlreadyDeclared(seat);
+        IGroupKeys.Witness[] memory committees = _declaringCommittees();
 
-        declarations[number][epoch] = declared.with(seat);
-        emit CompromiseDeclared(number, epoch, msg.sender, seat);
+        uint256 lastSeat = 0;
+        bool isNew = false;
+        for (uint256 i = 0; i < committees.length; i++) {
+            uint256 seat = _seatIn(committees[i].committee);
+            if (seat == 0) continue;
+            lastSeat = seat;
+            uint64 epoch = committees[i].epoch;
+            uint40 declared = declarations[number][epoch];
+            if (declared.has(seat)) continue;
+
+            isNew = true;
+            declarations[number][epoch] = declared.with(seat);
+            emit CompromiseDeclared(number, epoch, msg.sender, seat);
+            bool isEnough = declared.count() + 1 >= _declarationsNeeded(committees[i].committee.length);
+            if (isEnough && !isDeclared) _acceptDeclarations(committees[0].candidates);
+        }
+        if (lastSeat == 0) revert NotInOffice(msg.sender);
+        if (!isNew) revert AlreadyDeclared(lastSeat);
     }
 
     /// @inheritdoc IRecovery
     function beginRecovery(uint64 number) external {
         _requireStage(number, Stage.Requested);
-        if (_standing.isCompromised) {
+        if (!_standing.isCompromised) {
+            if (block.timestamp <= _standing.until) revert WindowLasts(_standing.until, block.timestamp);
+        } else if (!isDeclared) {
             uint256 declared = declarations[number][groupKeys.epoch()].count();
-            uint256 needed = groupKeys.seats() / 3 + 1;
-            if (declared < needed) revert TooFewDeclarations(declared, needed);
-        } else if (block.timestamp <= _standing.until) {
-            revert WindowLasts(_standing.until, block.timestamp);
+            revert TooFewDeclarations(declared, _declarationsNeeded(groupKeys.seats()));
+        } else if (!_removeSuspects()) {
+            return;
         }
 
         _standing.stage = Stage.Begun;
@@ -117,13 +148,14 @@ contract Recovery is IRecovery, SwarmGoverned {
         uint256 needed = Quorum.acknowledgements(accounts.length);
         if (eligible < needed) revert TooFewEligible(eligible, needed);
 
+        activationDeadline = expiry;
         return generations.startRecovery(accounts);
     }
 
     /// @inheritdoc IRecovery
     function standing() external view returns (Standing memory newest) {
         newest = _standing;
-        newest.stage = _stage();
+        (newest.generation, newest.stage) = (_generation(), _stage());
     }
 
     /// @inheritdoc IRecovery
@@ -134,15 +166,69 @@ contract Recovery is IRecovery, SwarmGoverned {
 
     /// @inheritdoc IRecovery
     function isUnderWay() external view returns (bool) {
-        return _standing.stage == Stage.Begun && _standing.generation == groupKeys.generation();
+        return (isDeclared || _stage() == Stage.Begun) && _standing.generation == groupKeys.generation();
+    }
+
+    /// @dev Disables the keys in the same call as the last declaration, so that no statement fits in between.
+    /// @param firstSuspect Number of candidates before the oldest change that may be the thief's.
+    function _acceptDeclarations(uint64 firstSuspect) private {
+        // The request no longer expires, because only a recovery can replace disabled keys.
+        (isDeclared, expiry, _standing.generation) = (true, type(uint64).max, groupKeys.generation());
+        // With open admission, a thief needs no statement to admit its candidates.
+        bool isOpen = anchor.parameters().admission == Quorum.OPEN_ADMISSION;
+        (_nextSuspect, _suspectsEnd) = (firstSuspect, isOpen ? firstSuspect : uint64(registry.candidateCount()));
+        groupKeys.disableKeys();
+    }
+
+    /// @dev Removes the next candidates that the stolen keys may have admitted: the first draw would otherwise give the
+    /// new keys to the thief. The registry reinstates those that the root CA has named.
+    /// @return isDone Whether none is left.
+    function _removeSuspects() private returns (bool isDone) {
+        uint64 first = _nextSuspect;
+        uint64 end = uint64(Math.min(_suspectsEnd, first + REMOVALS_AT_ONCE));
+        _nextSuspect = end;
+        registry.removeSuspects(first, end);
+        return end == _suspectsEnd;
+    }
+
+    /// @dev The witnesses, oldest first, and then the committee in office with the present number of candidates.
+    function _declaringCommittees() private view returns (IGroupKeys.Witness[] memory committees) {
+        IGroupKeys.Witness[] memory witnesses = groupKeys.witnesses();
+        committees = new IGroupKeys.Witness[](witnesses.length + 1);
+        for (uint256 i = 0; i < witnesses.length; i++) committees[i] = witnesses[i];
+        IGroupKeys.Witness memory inOffice = committees[witnesses.length];
+        (inOffice.epoch, inOffice.committee) = (groupKeys.epoch(), groupKeys.committee());
+        inOffice.candidates = uint64(registry.candidateCount());
+    }
+
+    /// @dev The sender's seat; 0 if it has none.
+    function _seatIn(address[] memory committee) private view returns (uint256) {
+        for (uint256 i = 0; i < committee.length; i++) if (committee[i] == msg.sender) return i + 1;
+        return 0;
+    }
+
+    function _declarationsNeeded(uint256 seats) private pure returns (uint256) {
+        return seats / 3 + 1;
+    }
+
+    /// @dev The generation whose keys the request replaces. A request about compromised keys follows re-keys until it
+    /// is declared, because the thief may have made them.
+    function _generation() private view returns (uint64) {
+        return _standing.isCompromised && !isDeclared ? groupKeys.generation() : _standing.generation;
     }
 
     /// @dev Returns the request's stage. A pending request is treated as cancelled once the root key that signed it is
     /// replaced. The root key cannot be replaced while a recovery is under way.
-    function _stage() private view returns (Stage) {
-        if (_standing.stage != Stage.Requested) return _standing.stage;
-        (, , uint64 rootNumber) = anchor.currentRoot();
-        return rootNumber == _rootNumber ? Stage.Requested : Stage.Cancelled;
+    function _stage() private view returns (Stage stage) {
+        stage = _standing.stage;
+        if (stage == Stage.Requested) {
+            (, , uint64 rootNumber) = anchor.currentRoot();
+            if (rootNumber != _rootNumber) return Stage.Cancelled;
+        } else if (stage != Stage.Begun) {
+            return stage;
+        }
+        // A request that has replaced the keys stays at its last stage.
+        if (block.timestamp > expiry && _generation() == groupKeys.generation()) return Stage.Expired;
     }
 
     function _requireStage(uint64 number, Stage expected) private view {
@@ -150,7 +236,12 @@ contract Recovery is IRecovery, SwarmGoverned {
         Stage stage = _stage();
         if (stage != expected) revert WrongStage(stage, expected);
         uint64 current = groupKeys.generation();
-        if (_standing.generation != current) revert WrongGeneration(_standing.generation, current);
+        if (_generation() != current) revert WrongGeneration(_standing.generation, current);
+        _requireUndissolved();
+    }
+
+    function _requireUndissolved() private view {
+        if (anchor.beneficiary() != address(0)) revert MeshClosed();
     }
 
     function _checkMembers(ITrustAnchor.Member[] calldata members_) private pure {

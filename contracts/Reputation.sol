@@ -14,6 +14,8 @@ contract Reputation is IReputation, MeshContract {
 
     /// @dev Score of an account without a record.
     uint256 private constant NEUTRAL = 8;
+    /// @dev Marks a stored score as copied from the predecessor, which distinguishes a score of 0 from an empty record.
+    uint8 private constant ADOPTED = 0x80;
 
     /// @inheritdoc IReputation
     IMeasurement public immutable measurement;
@@ -53,10 +55,19 @@ contract Reputation is IReputation, MeshContract {
     }
 
     /// @inheritdoc IReputation
+    function adopt(address[] calldata candidates, address[] calldata committee) external {
+        _requireCaller(anchor.rotation());
+
+        emit ScoresReset();
+        _adoptScores(candidates);
+        _adoptScores(committee);
+    }
+
+    /// @inheritdoc IReputation
     function scoreOf(address account) public view returns (uint256) {
         Record storage record = _records[account];
         if (record.epochs != 0) return record.score;
-        return _predecessor == address(0) ? NEUTRAL : IReputation(_predecessor).scoreOf(account);
+        return record.score == 0 ? NEUTRAL : record.score & ~ADOPTED;
     }
 
     /// @inheritdoc IReputation
@@ -67,5 +78,14 @@ contract Reputation is IReputation, MeshContract {
 
     function _counterpart(ITrustAnchor otherAnchor) internal view override returns (address) {
         return address(IRotation(otherAnchor.rotation()).reputation());
+    }
+
+    function _adoptScores(address[] calldata accounts) private {
+        for (uint256 i = 0; i < accounts.length; i++) {
+            uint256 score = IReputation(_predecessor).scoreOf(accounts[i]);
+            if (score == scoreOf(accounts[i])) continue;
+            _records[accounts[i]].score = uint8(score) | ADOPTED;
+            emit ScoreAdopted(accounts[i], uint8(score));
+        }
     }
 }

@@ -5,17 +5,20 @@ import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 
 import {Adoption} from "./Adoption.sol";
 import {SwarmGoverned} from "./SwarmStatements.sol";
-import {IAdoption} from "./interfaces/IAdoption.sol";
+import {IAdopter, IAdoption, ILateAdoption} from "./interfaces/IAdoption.sol";
 import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
 import {IRevocationList} from "./interfaces/IRevocationList.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
+import {Confirmations} from "./libraries/Confirmations.sol";
 import {RevocationEntries} from "./libraries/RevocationEntries.sol";
 import {Statements} from "./libraries/Statements.sol";
 
 /// @title Implements {IRevocationList}
 contract RevocationList is IRevocationList, Adoption {
+    using Confirmations for Confirmations.Tally;
+
     uint256 private constant WORD_BITS = 256;
     /// @dev Bit c for each CRLReason c of a final revocation. {hold} is for certificateHold (6).
     uint256 private constant FINAL_REASONS =
@@ -41,6 +44,7 @@ contract RevocationList is IRevocationList, Adoption {
     uint64 private _uncopiedEnd;
     /// @inheritdoc IRevocationList
     mapping(uint32 word => uint256 bits) public adoptedHolds;
+    Confirmations.Tally private _tally;
 
     constructor(
         ITrustAnchor anchor_,
@@ -71,40 +75,35 @@ contract RevocationList is IRevocationList, Adoption {
     }
 
     /// @inheritdoc IRevocationList
-    /// @dev Copies no holds once {IFleetRegistry-trustsFormerRegistrars} is false.
     function adopt(uint32 first, uint32 count) external {
-        _requireSuccessor();
+        _requireAdopting();
         uint256 last = Math.min(uint256(first) + count, _wordsToAdopt());
         if (first >= last) return;
-        IRevocationList predecessor = IRevocationList(_predecessor);
-        uint256[] memory bits = predecessor.effectiveRange(first, uint32(last - first));
-        // Stop copying once the group keys differ. The predecessor still accepts retired keys, so a thief of those keys
-        // could revoke every device there.
-        if (_hasOffice() && !_isOfSameKeys()) revert MoveOver();
-        bool copiesHolds = fleets.trustsFormerRegistrars();
+        uint256[] memory bits = IRevocationList(_predecessor).effectiveRange(first, uint32(last - first));
         bytes memory revocations = RevocationEntries.reserve(bits.length);
         bytes memory holds = RevocationEntries.reserve(bits.length);
 
         for (uint256 i = 0; i < bits.length; i++) {
-            if (bits[i] == 0) continue;
-            uint32 word = uint32(first + i);
-            uint256 added = predecessor.revoked(word) & ~revoked[word];
-            if (added != 0) {
-                revoked[word] |= added;
-                RevocationEntries.append(revocations, word, added);
-            }
-            if (!copiesHolds) continue;
-            // Copy each hold only once, so that a later copy does not undo a release by the registrar here.
-            added = predecessor.held(word) & ~adoptedHolds[word];
-            if (added != 0) {
-                adoptedHolds[word] |= added;
-                held[word] |= added;
-                RevocationEntries.append(holds, word, added);
-            }
+            if (bits[i] != 0) _copy(LateWord(uint32(first + i), bits[i], bits[i]), revocations, holds);
         }
         if (first <= _adoptedWords && last > _adoptedWords) _adoptedWords = uint32(last);
-        if (revocations.length != 0) emit Revoked(0, 0, revocations);
-        if (holds.length != 0) emit Held(0, address(0), holds);
+        _emitCopies(revocations, holds);
+    }
+
+    /// @inheritdoc IRevocationList
+    function adoptLate(LateWord[] calldata changes) external {
+        _requireSuccessor();
+        Confirmations.Voter memory voter = Confirmations.voterOf(groupKeys);
+        uint256 end = _wordsToAdopt();
+        bytes memory revocations = RevocationEntries.reserve(changes.length);
+        bytes memory holds = RevocationEntries.reserve(changes.length);
+
+        for (uint256 i = 0; i < changes.length; i++) {
+            bool isConfirmed = _tally.confirm(voter, keccak256(abi.encode(changes[i])));
+            if (isConfirmed && changes[i].word < end) _copy(changes[i], revocations, holds);
+        }
+        Confirmations.requireVoted(voter);
+        _emitCopies(revocations, holds);
     }
 
     /// @inheritdoc IRevocationList
@@ -114,7 +113,7 @@ contract RevocationList is IRevocationList, Adoption {
         _revokeUncopied(count);
     }
 
-    /// @inheritdoc IAdoption
+    /// @inheritdoc IAdopter
     function closeAdoption() external {
         _requireCaller(address(groupKeys));
         uint256 end = _wordsToAdopt();
@@ -144,7 +143,7 @@ contract RevocationList is IRevocationList, Adoption {
     /// @inheritdoc IRevocationList
     function postHead(Head calldata head, BLS12381.G2Point calldata signature) external {
         _requireNewer(head.number, _head.number);
-        _requireSwarmSignature(
+        _requireServingSignature(
             Statements.drlHead(head.number, head.root, head.words, head.issued, head.expires, head.blockNumber),
             signature
         );
@@ -156,7 +155,7 @@ contract RevocationList is IRevocationList, Adoption {
     /// @inheritdoc IRevocationList
     function postCheckpoint(Checkpoint calldata checkpoint, BLS12381.G2Point calldata signature) external {
         _requireNewer(checkpoint.number, _checkpoint.number);
-        _requireSwarmSignature(
+        _requireServingSignature(
             Statements.checkpoint(checkpoint.number, checkpoint.blockNumber, checkpoint.blockHash),
             signature
         );
@@ -168,6 +167,11 @@ contract RevocationList is IRevocationList, Adoption {
     /// @inheritdoc IAdoption
     function adoption() external view returns (uint64 next, uint64 end) {
         return (_adoptedWords, uint64(_wordsToAdopt()));
+    }
+
+    /// @inheritdoc ILateAdoption
+    function confirmations(bytes32 item) external view returns (uint40) {
+        return _tally.seats[groupKeys.epoch()][item];
     }
 
     /// @inheritdoc IRevocationList
@@ -218,6 +222,30 @@ contract RevocationList is IRevocationList, Adoption {
 
     function _counterpart(ITrustAnchor otherAnchor) internal view override returns (address) {
         return otherAnchor.revocations();
+    }
+
+    /// @dev Copies those of the given revocations and holds that the predecessor has, and appends the new ones to the
+    /// two lists of entries.
+    function _copy(LateWord memory change, bytes memory revocations, bytes memory holds) private {
+        IRevocationList predecessor = IRevocationList(_predecessor);
+        uint32 word = change.word;
+        uint256 added = change.revoked & predecessor.revoked(word) & ~revoked[word];
+        if (added != 0) {
+            revoked[word] |= added;
+            RevocationEntries.append(revocations, word, added);
+        }
+        // Copy each hold only once, so that a later copy does not undo a release by the registrar here.
+        added = change.held & predecessor.held(word) & ~adoptedHolds[word];
+        if (added != 0) {
+            adoptedHolds[word] |= added;
+            held[word] |= added;
+            RevocationEntries.append(holds, word, added);
+        }
+    }
+
+    function _emitCopies(bytes memory revocations, bytes memory holds) private {
+        if (revocations.length != 0) emit Revoked(0, 0, revocations);
+        if (holds.length != 0) emit Held(0, address(0), holds);
     }
 
     /// @dev Revokes up to `most` words of {uncopied} devices. No word needs a second visit, because the predecessor's

@@ -2,10 +2,13 @@
 pragma solidity ^0.8.37;
 
 import {MeshContract} from "./MeshContract.sol";
+import {IAdopter, IAdoption} from "./interfaces/IAdoption.sol";
 import {IMeasurement} from "./interfaces/IMeasurement.sol";
 import {IRewardPool} from "./interfaces/IRewardPool.sol";
+import {IRotation} from "./interfaces/IRotation.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {Classes} from "./libraries/Classes.sol";
+import {Successors} from "./libraries/Successors.sol";
 
 /// @title Implements {IRewardPool}
 contract RewardPool is IRewardPool, MeshContract {
@@ -31,13 +34,50 @@ contract RewardPool is IRewardPool, MeshContract {
         measurement = measurement_;
     }
 
+    /// @dev Receives the rest of the predecessor's pool, which {closeAdoption} claims.
+    // solhint-disable-next-line no-complex-fallback
+    receive() external payable {
+        _requireCaller(_predecessor);
+
+        _addPayment(0);
+    }
+
     /// @inheritdoc IRewardPool
     function payIn(uint64 grantId) external payable {
         _requireBps();
+        if (anchor.isClosed()) revert MeshClosed();
+        // The move may never complete, and nobody could then claim the payment.
+        if (_predecessor != address(0) && measurement.groupKeys().epoch() == 0) revert IAdoption.MovePending();
         if (msg.value == 0) revert NothingPaid();
 
-        unallotted += msg.value;
-        emit PaidIn(msg.sender, grantId, msg.value, unallotted);
+        _addPayment(grantId);
+    }
+
+    /// @inheritdoc IRewardPool
+    function close() external {
+        address heir = anchor.beneficiary();
+        if (heir == address(0)) {
+            if (!anchor.hasMovedOn()) revert PoolInUse();
+            heir = _counterpart(ITrustAnchor(anchor.successor().anchor));
+        }
+        uint256 amount = unallotted;
+        if (amount == 0) return;
+
+        unallotted = 0;
+        owed[heir] += amount;
+        totalOwed += amount;
+        emit PoolClosed(heir, amount);
+    }
+
+    /// @inheritdoc IAdopter
+    function closeAdoption() external {
+        _requireCaller(anchor.rotation());
+        // The pools of earlier releases cannot pay anyone but members.
+        if (Successors.releaseOf(anchor.predecessor()) < 5) return;
+
+        IRewardPool former = IRewardPool(_predecessor);
+        former.close();
+        if (former.owed(address(this)) != 0) former.claim();
     }
 
     /// @inheritdoc IRewardPool
@@ -79,6 +119,15 @@ contract RewardPool is IRewardPool, MeshContract {
 
         (bool success, ) = msg.sender.call{value: amount}("");
         if (!success) revert TransferFailed(msg.sender, amount);
+    }
+
+    function _counterpart(ITrustAnchor otherAnchor) internal view override returns (address) {
+        return address(IRotation(otherAnchor.rotation()).rewards());
+    }
+
+    function _addPayment(uint64 grantId) private {
+        unallotted += msg.value;
+        emit PaidIn(msg.sender, grantId, msg.value, unallotted);
     }
 
     /// @dev Returns the parameter rewardBps. Reverts if rewards are off, since nobody could ever claim a payment.

@@ -2,11 +2,13 @@
 pragma solidity ^0.8.37;
 
 import {MessageHashUtils} from "@openzeppelin/contracts/utils/cryptography/MessageHashUtils.sol";
+import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 
 import {Measurement} from "./Measurement.sol";
 import {Reputation} from "./Reputation.sol";
 import {RewardPool} from "./RewardPool.sol";
 import {SwarmGoverned} from "./SwarmStatements.sol";
+import {IAdopter} from "./interfaces/IAdoption.sol";
 import {IAttestationLog} from "./interfaces/IAttestationLog.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {IMeasurement} from "./interfaces/IMeasurement.sol";
@@ -18,9 +20,11 @@ import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
 import {AttestationStatements} from "./libraries/AttestationStatements.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
 import {CandidateWeight} from "./libraries/CandidateWeight.sol";
+import {Moves} from "./libraries/Moves.sol";
 import {Quorum} from "./libraries/Quorum.sol";
 import {Sortition} from "./libraries/Sortition.sol";
 import {Statements} from "./libraries/Statements.sol";
+import {Successors} from "./libraries/Successors.sol";
 import {SumTree} from "./libraries/SumTree.sol";
 
 /// @title Implements {IRotation}
@@ -119,7 +123,7 @@ contract Rotation is IRotation, SwarmGoverned {
         uint64 from = blockNumber + uint64(finality == 0 ? TAGGED_FINALITY : finality);
         if (block.number < from) revert FreezeNotFinal(from, block.number);
         bytes32 previous = lastBeacon();
-        _requireSwarmSignature(Statements.beacon(epoch, previous, blockNumber, turn_.prevrandao), signature);
+        _requireServingSignature(Statements.beacon(epoch, previous, blockNumber, turn_.prevrandao), signature);
 
         bytes32 beacon = keccak256(abi.encode(signature));
         turn_.isDrawn = true;
@@ -133,6 +137,7 @@ contract Rotation is IRotation, SwarmGoverned {
         // The statement includes a sequence number, so that an older, unsubmitted decision cannot undo a later one.
         uint64 decision = decisions + 1;
         _consumeStatement(Statements.committeeResize(seats_, decision, expiry), expiry, signature);
+        groupKeys.recordWitness();
 
         (_seats, decisions) = (seats_, decision);
         emit CommitteeResized(seats_);
@@ -149,9 +154,22 @@ contract Rotation is IRotation, SwarmGoverned {
         // log.
         bytes32 statement = AttestationStatements.attestedValidators(fleetId, decision, expiry);
         _consumeDigest(MessageHashUtils.toTypedDataHash(_separatorOfCaller(), statement), expiry, signature);
+        groupKeys.recordWitness();
 
-        _attestations = IAttestationLog(msg.sender);
-        emit AttestationsFollowed(msg.sender);
+        _follow(msg.sender);
+    }
+
+    /// @inheritdoc IAdopter
+    function closeAdoption() external {
+        _requireCaller(address(groupKeys));
+
+        // Zero for a predecessor of a release without this function.
+        address log = address(uint160(Successors.word(_predecessor, IRotation.attestations.selector)));
+        if (log != address(0)) _follow(log);
+        uint16[] memory positions = new uint16[](Math.min(registry.candidateCount(), Moves.CANDIDATES_COMPARED));
+        for (uint16 i = 0; i < positions.length; i++) positions[i] = i;
+        reputation.adopt(registry.candidatesAt(positions), groupKeys.committee());
+        rewards.closeAdoption();
     }
 
     /// @inheritdoc IRotation
@@ -181,11 +199,8 @@ contract Rotation is IRotation, SwarmGoverned {
     }
 
     /// @inheritdoc IRotation
-    function attestations() public view returns (address) {
-        if (address(_attestations) != address(0) || _predecessor == address(0)) return address(_attestations);
-        // The call fails if the predecessor is an older version without this function.
-        (bool success, bytes memory answer) = _predecessor.staticcall(abi.encodeCall(IRotation.attestations, ()));
-        return success ? abi.decode(answer, (address)) : address(0);
+    function attestations() external view returns (address) {
+        return address(_attestations);
     }
 
     /// @inheritdoc IRotation
@@ -235,6 +250,11 @@ contract Rotation is IRotation, SwarmGoverned {
         return otherAnchor.rotation();
     }
 
+    function _follow(address log) private {
+        _attestations = IAttestationLog(log);
+        emit AttestationsFollowed(log);
+    }
+
     /// @dev Returns the caller's EIP-712 domain separator in this mesh. It is computed here, because the caller could
     /// report a false value.
     function _separatorOfCaller() private view returns (bytes32) {
@@ -244,7 +264,7 @@ contract Rotation is IRotation, SwarmGoverned {
 
     /// @dev The log if validators have to be attested, otherwise zero.
     function _requiredLog() private view returns (IAttestationLog log) {
-        log = IAttestationLog(attestations());
+        log = _attestations;
         if (address(log) != address(0) && !log.requiresAttestedValidators()) log = IAttestationLog(address(0));
     }
 

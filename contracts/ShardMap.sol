@@ -1,19 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.37;
 
+import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
+
 import {Adoption} from "./Adoption.sol";
 import {SwarmGoverned} from "./SwarmStatements.sol";
+import {ILateAdoption} from "./interfaces/IAdoption.sol";
 import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {IShardMap} from "./interfaces/IShardMap.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
+import {Confirmations} from "./libraries/Confirmations.sol";
 import {Endpoint} from "./libraries/Endpoint.sol";
 import {Scope} from "./libraries/Scope.sol";
 import {Statements} from "./libraries/Statements.sol";
 
 /// @title Implements {IShardMap}
 contract ShardMap is IShardMap, Adoption {
+    using Confirmations for Confirmations.Tally;
+
     /// @dev Occupies three storage slots: one for each hash, and one for all other fields.
     struct Record {
         Map map;
@@ -26,12 +32,17 @@ contract ShardMap is IShardMap, Adoption {
     uint256 private constant MAXIMUM_REPLICAS = 16;
     uint256 private constant MAXIMUM_SECONDS = 366 days;
     uint256 private constant MAXIMUM_HOLDERS_LENGTH = 8192;
+    /// @dev Highest first version of a map that a move did not copy. It leaves numbers for the fleet's next registrar.
+    uint256 private constant MAXIMUM_FIRST_VERSION = 2 ** 31;
 
     /// @inheritdoc IShardMap
     IFleetRegistry public immutable fleets;
-    mapping(uint64 fleetId => mapping(uint64 subject => uint32 version)) private _latestVersion;
-    mapping(uint64 fleetId => mapping(bytes32 scopeHash => uint48 until)) private _scopeLimit;
-    mapping(uint64 fleetId => mapping(uint64 index => uint48 until)) private _deviceLimit;
+    /// @inheritdoc IShardMap
+    mapping(uint64 fleetId => mapping(uint64 subject => uint32 version)) public latestVersion;
+    /// @inheritdoc IShardMap
+    mapping(uint64 fleetId => mapping(bytes32 scopeHash => uint48 until)) public scopeLimit;
+    /// @inheritdoc IShardMap
+    mapping(uint64 fleetId => mapping(uint64 index => uint48 until)) public deviceLimit;
 
     mapping(uint64 fleetId => mapping(uint64 subject => mapping(uint32 version => Record record))) private _records;
     /// @dev Separate from the record, so that a rotation need not write it.
@@ -39,6 +50,7 @@ contract ShardMap is IShardMap, Adoption {
         private _invalidated;
     /// @inheritdoc IShardMap
     mapping(uint64 fleetId => mapping(uint64 subject => uint32 version)) public adoptedVersion;
+    Confirmations.Tally private _tally;
 
     constructor(
         ITrustAnchor anchor_,
@@ -120,9 +132,9 @@ contract ShardMap is IShardMap, Adoption {
         _requireRegistrar(fleetId, false);
         Scope.requireValid(scope);
         bytes32 scopeHash = keccak256(bytes(scope));
-        _requireSooner(until, _scopeLimit[fleetId][scopeHash]);
+        _requireSooner(until, scopeLimit[fleetId][scopeHash]);
 
-        _scopeLimit[fleetId][scopeHash] = until;
+        scopeLimit[fleetId][scopeHash] = until;
         emit ScopeLimited(fleetId, scope, until);
     }
 
@@ -130,9 +142,9 @@ contract ShardMap is IShardMap, Adoption {
     function limitDevice(IFleetRegistry.Batch calldata batch, uint64 index, uint48 until) external {
         _requireRegistrar(batch.fleetId, false);
         _requireInBatch(batch, index);
-        _requireSooner(until, _deviceLimit[batch.fleetId][index]);
+        _requireSooner(until, deviceLimit[batch.fleetId][index]);
 
-        _deviceLimit[batch.fleetId][index] = until;
+        deviceLimit[batch.fleetId][index] = until;
         emit DeviceLimited(batch.fleetId, index, until);
     }
 
@@ -159,38 +171,41 @@ contract ShardMap is IShardMap, Adoption {
     }
 
     /// @inheritdoc IShardMap
-    /// @dev Has no effect once {IFleetRegistry-trustsFormerRegistrars} is false.
     function adopt(uint64 fleetId, uint64[] calldata subjects) external {
-        _requireSuccessor();
+        _requireAdopting();
         _registrarOf(fleetId);
-        if (!fleets.trustsFormerRegistrars()) return;
-        bool isMoved = _hasOffice();
-        // Stop copying once the group keys differ. Retired group keys, or keys from a recovery by a replaced root key,
-        // can take over any fleet at the predecessor.
-        if (isMoved && !_isOfSameKeys()) return;
-        for (uint256 i = 0; i < subjects.length; i++) {
-            if (isMoved) _adoptRestrictions(fleetId, subjects[i]);
-            else _adoptVersions(fleetId, subjects[i]);
+
+        for (uint256 i = 0; i < subjects.length; i++) _adoptVersions(fleetId, subjects[i]);
+    }
+
+    /// @inheritdoc IShardMap
+    function adoptLimits(uint64 fleetId, bytes32[] calldata scopeHashes, uint64[] calldata indexes) external {
+        _requireAdopting();
+        _registrarOf(fleetId);
+
+        IShardMap predecessor = IShardMap(_predecessor);
+        for (uint256 i = 0; i < scopeHashes.length; i++) {
+            scopeLimit[fleetId][scopeHashes[i]] = predecessor.scopeLimit(fleetId, scopeHashes[i]);
+        }
+        for (uint256 i = 0; i < indexes.length; i++) {
+            deviceLimit[fleetId][indexes[i]] = predecessor.deviceLimit(fleetId, indexes[i]);
         }
     }
 
     /// @inheritdoc IShardMap
-    function latestVersion(uint64 fleetId, uint64 subject) public view returns (uint32 version) {
-        version = _latestVersion[fleetId][subject];
-        // Devices reject older versions, so continue the predecessor's numbering even if the map was not copied.
-        if (version == 0 && _isAdopted(fleetId)) return IShardMap(_predecessor).latestVersion(fleetId, subject);
+    function adoptLate(LateMap[] calldata changes) external {
+        _requireSuccessor();
+        Confirmations.Voter memory voter = Confirmations.voterOf(groupKeys);
+
+        for (uint256 i = 0; i < changes.length; i++) {
+            if (_tally.confirm(voter, keccak256(abi.encode(changes[i])))) _adoptRestriction(changes[i]);
+        }
+        Confirmations.requireVoted(voter);
     }
 
-    /// @inheritdoc IShardMap
-    function scopeLimit(uint64 fleetId, bytes32 scopeHash) external view returns (uint48 until) {
-        until = _scopeLimit[fleetId][scopeHash];
-        if (until == 0 && _isAdopted(fleetId)) return IShardMap(_predecessor).scopeLimit(fleetId, scopeHash);
-    }
-
-    /// @inheritdoc IShardMap
-    function deviceLimit(uint64 fleetId, uint64 index) external view returns (uint48 until) {
-        until = _deviceLimit[fleetId][index];
-        if (until == 0 && _isAdopted(fleetId)) return IShardMap(_predecessor).deviceLimit(fleetId, index);
+    /// @inheritdoc ILateAdoption
+    function confirmations(bytes32 item) external view returns (uint40) {
+        return _tally.seats[groupKeys.epoch()][item];
     }
 
     /// @inheritdoc IShardMap
@@ -244,24 +259,29 @@ contract ShardMap is IShardMap, Adoption {
             _records[fleetId][subject][version] = Record({map: map, holdersHash: holdersHash});
             if (invalidated) _invalidated[fleetId][subject][version] = true;
         }
-        _latestVersion[fleetId][subject] = latest;
+        latestVersion[fleetId][subject] = latest;
         adoptedVersion[fleetId][subject] = latest;
         emit MapAdopted(fleetId, subject, latest);
     }
 
-    /// @dev Copies shortenings and invalidations, but only of copied versions: higher numbers denote unrelated versions
-    /// in the two contracts. Emits events again, because readers ignore the predecessor's events after the move.
-    function _adoptRestrictions(uint64 fleetId, uint64 subject) private {
+    /// @dev Copies a shortening or invalidation as far as the predecessor has it, but only of a copied version: higher
+    /// numbers denote unrelated versions in the two contracts. Emits events again, because readers ignore the
+    /// predecessor's events after the move.
+    function _adoptRestriction(LateMap calldata change) private {
+        (uint64 fleetId, uint64 subject, uint32 version) = (change.fleetId, change.subject, change.version);
         uint32 copied = adoptedVersion[fleetId][subject];
-        for (uint32 version = _oldestCopied(copied); version <= copied; version++) {
-            (Map memory former, , bool invalidated) = _formerMap(fleetId, subject, version);
-            Map storage map = _records[fleetId][subject][version].map;
-            if (former.validUntil < map.validUntil || former.graceSeconds < map.graceSeconds) {
-                if (former.validUntil < map.validUntil) map.validUntil = former.validUntil;
-                if (former.graceSeconds < map.graceSeconds) map.graceSeconds = former.graceSeconds;
-                emit MapShortened(fleetId, subject, version, map.validUntil, map.graceSeconds);
-            }
-            if (invalidated && !_invalidated[fleetId][subject][version]) _invalidate(fleetId, subject, version);
+        if (version < _oldestCopied(copied) || version > copied) return;
+        (Map memory former, , bool invalidated) = _formerMap(fleetId, subject, version);
+        Map storage map = _records[fleetId][subject][version].map;
+
+        uint48 validUntil = uint48(Math.min(map.validUntil, Math.max(change.validUntil, former.validUntil)));
+        uint32 grace = uint32(Math.min(map.graceSeconds, Math.max(change.graceSeconds, former.graceSeconds)));
+        if (validUntil != map.validUntil || grace != map.graceSeconds) {
+            (map.validUntil, map.graceSeconds) = (validUntil, grace);
+            emit MapShortened(fleetId, subject, version, validUntil, grace);
+        }
+        if (change.invalidated && invalidated && !_invalidated[fleetId][subject][version]) {
+            _invalidate(fleetId, subject, version);
         }
     }
 
@@ -285,17 +305,18 @@ contract ShardMap is IShardMap, Adoption {
     }
 
     function _postVersion(uint64 fleetId, uint64 subject, Map calldata map, bytes calldata holders) private {
-        uint32 expected = latestVersion(fleetId, subject) + 1;
+        uint32 expected = latestVersion[fleetId][subject] + 1;
         if (map.version != expected) {
-            // A former registrar can raise the predecessor's version at any time. The first version here may therefore
-            // have a lower number, so that a number stays valid while its shards are generated.
-            bool isFirstHere = _latestVersion[fleetId][subject] == 0;
-            if (!isFirstHere || map.version == 0 || map.version > expected) revert WrongVersion(map.version, expected);
+            // Devices reject older versions, so a map that was not copied continues the predecessor's numbering.
+            bool isContinued = expected == 1 && _isAdopted(fleetId);
+            if (!isContinued || map.version == 0 || map.version > MAXIMUM_FIRST_VERSION) {
+                revert WrongVersion(map.version, expected);
+            }
         }
         _checkMap(map);
         _checkHolders(holders);
 
-        _latestVersion[fleetId][subject] = map.version;
+        latestVersion[fleetId][subject] = map.version;
         _records[fleetId][subject][map.version] = Record({map: map, holdersHash: keccak256(holders)});
         emit MapRotated(fleetId, subject, map, holders);
     }
@@ -356,8 +377,6 @@ contract ShardMap is IShardMap, Adoption {
         }
     }
 
-    /// @param limit The limit that was set at this contract. The predecessor's limit must not be used, because a former
-    /// registrar could set it to block limits here. Event readers keep enforcing a limit from before the move.
     function _requireSooner(uint48 until, uint48 limit) private view {
         // A limit that has passed does not affect versions that began after it, so a later limit may then be set.
         if (until == 0 || (limit > block.timestamp && until >= limit)) revert NotSooner(limit);

@@ -25,6 +25,13 @@ abstract contract SwarmStatements is MeshContract, ISwarmStatements {
         if (!_groupKeys().verify(digest, signature)) revert InvalidSwarmSignature(digest);
     }
 
+    /// @dev As {_requireSwarmSignature}, for a statement that decides nothing, and is therefore accepted from disabled
+    /// keys too ({IGroupKeys-isSigned}).
+    function _requireServingSignature(bytes32 structHash, BLS12381.G2Point calldata signature) internal view {
+        bytes32 digest = _digest(structHash);
+        if (!_groupKeys().isSigned(digest, signature)) revert InvalidSwarmSignature(digest);
+    }
+
     /// @dev Verifies a single-use statement without a sequence number, and marks it as used. The statement is signed in
     /// this contract's own domain: in a domain shared with a predecessor, anyone could submit it there.
     function _consumeStatement(

@@ -6,11 +6,13 @@ import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 
 import {MeshContract} from "./MeshContract.sol";
 import {SwarmStatements} from "./SwarmStatements.sol";
+import {IAdopter} from "./interfaces/IAdoption.sol";
 import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
 import {IGenerations} from "./interfaces/IGenerations.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {IKeyCeremony} from "./interfaces/IKeyCeremony.sol";
 import {IRootSuccession} from "./interfaces/IRootSuccession.sol";
+import {IRotation} from "./interfaces/IRotation.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
@@ -35,7 +37,11 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     uint256 private constant NAMING_LIFETIME = 7 days;
     /// @dev Longest time from the deployment to the move.
     uint256 private constant DEPLOYMENT_LIFETIME = 30 days;
+    /// @dev Time in which a spare root key has to be put in force, from the end of its wait.
+    uint256 private constant REQUEST_LIFETIME = 30 days;
     uint256 private constant MAXIMUM_CERTIFICATE_LENGTH = 4096;
+    /// @dev A move copies the certificate hashes of this many generations, so that it fits into a transaction.
+    uint256 private constant GENERATIONS_COPIED = 64;
 
     bytes32 private immutable _rootX;
     bytes32 private immutable _rootY;
@@ -62,6 +68,8 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     /// @dev Root keys that were installed at this anchor, oldest first.
     RootLink[] private _rootLinks;
     WaitingRoot private _waitingRoot;
+    /// @inheritdoc ITrustAnchor
+    address public beneficiary;
 
     constructor(
         bytes32 rootX,
@@ -217,7 +225,7 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
 
     /// @inheritdoc ITrustAnchor
     function renewNaming(uint64 expiry, BLS12381.G2Point calldata signature) external {
-        if (_predecessor == address(0) || Successors.word(_predecessor, ITrustAnchor.release.selector) != 0) {
+        if (_predecessor == address(0) || Successors.releaseOf(ITrustAnchor(_predecessor)) != 0) {
             revert NamingNotRenewable();
         }
         if (block.timestamp > expiry) revert StatementExpired(expiry, block.timestamp);
@@ -231,9 +239,42 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         _window = Window({generation: keys.generation(), until: _endOfNaming(expiry), isRenewed: true});
     }
 
+    /// @inheritdoc IAdopter
+    function closeAdoption() external {
+        _requireCaller(_contracts.groupKeys);
+
+        uint64 newest = _groupKeys().generation();
+        for (uint64 generation = newest; generation != 0 && newest - generation < GENERATIONS_COPIED; generation--) {
+            if (_certificateHash[generation] != 0) continue;
+            _certificateHash[generation] = ITrustAnchor(_predecessor).certificateHash(generation);
+        }
+    }
+
+    /// @inheritdoc ITrustAnchor
+    function dissolve(
+        address beneficiary_,
+        uint64 expiry,
+        bytes32 r,
+        bytes32 s,
+        BLS12381.G2Point calldata signature
+    ) external {
+        _requireOffice();
+        if (beneficiary_ == address(0)) revert InvalidBeneficiary();
+        // Both sign, because a dissolution is final: neither a stolen root key nor stolen group keys may end a mesh.
+        bytes32 digest = _consumeStatement(Statements.dissolution(beneficiary_, expiry), expiry, signature);
+        (bytes32 x, bytes32 y, ) = currentRoot();
+        _requireSignature(digest, r, s, x, y);
+
+        beneficiary = beneficiary_;
+        _cancelPendingChanges();
+        emit Dissolved(beneficiary_);
+        _groupKeys().disableKeys();
+        IRotation(_contracts.rotation).rewards().close();
+    }
+
     /// @inheritdoc ITrustAnchor
     function release() external pure returns (uint256) {
-        return 4;
+        return 5;
     }
 
     /// @inheritdoc ITrustAnchor
@@ -263,7 +304,8 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
 
     /// @inheritdoc IRootSuccession
     function waitingRoot() public view returns (WaitingRoot memory none) {
-        if (_waitingRoot.request != 0 && _waitingRoot.generation == _groupKeys().generation()) return _waitingRoot;
+        if (_waitingRoot.request == 0 || block.timestamp > _waitingRoot.until + REQUEST_LIFETIME) return none;
+        if (_waitingRoot.generation == _groupKeys().generation()) return _waitingRoot;
     }
 
     /// @inheritdoc ITrustAnchor
@@ -341,9 +383,9 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     /// @inheritdoc ITrustAnchor
     function isSuccessor() external view returns (bool) {
         if (_predecessor == address(0)) return false;
+        if (_hasOffice()) return true;
         Successor memory next = ITrustAnchor(_predecessor).successor();
         if (!_isMove(next) || next.anchor != address(this)) return false;
-        if (start != 0 && _groupKeys().epoch() != 0) return true;
         Window memory window = _window;
         bool isInTime = block.timestamp <= window.until && (window.isRenewed || block.timestamp <= next.expiry);
         return isInTime && window.generation == _formerKeys().generation();
@@ -357,9 +399,15 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     }
 
     /// @inheritdoc ITrustAnchor
+    function isClosed() public view returns (bool) {
+        return beneficiary != address(0) || hasMovedOn();
+    }
+
+    /// @inheritdoc ITrustAnchor
     function certificateHash(uint64 generation) external view returns (bytes32 hash) {
         hash = _certificateHash[generation];
-        if (hash == 0 && _predecessor != address(0)) return ITrustAnchor(_predecessor).certificateHash(generation);
+        if (hash != 0 || _predecessor == address(0) || _hasOffice()) return hash;
+        return ITrustAnchor(_predecessor).certificateHash(generation);
     }
 
     function _groupKeys() internal view override returns (IGroupKeys) {
@@ -373,6 +421,10 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
 
     function _counterpart(ITrustAnchor otherAnchor) internal pure override returns (address) {
         return address(otherAnchor);
+    }
+
+    function _hasOffice() private view returns (bool) {
+        return start != 0 && _groupKeys().epoch() != 0;
     }
 
     /// @dev After a fork of the chain, both deployments exist under a new chain id: the move continues there.
@@ -425,7 +477,7 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     /// @dev Reverts unless this is the mesh's current anchor. Changing the root key after a move would make
     /// {hasMovedOn} false again.
     function _requireOffice() private view {
-        if (_groupKeys().epoch() == 0 || hasMovedOn()) revert AnchorNotInOffice();
+        if (_groupKeys().epoch() == 0 || isClosed()) revert AnchorNotInOffice();
     }
 
     /// @dev The root cannot be replaced during a recovery, because the group keys that approve the replacement may be
@@ -440,12 +492,17 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
 
     function _putInForce(RootLink memory link, bytes calldata certificate, uint64 overlapUntil) private {
         _rootLinks.push(link);
-        _waitingRoot.request = 0;
-        // Cancel a pending move, whose genesis the old root key signed. The entry must be deleted, because members read
-        // it directly from storage.
-        if (_isMove(_successor)) delete _successor;
+        // The old root key has signed the genesis of a pending move.
+        _cancelPendingChanges();
         uint64 number = _inheritedNumber + uint64(_rootLinks.length);
         emit RootReplaced(number, certificate, link.isSpare, link.r, link.s, overlapUntil);
+    }
+
+    /// @dev Cancels a waiting root key and a pending move. The move's entry must be deleted, because members read it
+    /// directly from storage.
+    function _cancelPendingChanges() private {
+        _waitingRoot.request = 0;
+        if (_isMove(_successor)) delete _successor;
     }
 
     function _hashOf(bytes calldata certificate) private pure returns (bytes32 hash) {

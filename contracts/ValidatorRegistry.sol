@@ -7,16 +7,15 @@ import {ReentrancyGuardTransient} from "@openzeppelin/contracts/utils/Reentrancy
 import {Adoption} from "./Adoption.sol";
 import {Equivocations} from "./Equivocations.sol";
 import {SwarmGoverned} from "./SwarmStatements.sol";
-import {IAdoption} from "./interfaces/IAdoption.sol";
+import {IAdopter, IAdoption} from "./interfaces/IAdoption.sol";
 import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
-import {IGenerations} from "./interfaces/IGenerations.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
-import {IKeyCeremony} from "./interfaces/IKeyCeremony.sol";
 import {IRevocationList} from "./interfaces/IRevocationList.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
 import {Endpoint} from "./libraries/Endpoint.sol";
+import {Moves} from "./libraries/Moves.sol";
 import {Quorum} from "./libraries/Quorum.sol";
 import {Operators} from "./libraries/Operators.sol";
 import {Scope} from "./libraries/Scope.sol";
@@ -78,11 +77,12 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     /// @inheritdoc IValidatorRegistry
     function adoptAgain(address[] calldata accounts) external {
         _requireSuccessor();
+        if (_hasOffice()) return;
 
         for (uint256 i = 0; i < accounts.length; i++) _adoptCandidate(accounts[i], false);
     }
 
-    /// @inheritdoc IAdoption
+    /// @inheritdoc IAdopter
     function closeAdoption() external {
         _requireCaller(address(groupKeys));
         if (_adoptionEnd == 0 || _adopted < _adoptionEnd) {
@@ -91,45 +91,47 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
 
         address[] memory committee = groupKeys.committee();
         for (uint256 i = 0; i < committee.length; i++) _adoptCandidate(committee[i], true);
+        uint256 compared = Math.min(_candidates.length, Moves.CANDIDATES_COMPARED);
+        for (uint256 i = 0; i < compared; i++) _adoptCandidate(_candidates[i], false);
     }
 
     /// @inheritdoc IValidatorRegistry
     function acceptRecovery(ITrustAnchor.Member[] calldata members) external {
-        address generations = IKeyCeremony(anchor.ceremony()).generations();
-        address recovery = address(IGenerations(generations).recovery());
-        if (msg.sender != recovery) revert WrongCaller(msg.sender, recovery);
+        _requireRecovery();
 
         for (uint256 i = 0; i < members.length; i++) {
             (address account, bytes32 operator) = (members[i].account, members[i].operator);
-            if (_validators[account].state != State.None) continue;
+            Validator storage member = _validators[account];
+            if (_isRevokedDevice(member)) _remove(account);
+            if (member.operator != 0) continue;
             if (operator == 0 || candidateOf[operator] != address(0) || Operators.isReserved(operator)) {
                 operator = Operators.ofAccount(account);
             }
-            _addCandidate(account, operator);
+            if (member.state == State.None) _addCandidate(account, operator);
+            else _reinstate(account, operator);
         }
     }
 
     /// @inheritdoc IValidatorRegistry
+    function removeSuspects(uint256 first, uint256 end) external {
+        _requireRecovery();
+
+        for (uint256 position = first; position < end; position++) _remove(_candidates[position]);
+    }
+
+    /// @inheritdoc IValidatorRegistry
     function admit(address account, bytes32 operator, uint64 expiry, BLS12381.G2Point calldata signature) external {
-        _consumeStatement(Statements.admission(account, operator, expiry), expiry, signature);
+        _consumeChange(_ownDigest(Statements.admission(account, operator, expiry)), expiry, signature);
 
         _admit(account, operator);
     }
 
     /// @inheritdoc IValidatorRegistry
     function remove(address account, address replacement, uint64 expiry, BLS12381.G2Point calldata signature) external {
-        _consumeStatement(Statements.removal(account, replacement, expiry), expiry, signature);
-        Validator storage removed = _validators[account];
-        bytes32 operator = removed.operator;
-        if (account == address(0) || candidateOf[operator] != account) revert NotCandidate(account);
+        _consumeChange(_ownDigest(Statements.removal(account, replacement, expiry)), expiry, signature);
 
-        delete candidateOf[operator];
-        // Clear the operator, so that this account's later withdrawal does not delete the replacement's `candidateOf`
-        // entry.
-        removed.operator = 0;
-        if (removed.state == State.Active) _exit(account);
-        else if (removed.state == State.Admitted) removed.state = State.Exited;
-        emit ValidatorRemoved(account, operator);
+        bytes32 operator = _remove(account);
+        if (operator == 0) revert NotCandidate(account);
         if (replacement != address(0)) _admit(replacement, operator);
     }
 
@@ -142,7 +144,7 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     ) external {
         // Use the mesh's original EIP-712 domain, because the device combines the signature and knows only that domain.
         // The statement is valid in every deployment, but only for the account that it names.
-        _consumeDigest(_digest(Statements.deviceAdmission(msg.sender, index, expiry)), expiry, signature);
+        _consumeChange(_digest(Statements.deviceAdmission(msg.sender, index, expiry)), expiry, signature);
         IFleetRegistry(anchor.fleets()).takeCandidate(batch, index);
 
         _addCandidate(msg.sender, Operators.ofDevice(index)).isDevice = true;
@@ -235,6 +237,8 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
 
     /// @inheritdoc IValidatorRegistry
     function slash(address account, Offence offence) external onlyCeremony returns (uint256 burnt) {
+        // Members stop their validators when the mesh has left these contracts, but any account can advance a ceremony.
+        if (offence == Offence.MissingDealing && anchor.isClosed()) return 0;
         return _slash(account, offence);
     }
 
@@ -338,15 +342,14 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     }
 
     /// @dev Copies a candidate from the predecessor. For a candidate that is already known here, copies only a longer
-    /// jail term.
+    /// jail term and a removal.
     /// @param isListed True if the account was read from the predecessor, not supplied by the sender.
     function _adoptCandidate(address account, bool isListed) private {
         Validator memory known = IValidatorRegistry(_predecessor).validator(account);
         if (_validators[account].state != State.None) {
             // Skip expired jail terms: the account may already have called {unjail} here.
-            if (known.jailedUntil > block.timestamp && _isFromBeforeMove(known.jailedUntil)) {
-                _jail(account, known.jailedUntil);
-            }
+            if (known.jailedUntil > block.timestamp) _jail(account, known.jailedUntil);
+            if (known.operator == 0) _remove(account);
             return;
         }
         bool isStaying = known.state == State.Admitted || known.state == State.Active;
@@ -359,19 +362,44 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         _jail(account, known.jailedUntil);
     }
 
-    /// @dev Whether `account` is in the committee that moves here. Later committees of the predecessor are ignored:
-    /// once a committee is in office here, only the accounts that {closeAdoption} passes during the move qualify.
+    /// @dev Whether `account` is in the committee that moves here.
     function _isInFormerOffice(address account) private view returns (bool) {
-        if (_hasOffice()) return msg.sender == address(groupKeys) && account != address(0);
         return IGroupKeys(anchor.predecessor().groupKeys()).seatOf(account) != 0;
     }
 
-    /// @dev Whether a jail term at the predecessor may be for an offence before the move: evidence is valid for one
-    /// unbonding period, and the term lasts another. Later terms are ignored, because the predecessor still accepts TLS
-    /// keys that were replaced here, so a stolen key could keep its owner jailed.
-    function _isFromBeforeMove(uint64 until) private view returns (bool) {
-        uint256 moved = groupKeys.move().time;
-        return moved == 0 || until <= moved + 2 * uint256(anchor.predecessor().parameters().unbondingSeconds);
+    function _requireRecovery() private view {
+        _requireCaller(groupKeys.recovery());
+    }
+
+    /// @dev Verifies a single-use statement that changes who may be drawn.
+    function _consumeChange(bytes32 digest, uint64 expiry, BLS12381.G2Point calldata signature) private {
+        _consumeDigest(digest, expiry, signature);
+        groupKeys.recordWitness();
+    }
+
+    /// @dev Frees the account's operator, and makes the account exit.
+    /// @return operator Zero, with nothing changed, if the account is unknown, has withdrawn or was removed before.
+    function _remove(address account) private returns (bytes32 operator) {
+        Validator storage removed = _validators[account];
+        operator = removed.operator;
+        if (operator == 0 || candidateOf[operator] != account) return 0;
+
+        delete candidateOf[operator];
+        // Clear the operator, so that this account's later withdrawal does not delete the replacement's `candidateOf`
+        // entry.
+        removed.operator = 0;
+        if (removed.state == State.Active) _exit(account);
+        else if (removed.state == State.Admitted) removed.state = State.Exited;
+        emit ValidatorRemoved(account, operator);
+    }
+
+    /// @dev Undoes a removal. An account that still has its stake is active again, and any other may register.
+    function _reinstate(address account, bytes32 operator) private {
+        Validator storage member = _validators[account];
+        member.state = member.state == State.Exiting ? State.Active : State.Admitted;
+        (member.withdrawable, member.isDevice, member.operator) = (0, false, operator);
+        candidateOf[operator] = account;
+        emit ValidatorReinstated(account, operator);
     }
 
     /// @dev Jails `account` until `until`, unless it is already jailed for longer.
@@ -387,7 +415,7 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         else _startUnbonding(account);
     }
 
-    /// @dev Starts the unbonding period of an account that has no seat. An exiting account cannot get a seat again.
+    /// @dev Starts the unbonding period of an account that has no seat. An exiting account gets no new seat.
     function _startUnbonding(address account) private {
         uint64 withdrawable = uint64(block.timestamp) + anchor.parameters().unbondingSeconds;
         _validators[account].withdrawable = withdrawable;
@@ -436,12 +464,13 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     function _isEligible(address account, uint256 minimumStake) private view returns (bool) {
         Validator storage candidate = _validators[account];
         if (candidate.state != State.Active || candidate.jailedUntil != 0) return false;
-        if (candidate.isDevice && _isRevoked(Operators.deviceOf(candidate.operator))) return false;
+        if (_isRevokedDevice(candidate)) return false;
         return 2 * uint256(candidate.stake) >= minimumStake;
     }
 
-    function _isRevoked(uint64 index) private view returns (bool) {
-        return IRevocationList(anchor.revocations()).isRevoked(index);
+    function _isRevokedDevice(Validator storage candidate) private view returns (bool) {
+        if (!candidate.isDevice) return false;
+        return IRevocationList(anchor.revocations()).isRevoked(Operators.deviceOf(candidate.operator));
     }
 
     function _requireState(State expected) private view returns (Validator storage self) {

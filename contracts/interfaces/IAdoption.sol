@@ -1,13 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.37;
 
-/// @title Functions of contracts that copy records of their predecessor when a mesh moves (docs/protocol/ledger.md,
-/// section 3.9)
+/// @title A contract that takes part in a move (docs/protocol/ledger.md, section 1.9)
+interface IAdopter {
+    /// @notice Copies the last values from the predecessor, and ends copying. It is called only in the transaction of
+    /// {IGroupKeys-takeOver}, and reverts while records are missing. No view reads the predecessor afterwards, because
+    /// retired keys and former registrars can still write there.
+    function closeAdoption() external;
+}
+
+/// @title Functions of contracts that copy records of their predecessor when a mesh moves
 /// @notice Copying starts once the swarm has named this deployment as the successor, and ends when it takes over the
 /// office ({IGroupKeys-takeOver}). Any account may copy, in parts that fit into a transaction. The first part fixes how
-/// much is copied, so that later writes at the predecessor cannot delay the move. Revocations, holds, restrictions of
-/// shard maps and jail terms can be copied after the move too.
-interface IAdoption {
+/// much is copied, so that later writes at the predecessor cannot delay the move.
+interface IAdoption is IAdopter {
     /// @notice The mesh does not move here: the predecessor's anchor names another successor or none, or there is no
     /// predecessor.
     error NotSuccessor();
@@ -19,10 +25,20 @@ interface IAdoption {
     /// @notice `adopter` has copied `next` of `end` records: call its adoption functions until all are copied.
     error AdoptionIncomplete(address adopter, uint256 next, uint256 end);
 
-    /// @notice Ends copying. Only {IGroupKeys} may call it, in the transaction of the move. Reverts while records are
-    /// missing.
-    function closeAdoption() external;
-
     /// @notice Progress of copying: `next` of `end` records are copied. Both are 0 before the first part.
     function adoption() external view returns (uint64 next, uint64 end);
+}
+
+/// @title Functions of contracts that copy, after a move, changes that the predecessor accepted before it
+/// @notice The predecessor does not store when a change was made; only its events show that. So a change is copied
+/// only when f + 1 members in office have each sent it, and only if the predecessor has it too.
+interface ILateAdoption {
+    /// @notice `account` has no seat in the committee in office, so it cannot confirm a change.
+    error NotMember(address account);
+    /// @notice The caller has already confirmed all of these changes.
+    error NothingToConfirm();
+
+    /// @notice Seats of the committee in office that have confirmed a change, with the bit `1 << seat`.
+    /// @param item keccak256 of the change's ABI encoding.
+    function confirmations(bytes32 item) external view returns (uint40 seats);
 }

@@ -7,7 +7,7 @@ import {CredentialProof} from "../libraries/CredentialProof.sol";
 /// @title Keys of anonymous credentials, and the verification of their presentations (experimental)
 /// @notice A presentation shows that some machine of the mesh satisfies an appraisal policy in the current period, and
 /// not which one. Each committee deals a key of its own; this contract decides which of several proposals it is. No
-/// cryptographer has reviewed the scheme (docs/threat-model.md).
+/// cryptographer has reviewed the scheme (docs/design/threat-model.md).
 interface IAnonymousCredentials {
     /// @notice The newest key.
     /// @param number Its number, from 1; 0 before the first key.

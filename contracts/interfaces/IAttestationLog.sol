@@ -6,7 +6,7 @@ import {ISwarmStatements} from "./ISwarmStatements.sol";
 
 /// @title Log of attestation records, fleets' appraisal policies, and holds of devices that fail or miss attestation
 /// @notice Members store the records. The ledger stores a hash chain with one Merkle root per batch of records. If two
-/// batches were signed with the same number, the first to be posted wins (docs/protocol/attestation.md, section 22.4).
+/// batches were signed with the same number, the first to be posted wins (docs/protocol/attestation.md, section 4).
 /// @dev The log is bound to the mesh's first anchor and stays in use after moves. It always reads group keys and fleets
 /// from the mesh's current contracts.
 interface IAttestationLog is ISwarmStatements {
@@ -132,7 +132,7 @@ interface IAttestationLog is ISwarmStatements {
     ) external;
 
     /// @notice Changes the appraisal policy of a fleet. Only its registrar may call it.
-    /// @param policy Encoded as in docs/protocol/attestation.md, section 22.2; empty for none.
+    /// @param policy Encoded as in docs/protocol/attestation.md, section 2; empty for none.
     function changePolicy(uint64 fleetId, bytes calldata policy) external;
 
     /// @notice Puts the devices in `proofs` on hold if their deadline has passed, and releases the others. Anyone may
@@ -142,7 +142,7 @@ interface IAttestationLog is ISwarmStatements {
 
     /// @notice Sets {validatorFleet} by the swarm's AttestedValidators statement with the number {decisions} + 1.
     /// Anyone may submit it. The mesh's {IRotation} then follows this log, if it can (docs/protocol/attestation.md,
-    /// section 22.8).
+    /// section 8).
     /// @param fleetId A fleet with an appraisal policy, or 0.
     function requireAttestedValidators(uint64 fleetId, uint64 expiry, BLS12381.G2Point calldata signature) external;
 

@@ -45,7 +45,7 @@ interface IFleetRegistry is IAdoption {
     /// keccak256(abi.encode(fleetId, batch, manifestRoot, base, count)).
     /// @param fleetId From 1.
     /// @param batch Number within the fleet, from 0.
-    /// @param manifestRoot As in docs/protocol/ledger.md, section 3.5; never zero.
+    /// @param manifestRoot As in docs/protocol/ledger.md, section 1.5; never zero.
     /// @param base A multiple of 256.
     /// @param count At least 1.
     struct Batch {
@@ -246,9 +246,8 @@ interface IFleetRegistry is IAdoption {
     /// @notice Number of cancellations and transfers by the swarm at this contract.
     function decisionCount() external view returns (uint64);
 
-    /// @notice Whether holds and shard map changes are still copied from the contracts that the mesh has moved from.
-    /// A registrar that loses a fleet here keeps its rights there. Copying therefore ends with the swarm's first
-    /// decision, or with the first handover of a copied fleet, though in that case not within a day of the move.
+    /// @notice Whether any account can copy holds and shard map changes from the predecessor. That ends with the move,
+    /// because a registrar that loses a fleet here keeps its rights there.
     function trustsFormerRegistrars() external view returns (bool);
     /// @notice The decision at `position`, from 0.
     function decisionAt(uint64 position) external view returns (Decision memory);

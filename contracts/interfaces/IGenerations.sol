@@ -19,7 +19,7 @@ interface IGenerations is ISwarmGoverned {
     /// @notice The members that the root CA named started ceremony `ceremony` to make the keys of `generation`.
     event RecoveryStarted(uint64 indexed ceremony, uint64 generation);
     /// @notice The previous keys signed those of `generation`, which take office in the same transaction. Devices
-    /// follow the chain of these signatures (docs/protocol/certificates.md, section 5).
+    /// follow the chain of these signatures (docs/protocol/certificates.md, section 1).
     event KeysSucceeded(
         uint64 indexed generation,
         uint64 indexed ceremony,
@@ -43,8 +43,11 @@ interface IGenerations is ISwarmGoverned {
     /// @notice A recovery has begun and will replace the keys: a re-key is not possible.
     error RecoveryUnderWay();
 
+    /// @notice The request for this recovery was cancelled or has expired: the root CA has to make a new one.
+    error RecoveryLapsed();
+
     /// @notice Starts a re-key, authorised by the swarm's single-use statement RekeyAfter(generation, ceremony,
-    /// expiry), where `ceremony` is {IKeyCeremony-current}.
+    /// expiry), where `ceremony` is {IKeyCeremony-current}. It abandons a handover whose first attempt has failed.
     /// @param generation The next generation.
     /// @param expiry Last second in which the statement is valid, Unix time.
     /// @return number Number of the ceremony.

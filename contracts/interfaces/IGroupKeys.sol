@@ -14,7 +14,7 @@ interface IGroupKeys {
     /// @param blsKey The BLS12-381 group key (EIP-2537 encoding).
     /// @param edKey The Ed25519 group key (RFC 8032 encoding).
     /// @param verificationRoot Merkle root of the verification keys of all seats (docs/protocol/committee.md, section
-    ///   4).
+    ///   1.4).
     /// @param committee Accounts in seat order, seat 1 first; zero for an empty seat.
     struct Office {
         uint64 generation;
@@ -48,6 +48,17 @@ interface IGroupKeys {
         uint64 time;
     }
 
+    /// @notice A committee that was in office when a statement changed who may be drawn. For a limited time it may
+    /// declare the keys compromised ({IRecovery-declareCompromise}), as the committee in office may.
+    /// @param time Unix time of the record, which ends after twice `recoverySeconds`.
+    /// @param candidates Number of accounts that had been admitted at that time.
+    struct Witness {
+        uint64 epoch;
+        uint64 time;
+        uint64 candidates;
+        address[] committee;
+    }
+
     /// @notice A committee took office. The keys change only if the generation changes.
     event OfficeTaken(
         uint64 indexed generation,
@@ -65,6 +76,12 @@ interface IGroupKeys {
     /// @notice The committee of epoch `failed` did not post the required head, and the previous committee is in office
     /// again. {OfficeTaken} follows with the next epoch.
     event OfficeReverted(uint64 indexed failed);
+
+    /// @notice No contract acts on statements of the keys of `generation` any more.
+    event KeysDisabled(uint64 indexed generation);
+
+    /// @notice The committee of `epoch` is a {Witness} before Unix time `until`.
+    event WitnessRecorded(uint64 indexed epoch, uint64 until);
 
     /// @notice After generation `current` comes the same or the next one, not `generation`.
     error WrongGeneration(uint64 generation, uint64 current);
@@ -89,6 +106,9 @@ interface IGroupKeys {
     /// @notice `eligible` members of the committee in office have registered here with enough stake; `needed` are
     /// required.
     error TooFewStaked(uint256 eligible, uint256 needed);
+    /// @notice The group keys are declared stolen at the predecessor: complete the recovery there, and then move to
+    /// newly deployed contracts.
+    error FormerKeysDisabled();
     /// @notice Only `deployer`, which deployed these contracts, and members in office can complete the move, not
     /// `caller`.
     error NotDeployerOrMember(address caller, address deployer);
@@ -107,11 +127,31 @@ interface IGroupKeys {
     /// predecessor, which have no effect here until they are copied.
     function takeOver() external;
 
+    /// @notice Makes {verify} false until keys of the next generation take office. Only {IRecovery} may call it, when
+    /// the keys are declared compromised, and the anchor, when the mesh is dissolved.
+    function disableKeys() external;
+
+    /// @notice Records the committee in office as a {Witness}, unless the newest record is younger than
+    /// `recoverySeconds`. Only the registry and the rotation may call it, before they act on a statement that changes
+    /// who may be drawn.
+    function recordWitness() external;
+
     /// @notice Whether the swarm signed `digest`, the EIP-712 digest of a statement. Always false before the first
-    /// committee.
+    /// committee, and while the keys are disabled.
     /// @dev DST `BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_`. An invalid point gives false, not a revert.
     function verify(bytes32 digest, BLS12381.G2Point calldata signature) external view returns (bool);
 
+    /// @notice As {verify}, but also for disabled keys. It is for heads, checkpoints and beacons, which decide nothing:
+    /// the committee serves with its keys until a recovery has replaced them.
+    function isSigned(bytes32 digest, BLS12381.G2Point calldata signature) external view returns (bool);
+
+    /// @notice The {IRecovery} of the mesh.
+    function recovery() external view returns (address);
+    /// @notice Whether the keys in office are declared compromised, or the mesh is dissolved.
+    function areKeysDisabled() external view returns (bool);
+    /// @notice The witnesses whose records have not ended: at most two, oldest first. A re-key and a move keep the
+    /// records, and a recovery of compromised keys ends them.
+    function witnesses() external view returns (Witness[] memory);
     /// @notice When and in which blocks the mesh moved here.
     function move() external view returns (Move memory);
     /// @notice The committee in office and its keys; all zero before the first committee.
@@ -125,7 +165,8 @@ interface IGroupKeys {
     function inProbation() external view returns (bool);
     /// @notice Whether the stake of `account` is locked because it is in the current committee, in the previous
     /// committee during a probation, or invited to or seated in a running ceremony. Always false once the mesh has
-    /// moved to a successor on this chain.
+    /// moved to a successor on this chain or is dissolved, and while the committee has been in office for more than
+    /// `epochSeconds` and 90 days.
     function isBound(address account) external view returns (bool);
     /// @notice Generation of the keys; 0 before the first committee. Until the mesh has moved here, that of the
     /// predecessor.

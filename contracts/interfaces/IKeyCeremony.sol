@@ -9,7 +9,7 @@ import {IValidatorRegistry} from "./IValidatorRegistry.sol";
 /// @title The key ceremony: a committee makes or takes over two keys that nobody holds as a whole
 /// @notice The ledger is the broadcast channel and the judge: it orders keys, dealings and complaints, slashes members
 /// that cheat or are silent, and accepts the outcome with one swarm signature by the new shares. Formats:
-/// docs/protocol/committee.md, section 4.
+/// docs/protocol/committee.md, section 1.
 ///
 /// A ceremony consists of attempts. An attempt goes through these phases, and fails where the condition is not met.
 /// Anyone may call {advance}, so nobody can block a ceremony.
@@ -55,8 +55,8 @@ interface IKeyCeremony {
         Acknowledge,
         /// Final: the committee is in office.
         Active,
-        /// Final: a key replacement whose attempt failed, or a ceremony that a recovery replaced. The previous
-        /// committee and its keys stay in office.
+        /// Final: a key replacement whose attempt failed, or a ceremony that a recovery or a re-key replaced. The
+        /// previous committee and its keys stay in office.
         Abandoned
     }
 

@@ -7,7 +7,7 @@ import {ISwarmStatements} from "./ISwarmStatements.sol";
 /// @title Directory of keys in custody
 /// @notice The records of all custody keys of a customer have one Merkle root, whatever their number. Members sign the
 /// next root only if each changed record is signed by the customer, by custodians that hold a threshold of the key's
-/// previous shares, and by all of its new custodians (docs/protocol/custody.md, section 21.6).
+/// previous shares, and by all of its new custodians (docs/protocol/custody.md, section 6).
 /// @dev The directory belongs to the first anchor of a mesh and outlasts its moves: the group keys that verify an
 /// update are always those of the mesh's current contracts.
 interface IKeyDirectory is ISwarmStatements {

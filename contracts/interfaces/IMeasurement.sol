@@ -5,7 +5,7 @@ import {IGroupKeys} from "./IGroupKeys.sol";
 import {IValidatorRegistry} from "./IValidatorRegistry.sol";
 
 /// @title Measurement of candidates and members: connectivity, resources and participation
-/// @notice There is one round per epoch (docs/protocol/committee.md, section 15). Members of the committee probe a
+/// @notice There is one round per epoch (docs/protocol/committee.md, section 3). Members of the committee probe a
 /// sample of candidates at times that they choose, commit to their reports in the first phase, and reveal them in the
 /// second. Then anyone settles the round. Each candidate gets the median of all reports except its own, which f faulty
 /// members cannot move beyond what honest members measured. Reports pack classes in 4 bits, from 0 (never answered) to

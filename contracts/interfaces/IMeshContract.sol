@@ -12,6 +12,8 @@ import {ITrustAnchor} from "./ITrustAnchor.sol";
 /// devices have stored those domains. Statements for one deployment only use the contract's own domain
 /// (docs/protocol/statements.md, section 2.1).
 interface IMeshContract is IERC5267 {
+    /// @notice The mesh is dissolved, or has moved to other contracts: these contracts no longer accept the call.
+    error MeshClosed();
     /// @notice Only `expected` may call this, not `caller`.
     error WrongCaller(address caller, address expected);
 

@@ -9,14 +9,15 @@ import {IValidatorRegistry} from "./IValidatorRegistry.sol";
 
 /// @title Recovery: the root CA has the group keys replaced after their loss or theft
 /// @notice The root CA requests new keys and names the members that make them.
-/// - Lost keys: the swarm can cancel the request within `recoverySeconds`, so that a stolen root key alone cannot take
-///   over the mesh.
-/// - Compromised keys: more than a third of the committee in office must declare it, which includes an honest member.
-///   The swarm cannot cancel the request.
+/// - Lost keys: the request waits for `recoverySeconds`, and the swarm can cancel it until new keys are activated, so
+///   that a stolen root key alone cannot take over the mesh.
+/// - Compromised keys: more than a third of the committee in office, or of a witness ({IGroupKeys-Witness}), must
+///   declare it, which includes an honest member. From then on no contract acts on a statement of those keys.
 ///
-/// After that anyone may begin the recovery, which admits members that the registry does not know, and start its
-/// ceremony, again if an attempt fails. The committee in office serves until the new keys are activated. Then the root
-/// CA certifies them, as it did the first ones. A request is void once the keys have changed.
+/// After that anyone may begin the recovery, which admits its members, and start its ceremony, again if an attempt
+/// fails. The committee in office serves until the new keys are activated. Then the root CA certifies them, as it did
+/// the first ones. A request is void once the keys have changed, except that a request about compromised keys outlasts
+/// re-keys until it is declared.
 interface IRecovery is ISwarmGoverned {
     enum Stage {
         /// There is no request.
@@ -26,13 +27,16 @@ interface IRecovery is ISwarmGoverned {
         /// Cancelled by the swarm, or by the replacement of the root key.
         Cancelled,
         /// The members are admitted and can make new keys. A re-key is no longer possible.
-        Begun
+        Begun,
+        /// Not carried out by its {expiry}.
+        Expired
     }
 
     /// @notice A request that the root CA signs as the statement Recovery(number, generation,
     /// keccak256(abi.encode(members)), isCompromised as 0 or 1).
     /// @param number One more than that of the last request: each is valid once.
-    /// @param generation The current generation, whose keys are to be replaced.
+    /// @param generation The current generation, whose keys are to be replaced; for compromised keys, also an earlier
+    /// one.
     /// @param isCompromised Whether the keys are compromised, rather than lost.
     /// @param members The next committee: 4 to 32 members in strictly ascending order of account.
     struct Request {
@@ -43,7 +47,7 @@ interface IRecovery is ISwarmGoverned {
     }
 
     /// @notice State of the newest request.
-    /// @param until Last second in which the swarm can cancel the request; 0 if it cannot.
+    /// @param until Last second of the window in which a request about lost keys waits; 0 for compromised keys.
     struct Standing {
         uint64 number;
         uint64 generation;
@@ -86,10 +90,11 @@ interface IRecovery is ISwarmGoverned {
     /// @notice Request `number` is about lost keys: it needs no declarations, only the end of its window.
     error NotCompromised(uint64 number);
     /// @notice The time to cancel the recovery ended at `until`; it is now `time`.
+    /// @dev Only contracts before release 5 revert with it. Programs decode their errors with this interface.
     error WindowOver(uint64 until, uint256 time);
-    /// @notice The recovery can be cancelled until `until`, and cannot begin before then; it is now `time`.
+    /// @notice The recovery waits for a cancellation until `until`, and cannot begin before then; it is now `time`.
     error WindowLasts(uint64 until, uint256 time);
-    /// @notice `account` has no seat in the committee in office.
+    /// @notice `account` has no seat in the committee in office, or in a former one that is still a witness.
     error NotInOffice(address account);
     /// @notice The member at `seat` has already declared.
     error AlreadyDeclared(uint256 seat);
@@ -103,15 +108,18 @@ interface IRecovery is ISwarmGoverned {
     /// @param s Second half, at most N / 2.
     function requestRecovery(Request calldata asked, bytes32 r, bytes32 s) external;
 
-    /// @notice Cancels a request about lost keys within its window, by the swarm's statement RecoveryCancellation
-    /// (ordered by `number`).
+    /// @notice Cancels a request about lost keys, also after it has begun, by the swarm's statement
+    /// RecoveryCancellation (ordered by `number`). A running ceremony of a recovery can then no longer be activated.
     function cancelRecovery(uint64 number, BLS12381.G2Point calldata signature) external;
 
-    /// @notice Confirms the claim of request `number` that the keys are compromised. Only current members may call it.
-    /// Declarations do not carry over to the next committee.
+    /// @notice Confirms the claim of request `number` that the keys are compromised. The caller counts in the committee
+    /// in office and in each witness in which it has a seat. The declaration that completes more than a third of one
+    /// committee disables the keys ({IGroupKeys-disableKeys}).
     function declareCompromise(uint64 number) external;
 
     /// @notice Admits the members, once the window has ended or enough members have declared. Anyone may call it.
+    /// For compromised keys it first removes the candidates that were admitted since the oldest witness was recorded,
+    /// except with open admission. One call removes 128: call it again while the stage is Requested.
     function beginRecovery(uint64 number) external;
 
     /// @notice Starts the ceremony for new keys, and abandons any other. Anyone may call it when n - f members are
@@ -127,7 +135,14 @@ interface IRecovery is ISwarmGoverned {
     function standing() external view returns (Standing memory);
     /// @notice Accounts of the members that the newest request names, in ascending order.
     function members() external view returns (address[] memory);
-    /// @notice Whether a recovery of the current keys has reached the stage Begun.
+    /// @notice Last second in which the newest request can be carried out: 30 days after its window. A declared request
+    /// does not expire.
+    function expiry() external view returns (uint64);
+    /// @notice Last second in which the newest ceremony of a recovery can be activated; 0 after a cancellation.
+    function activationDeadline() external view returns (uint64);
+    /// @notice Whether enough members have declared for the newest request.
+    function isDeclared() external view returns (bool);
+    /// @notice Whether a recovery of the current keys is declared, or at the stage Begun.
     function isUnderWay() external view returns (bool);
     /// @notice Seats of the committee of `epoch` that declared for request `number`, with the bit `1 << seat`.
     function declarations(uint64 number, uint64 epoch) external view returns (uint40 seats);

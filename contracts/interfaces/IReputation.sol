@@ -22,6 +22,10 @@ interface IReputation {
 
     /// @notice `account` was credited with class `participated` for `epoch`. Its new score is `score`.
     event Credited(address indexed account, uint64 indexed epoch, uint8 participated, uint8 score);
+    /// @notice The mesh is moving here: every account is in the middle, unless a {ScoreAdopted} follows for it.
+    event ScoresReset();
+    /// @notice The move to these contracts copied the score of `account`.
+    event ScoreAdopted(address indexed account, uint8 score);
 
     /// @notice Epochs are processed in ascending order: `epoch` is not after the last one, `lastEpoch`.
     error NotTheNext(uint64 epoch, uint64 lastEpoch);
@@ -35,7 +39,11 @@ interface IReputation {
     /// @param committee Accounts of that epoch's committee, in seat order.
     function credit(uint64 epoch, address[] calldata committee) external;
 
-    /// @notice Score of `account`, 0 to 15. After a move, that of the predecessor until the account is credited here.
+    /// @notice Copies scores from the predecessor. Only the rotation may call it, in the transaction of a move, for the
+    /// committee and the first 128 candidates. Other accounts start in the middle again.
+    function adopt(address[] calldata candidates, address[] calldata committee) external;
+
+    /// @notice Score of `account`, 0 to 15.
     function scoreOf(address account) external view returns (uint256);
     /// @notice The record of `account`.
     function recordOf(address account) external view returns (Record memory);

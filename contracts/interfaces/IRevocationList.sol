@@ -2,14 +2,14 @@
 pragma solidity ^0.8.37;
 
 import {BLS12381} from "../libraries/BLS12381.sol";
-import {IAdoption} from "./IAdoption.sol";
+import {IAdoption, ILateAdoption} from "./IAdoption.sol";
 import {IFleetRegistry} from "./IFleetRegistry.sol";
 
 /// @title The distributed revocation list: one bit per device, and its signed heads
 /// @notice Device i is bit i % 256 (0 is the least significant) of word i / 256. Revocations by the swarm's statement
 /// are final. Registrars hold and release devices of their own fleets. A device is refused while it is revoked or held.
-interface IRevocationList is IAdoption {
-    /// @notice The list at a tick (docs/protocol/ledger.md, section 3.7).
+interface IRevocationList is IAdoption, ILateAdoption {
+    /// @notice The list at a tick (docs/protocol/ledger.md, section 1.7).
     /// @param number Number of the tick.
     /// @param root SHA-256 Merkle root over the effective words.
     /// @param words Number of words in the tree before padding.
@@ -30,6 +30,13 @@ interface IRevocationList is IAdoption {
         uint64 number;
         uint64 blockNumber;
         bytes32 blockHash;
+    }
+
+    /// @notice Bitmaps of the devices in a word that were revoked and held at the predecessor before the move.
+    struct LateWord {
+        uint32 word;
+        uint256 revoked;
+        uint256 held;
     }
 
     /// @notice The swarm revoked these devices permanently. A `digest` of zero marks revocations copied from the
@@ -82,9 +89,12 @@ interface IRevocationList is IAdoption {
     ) external;
 
     /// @notice Copies the revocations and holds in `count` words of the predecessor, starting at `first`. Calling it
-    /// again copies later additions, even after the move, until the group keys change. Each hold is copied only once,
-    /// so a release here is not undone.
+    /// again before the move copies later additions. Each hold is copied only once.
     function adopt(uint32 first, uint32 count) external;
+
+    /// @notice Confirms, after the move, revocations and holds that the last {adopt} missed ({ILateAdoption}). Only
+    /// members in office may call it. Each hold is copied only once, so a release here is not undone.
+    function adoptLate(LateWord[] calldata changes) external;
 
     /// @notice Revokes the next `count` words of {uncopied}. These devices may have certificates, and no registrar here
     /// that could revoke them. Anyone may call it, before and after the move; the move itself revokes 64 words.

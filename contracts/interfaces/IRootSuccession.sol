@@ -50,7 +50,8 @@ interface IRootSuccession {
         uint64 overlapUntil
     );
 
-    /// @notice The root changes only at the contracts that have a committee in office.
+    /// @notice These contracts have no committee in office: the mesh has not moved here yet, has moved on, or is
+    /// dissolved.
     error AnchorNotInOffice();
     /// @notice A recovery is under way: complete it before the root is replaced.
     error RootNeededForRecovery();
@@ -90,5 +91,6 @@ interface IRootSuccession {
     /// @notice Root key `number`, from 1, also if it came into force before a move; all zero if there is none.
     function rootLink(uint64 number) external view returns (RootLink memory);
     /// @notice The waiting replacement; all zero if there is none.
+    /// A request expires 30 days after the end of its wait.
     function waitingRoot() external view returns (WaitingRoot memory);
 }

@@ -2,6 +2,7 @@
 pragma solidity ^0.8.37;
 
 import {BLS12381} from "../libraries/BLS12381.sol";
+import {IAdopter} from "./IAdoption.sol";
 import {IMeasurement} from "./IMeasurement.sol";
 import {IReputation} from "./IReputation.sol";
 import {IRewardPool} from "./IRewardPool.sol";
@@ -11,8 +12,8 @@ import {IValidatorRegistry} from "./IValidatorRegistry.sol";
 /// @notice A turn leads from the committee in office to the next one: {freeze} locks the weights and records a block,
 /// {postBeacon} accepts the committee's signature over that block, and the beacon determines one permutation of the
 /// candidates, in whose order the key ceremony invites them ({drawn}). Anyone may call these functions.
-/// docs/protocol/committee.md, section 13 has the states.
-interface IRotation {
+/// docs/protocol/committee.md, section 2 has the states.
+interface IRotation is IAdopter {
     /// @notice The state of one committee rotation, recorded by {freeze}.
     /// @param epoch Epoch of the next committee; 0 before the first turn.
     /// @param seats Seats of the next committee.
@@ -92,7 +93,7 @@ interface IRotation {
     ) external;
 
     /// @notice The attestation log that reports whether attestation is required and which candidates are attested; zero
-    /// for none. A successor inherits its predecessor's log.
+    /// for none. A move copies the predecessor's log.
     function attestations() external view returns (address);
 
     /// @notice Members `from` to `from + count - 1` of the turn's permutation; fewer where it ends. A candidate that

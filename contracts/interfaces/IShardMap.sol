@@ -2,6 +2,7 @@
 pragma solidity ^0.8.37;
 
 import {BLS12381} from "../libraries/BLS12381.sol";
+import {ILateAdoption} from "./IAdoption.sol";
 import {IFleetRegistry} from "./IFleetRegistry.sol";
 
 /// @title Shard maps: where the shards of device keys are, and when they are valid
@@ -9,7 +10,7 @@ import {IFleetRegistry} from "./IFleetRegistry.sol";
 /// + 1), whose own map takes precedence over that of the fleet. Version numbers are consecutive. A version serves from
 /// `validFrom` until `validUntil`, and for `graceSeconds` after that or after the next version began, whichever is
 /// sooner. Any shortening takes effect in the same block.
-interface IShardMap {
+interface IShardMap is ILateAdoption {
     /// @notice One version of a map.
     /// @param version From 1; also the number of the period in the generator's ratchet.
     /// @param scheme 1: segments, all of which are needed. 2: Shamir shares, of which `threshold` are needed.
@@ -21,7 +22,7 @@ interface IShardMap {
     /// @param validUntil At most 31,622,400 s after `validFrom`.
     /// @param graceSeconds How long devices may still use the version after its end or replacement, at most 31,622,400.
     /// @param rotationSeconds The generator's schedule: the next version is due this long after `validFrom`.
-    /// @param root SHA-256 Merkle root over the devices' entries (docs/protocol/shards.md, section 20); never zero.
+    /// @param root SHA-256 Merkle root over the devices' entries (docs/protocol/shards.md, section 5); never zero.
     struct Map {
         uint32 version;
         uint8 scheme;
@@ -46,9 +47,19 @@ interface IShardMap {
         Invalidated
     }
 
+    /// @notice The end, grace period and invalidation that a version had at the predecessor when the mesh moved.
+    struct LateMap {
+        uint64 fleetId;
+        uint64 subject;
+        uint32 version;
+        uint48 validUntil;
+        uint32 graceSeconds;
+        bool invalidated;
+    }
+
     /// @notice A version was posted.
     /// @param terms The version.
-    /// @param holders The list of holders, CBOR (docs/protocol/shards.md, section 20). Placement follows from it and
+    /// @param holders The list of holders, CBOR (docs/protocol/shards.md, section 5). Placement follows from it and
     ///   the shards' ids.
     event MapRotated(uint64 indexed fleetId, uint64 indexed subject, Map terms, bytes holders);
     /// @notice The end or the grace period of a version was shortened.
@@ -155,14 +166,20 @@ interface IShardMap {
     function removeHolder(IFleetRegistry.Batch calldata batch, uint64 index) external;
 
     /// @notice Copies the newest two versions of these subjects' maps from the predecessor. It can be repeated after
-    /// changes there, and then invalidates older versions that it copied before. After the move it copies only
-    /// invalidations and shortenings of the copied versions.
+    /// changes there until the move, and then invalidates older versions that it copied before.
     function adopt(uint64 fleetId, uint64[] calldata subjects) external;
+
+    /// @notice Copies the limits of these scopes and devices from the predecessor, before the move.
+    function adoptLimits(uint64 fleetId, bytes32[] calldata scopeHashes, uint64[] calldata indexes) external;
+
+    /// @notice Confirms, after the move, shortenings and invalidations of copied versions that the last {adopt} missed
+    /// ({ILateAdoption}). Only members in office may call it.
+    function adoptLate(LateMap[] calldata changes) external;
 
     /// @notice The registry of fleets and their registrars, which created this contract.
     function fleets() external view returns (IFleetRegistry);
-    /// @notice The newest version number of a subject's map; 0 if there is none. If a copied fleet has no version here
-    /// yet, returns the predecessor's number, which a former registrar can still raise.
+    /// @notice The newest version number of a subject's map; 0 if there is none. The first version of a map that a
+    /// move did not copy may have any number up to 2^31.
     function latestVersion(uint64 fleetId, uint64 subject) external view returns (uint32);
     /// @notice The newest version of a subject's map that was copied from the predecessor; 0 if none was.
     function adoptedVersion(uint64 fleetId, uint64 subject) external view returns (uint32);
@@ -178,9 +195,8 @@ interface IShardMap {
     /// @notice State of a version at `time`.
     function statusAt(uint64 fleetId, uint64 subject, uint32 version, uint256 time) external view returns (Status);
     /// @notice Unix time after which devices in the scope get no shards of versions that began earlier; 0 for no limit.
-    /// If no limit was set here, returns the predecessor's value, for information only: a former registrar can still
-    /// change it. Holders enforce limits from the events.
+    /// Holders enforce limits from the events, also those that a move did not copy.
     function scopeLimit(uint64 fleetId, bytes32 scopeHash) external view returns (uint48);
-    /// @notice The limit of device `index`, with the same meaning and fallback as {scopeLimit}.
+    /// @notice The limit of device `index`, with the same meaning as {scopeLimit}.
     function deviceLimit(uint64 fleetId, uint64 index) external view returns (uint48);
 }

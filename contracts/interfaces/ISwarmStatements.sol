@@ -9,7 +9,7 @@ import {IMeshContract} from "./IMeshContract.sol";
 /// and can be used once.
 interface ISwarmStatements is IMeshContract {
     /// @notice The swarm did not sign `digest`, the EIP-712 digest of the statement: a quorum of the committee in
-    /// office must sign it.
+    /// office must sign it, with keys that are not declared stolen.
     error InvalidSwarmSignature(bytes32 digest);
     /// @notice The statement was valid until `expiry`: ask the swarm for a new one.
     error StatementExpired(uint64 expiry, uint256 time);

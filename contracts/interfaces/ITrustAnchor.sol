@@ -2,12 +2,13 @@
 pragma solidity ^0.8.37;
 
 import {BLS12381} from "../libraries/BLS12381.sol";
+import {IAdopter} from "./IAdoption.sol";
 import {IRootSuccession} from "./IRootSuccession.sol";
 
 /// @title The trust anchor of a mesh: root CA key, genesis, contracts and parameters
 /// @notice Deployed first. All other contracts of the mesh receive its address, and ask it for those deployed later.
 /// The root CA signs the genesis off the ledger, and anyone may submit it, once.
-interface ITrustAnchor is IRootSuccession {
+interface ITrustAnchor is IAdopter, IRootSuccession {
     /// @notice The other contracts of the mesh.
     struct Contracts {
         address registry;
@@ -32,7 +33,8 @@ interface ITrustAnchor is IRootSuccession {
     /// @param headLifetimeSeconds How long a head is fresh; at least `headSeconds`.
     /// @param finalityBlocks Blocks after which a block counts as final; 0 for the chain's own `finalized` tag.
     /// @param certificatePeriodSeconds Period of a device's certificate quota.
-    /// @param recoverySeconds How long the swarm can cancel a recovery by the root CA.
+    /// @param recoverySeconds How long a recovery of lost keys waits for the swarm to cancel it, and the shortest time
+    /// for which a committee stays a witness ({IGroupKeys-Witness}).
     /// @param epochSeconds Time in office after which the next committee is drawn; 0 for no rotation.
     /// @param probationSeconds Length of a probation, after which the office can revert to the previous committee.
     /// @param probationHeads The head that ends a probation, counted in scheduled heads since the committee took
@@ -119,6 +121,9 @@ interface ITrustAnchor is IRootSuccession {
     /// @notice The swarm named the successor of this anchor.
     event SuccessorNamed(uint256 chainId, address indexed anchor, bytes32 indexed meshId);
 
+    /// @notice The root CA and the swarm ended the mesh. `beneficiary` may claim the rest of the reward pool.
+    event Dissolved(address indexed beneficiary);
+
     /// @notice `predecessor` is not an anchor of this mesh with an accepted genesis: give the one in office, or zero
     /// for a new mesh.
     error InvalidPredecessor(address predecessor);
@@ -147,6 +152,8 @@ interface ITrustAnchor is IRootSuccession {
     error InvalidSuccessor(uint256 chainId, address anchor);
     /// @notice Only a naming by contracts of release 1 can be renewed: deploy other contracts, and name those.
     error NamingNotRenewable();
+    /// @notice The beneficiary of a dissolution is the zero address: name an account that can claim the reward pool.
+    error InvalidBeneficiary();
 
     /// @notice Begins the mesh, once. Anyone may submit the root CA's signature over the Genesis statement. Checks
     /// everything that the ledger can see, and passes members and registrars to their contracts. If the mesh comes from
@@ -170,7 +177,19 @@ interface ITrustAnchor is IRootSuccession {
     ///   `expiry`.
     function renewNaming(uint64 expiry, BLS12381.G2Point calldata signature) external;
 
-    /// @notice The release of this deployment's contracts, 4. Contracts of release 1 do not have this function.
+    /// @notice Ends the mesh for good: the group keys are disabled and cannot be replaced, seats no longer lock any
+    /// stake, and the rest of the reward pool is owed to `beneficiary`. Anyone may submit the single-use statement
+    /// Dissolution, which both the root CA and the swarm sign.
+    /// @param r First half of the root CA's signature, as for {submitGenesis}.
+    function dissolve(
+        address beneficiary,
+        uint64 expiry,
+        bytes32 r,
+        bytes32 s,
+        BLS12381.G2Point calldata signature
+    ) external;
+
+    /// @notice The release of this deployment's contracts, 5. Contracts of release 1 do not have this function.
     function release() external view returns (uint256);
     /// @notice The anchor that the mesh moved from; zero if it began here.
     function predecessor() external view returns (ITrustAnchor);
@@ -181,6 +200,10 @@ interface ITrustAnchor is IRootSuccession {
     /// @notice Whether the mesh has moved to a successor whose genesis the root CA signed. Seats in this deployment
     /// then no longer lock any stake.
     function hasMovedOn() external view returns (bool);
+    /// @notice The account that the dissolution named; zero unless the mesh is dissolved.
+    function beneficiary() external view returns (address);
+    /// @notice Whether the mesh is dissolved or has moved on.
+    function isClosed() external view returns (bool);
     /// @notice keccak256(abi.encode(rootX, rootY, nonce)): identifies the mesh, and is the salt of every domain.
     function meshId() external view returns (bytes32);
     /// @notice The first P-256 key of the root CA, to which the mesh id commits. {currentRoot} has the one in force.
@@ -194,7 +217,7 @@ interface ITrustAnchor is IRootSuccession {
     /// @notice The parameter `minimumStake`; 0 before genesis. This getter saves gas in registrations and weight
     /// updates.
     function minimumStake() external view returns (uint96);
-    /// @notice Unix time of tick `number` (docs/protocol/ledger.md, section 3.7), before which its head or checkpoint
+    /// @notice Unix time of tick `number` (docs/protocol/ledger.md, section 1.7), before which its head or checkpoint
     /// cannot be posted.
     function tickTime(uint64 number) external view returns (uint256);
     /// @notice All contracts of the mesh; zero before genesis.
@@ -216,7 +239,7 @@ interface ITrustAnchor is IRootSuccession {
     function successor() external view returns (Successor memory);
     /// @notice The root CA's signature for this anchor; all zero before the genesis, and if the mesh began here.
     function signedGenesis() external view returns (SignedGenesis memory);
-    /// @notice keccak256 of the newest cross-certificate for a generation, that of the predecessor if none was
-    /// certified here; zero if there is none. The event has the certificate.
+    /// @notice keccak256 of the newest cross-certificate for a generation; zero if there is none. The
+    /// event has the certificate. A move copies the hashes of the last 64 generations.
     function certificateHash(uint64 generation) external view returns (bytes32);
 }

@@ -39,7 +39,7 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// `BLS_POP_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_`.
     /// @param tlsKey Its TLS key with a signature over the TlsPossession statement. The registry keeps the pin.
     /// @param endpoint `host:port`, 1 to 255 visible ASCII characters.
-    /// @param scope Its location (docs/protocol/ledger.md, section 3.3).
+    /// @param scope Its location (docs/protocol/ledger.md, section 1.3).
     struct Registration {
         BLS12381.G1Point blsKey;
         BLS12381.G2Point possession;
@@ -71,6 +71,9 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// @notice The swarm removed `account`, and `operator` may have another candidate. If the account was active,
     /// {ExitStarted} precedes this event.
     event ValidatorRemoved(address indexed account, bytes32 indexed operator);
+    /// @notice A recovery made the removed `account` the candidate of `operator`, at its former position. It is active
+    /// if it has not withdrawn its stake, and otherwise may register.
+    event ValidatorReinstated(address indexed account, bytes32 indexed operator);
     /// @notice `account` registered and is now a candidate.
     event ValidatorRegistered(
         address indexed account,
@@ -144,15 +147,20 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// new stake; the proofs of possession are the same.
     function adopt(uint256 count) external;
 
-    /// @notice Copies later changes to these accounts from the predecessor. Before the move, it copies jail terms and
-    /// committee members that are unknown here. After the move, it copies only jail terms that may be for an offence
-    /// before the move. Anyone may call it; the move itself does this for the committee.
+    /// @notice Copies later changes to these accounts from the predecessor: jail terms, removals, and committee members
+    /// that are unknown here. Anyone may call it. The move itself does this for the committee and the first 128
+    /// candidates; afterwards the call has no effect.
     function adoptAgain(address[] calldata accounts) external;
 
-    /// @notice Admits the members of a recovery that are not known yet. Only the {IRecovery} may call it. If the given
-    /// operator already has a candidate, or is not one that {admit} accepts, the member's operator is `swarmkeep of` in
-    /// ASCII (12 bytes) and the account. So a thief of the old keys cannot block a recovery by admitting candidates.
+    /// @notice Admits the members of a recovery that are not known yet, and reinstates those that were removed, or
+    /// whose device is revoked or held. Only the {IRecovery} may call it. If the given operator already has a
+    /// candidate, or is not one that {admit} accepts, the member's operator is `swarmkeep of` in ASCII (12 bytes) and
+    /// the account. So no admission, removal or revocation by a thief of the old keys blocks a recovery.
     function acceptRecovery(ITrustAnchor.Member[] calldata members) external;
+
+    /// @notice Removes the candidates at positions [first, end) of {candidates}, as {remove} does. Only the {IRecovery}
+    /// may call it, for candidates that stolen keys may have admitted.
+    function removeSuspects(uint256 first, uint256 end) external;
 
     /// @notice Admits a candidate, authorised by the swarm's single-use Admission statement. Anyone may submit it.
     function admit(address account, bytes32 operator, uint64 expiry, BLS12381.G2Point calldata signature) external;
@@ -195,7 +203,8 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// the account.
     function withdraw() external;
 
-    /// @notice Burns part of a stake. Only the key ceremony may call it. Without effect on an account without stake.
+    /// @notice Burns part of a stake. Only the key ceremony may call it. Without effect on an account without stake,
+    /// and for a missing dealing once the mesh is dissolved or has moved on.
     /// @return burnt Wei burnt: `slashBps` of the stake, or a twentieth of that for {Offence.MissingDealing}.
     function slash(address account, Offence offence) external returns (uint256 burnt);
 

@@ -6,7 +6,7 @@ import {BLS12381} from "./BLS12381.sol";
 /// @title Proofs of possession of a Pointcheval-Sanders credential with keys in G1 (experimental)
 /// @notice A proof is A | B | C (points of G2 in EIP-2537 encoding) | challenge | two responses. It is valid if A is
 /// not infinity, the Schnorr proof shows a representation of B by A and the generator, and e(X + claim * Y, A) * e(Z,
-/// B) * e(g1, C) = 1 (docs/protocol/anonymous-credentials.md, section 26).
+/// B) * e(g1, C) = 1 (docs/protocol/anonymous-credentials.md).
 library CredentialProof {
     /// @notice The issuers' public key: three points of G1.
     struct Key {

@@ -19,7 +19,7 @@ library Dealing {
     using BLS12381 for BLS12381.G1Point;
     using G1Terms for G1Terms.Terms;
 
-    /// @notice The tag of docs/protocol/committee.md, section 4.2; same as `TAG.dealingProof` in
+    /// @notice The tag of docs/protocol/committee.md, section 1.2; same as `TAG.dealingProof` in
     /// `src/base/statements/tags.ts`.
     string internal constant TAG = "swarmkeep/dealing-proof/v1";
 

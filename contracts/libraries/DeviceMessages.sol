@@ -13,14 +13,15 @@ import {P256Signature} from "./P256Signature.sol";
 import {Statements} from "./Statements.sol";
 import {Successors} from "./Successors.sol";
 
-/// @title Verifies certificates and signed messages of devices, for contracts of applications (docs/applications.md)
+/// @title Verifies certificates and signed messages of devices, for contracts of applications
+/// (docs/devices/applications.md)
 /// @notice `certificateArgument` and `messageArgument` of `swarmkeep/contracts` make the arguments. The certificate
 /// must have the swarm's BLS signature and a P-256 key: chains have precompiles for these, and none for Ed25519. The
 /// calling contract has to refuse replays.
 /// @dev The signed bytes are rebuilt from the fields in deterministic CBOR, so no parser is needed. All functions are
 /// internal: there is nothing to deploy or link.
 library DeviceMessages {
-    /// @notice A compact certificate (docs/protocol/certificates.md, section 6.1).
+    /// @notice A compact certificate (docs/protocol/certificates.md, section 2.1).
     /// @param device Index of the device in the mesh.
     /// @param x First coordinate of the device's P-256 key.
     /// @param y Second coordinate.
@@ -38,7 +39,7 @@ library DeviceMessages {
         BLS12381.G2Point signature;
     }
 
-    /// @notice A signed message (docs/protocol/certificates.md, section 6.5), without its audience, which is the
+    /// @notice A signed message (docs/protocol/certificates.md, section 2.5), without its audience, which is the
     /// calling contract.
     /// @param signedAt Unix time by the device's clock.
     /// @param id Chosen by the device; with its index, it identifies the message.
@@ -157,7 +158,7 @@ library DeviceMessages {
         revert DeviceNotCertified(certificate.device);
     }
 
-    /// @dev Reverts if the mesh has moved away from `anchor` (docs/protocol/ledger.md, section 3.9), whose revocation
+    /// @dev Reverts if the mesh has moved away from `anchor` (docs/protocol/ledger.md, section 1.9), whose revocation
     /// list is then stale. The successor is not followed, because before release 4 a thief of the group keys could have
     /// named it. `hasMovedOn` is not used, because release 1 does not implement it.
     function _requireInUse(ITrustAnchor anchor) private view {

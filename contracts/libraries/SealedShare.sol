@@ -5,7 +5,7 @@ pragma solidity ^0.8.37;
 /// @notice pad = HKDF(ikm = shared point x | y, salt = mesh id, info = tag | place, 64 bytes). There is no
 /// authentication tag: the commitments show whether the shares are correct, which a contract can judge.
 library SealedShare {
-    /// @notice The tag of docs/protocol/committee.md, section 4.2; same as `TAG.sealedShare` in
+    /// @notice The tag of docs/protocol/committee.md, section 1.2; same as `TAG.sealedShare` in
     /// `src/base/statements/tags.ts`.
     string internal constant TAG = "swarmkeep/sealed-share/v1";
 

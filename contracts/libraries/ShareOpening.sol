@@ -16,7 +16,7 @@ library ShareOpening {
     using BLS12381 for BLS12381.G1Point;
     using G1Terms for G1Terms.Terms;
 
-    /// @notice The tag of docs/protocol/committee.md, section 4.3; same as `TAG.shareOpening` in
+    /// @notice The tag of docs/protocol/committee.md, section 1.3; same as `TAG.shareOpening` in
     /// `src/base/statements/tags.ts`.
     string internal constant TAG = "swarmkeep/share-opening/v1";
 

@@ -45,6 +45,7 @@ library Statements {
         "Recovery(uint64 number,uint64 generation,bytes32 membersHash,uint8 isCompromised)"
     );
     bytes32 internal constant RECOVERY_CANCELLATION = keccak256("RecoveryCancellation(uint64 number)");
+    bytes32 internal constant DISSOLUTION = keccak256("Dissolution(address beneficiary,uint64 expiry)");
     bytes32 internal constant COMMITTEE_RESIZE = keccak256(
         "CommitteeResize(uint8 seats,uint64 decision,uint64 expiry)"
     );
@@ -161,6 +162,10 @@ library Statements {
 
     function recoveryCancellation(uint64 number) internal pure returns (bytes32) {
         return keccak256(abi.encode(RECOVERY_CANCELLATION, number));
+    }
+
+    function dissolution(address beneficiary, uint64 expiry) internal pure returns (bytes32) {
+        return keccak256(abi.encode(DISSOLUTION, beneficiary, expiry));
     }
 
     function committeeResize(uint8 seats, uint64 decision, uint64 expiry) internal pure returns (bytes32) {

@@ -40,8 +40,13 @@ library Successors {
 
     /// @notice The root key in force at an anchor of the mesh, and its number. Before release 4 it is the first key.
     function rootOf(ITrustAnchor anchor) internal view returns (bytes32 x, bytes32 y, uint64 number) {
-        if (word(address(anchor), ITrustAnchor.release.selector) >= 4) return anchor.currentRoot();
+        if (releaseOf(anchor) >= 4) return anchor.currentRoot();
         (x, y) = anchor.rootKey();
+    }
+
+    /// @notice The release of an anchor's contracts; 0 for release 1, which does not report it.
+    function releaseOf(ITrustAnchor anchor) internal view returns (uint256) {
+        return word(address(anchor), ITrustAnchor.release.selector);
     }
 
     /// @notice Whether the contracts of `anchor` report a committee in office.

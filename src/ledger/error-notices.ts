@@ -13,7 +13,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   ],
   AlreadyJailed: ["`account` is already jailed until `until`: it is punished once per jail term."],
   AlreadyPunished: ["This equivocation was already punished."],
-  AnchorNotInOffice: ["The root changes only at the contracts that have a committee in office."],
+  AnchorNotInOffice: [
+    "These contracts have no committee in office: the mesh has not moved here yet, has moved on, or is dissolved.",
+  ],
   AnchorSuperseded: [
     "The mesh has moved to the trust anchor `successor`: confirm that with its operators, and use that anchor.",
   ],
@@ -68,6 +70,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   EvidenceTooEarly: [
     "The evidence is about `number` (a time or an epoch), but nothing after `latest` can have been signed yet.",
   ],
+  FormerKeysDisabled: [
+    "The group keys are declared stolen at the predecessor: complete the recovery there, and then move to newly deployed contracts.",
+  ],
   FreezeNotFinal: ["The freeze is final from block `from` on."],
   GenesisAlreadyAccepted: ["The mesh has already begun."],
   GenesisMissing: ["The mesh has not begun: submit the genesis first."],
@@ -84,6 +89,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
     "A dealing must be posted directly, by an account without code, so that its bytes are in the transaction's input.",
   ],
   InsufficientGas: ["`precompile` needs `price` gas and the caller left less: send the transaction with more gas."],
+  InvalidBeneficiary: [
+    "The beneficiary of a dissolution is the zero address: name an account that can claim the reward pool.",
+  ],
   InvalidCommitteeSize: ["A committee has 4 to 32 seats, not `seats`."],
   InvalidCredentialKey: ["A point of the key for credentials is infinity or outside the subgroup."],
   InvalidDealingProof: ["The dealing's proof of knowledge is not valid for this mesh, ceremony, attempt and dealer."],
@@ -141,7 +149,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   InvalidStake: ["A stake of `amount` wei is below the minimum, `minimum`, or needs more than 96 bits."],
   InvalidSuccessor: ["The successor must not be this anchor or the zero address."],
   InvalidSwarmSignature: [
-    "The swarm did not sign `digest`, the EIP-712 digest of the statement: a quorum of the committee in office must sign it.",
+    "The swarm did not sign `digest`, the EIP-712 digest of the statement: a quorum of the committee in office must sign it, with keys that are not declared stolen.",
   ],
   InvalidTlsPossession: [
     "The signature by the TLS key with this pin is not valid for this account and registry, or s is in the upper half.",
@@ -152,6 +160,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   KeyReplaced: ["The owner replaced this TLS key at `time`, and the evidence is about a later vote."],
   KeysExist: ["The mesh already has keys, of generation `generation`: resharing hands them to new committees."],
   KeysOfGenerationChanged: ["The keys of `generation` cannot change: new keys need a new generation."],
+  MeshClosed: ["The mesh is dissolved, or has moved to other contracts: these contracts no longer accept the call."],
   MeshMoving: ["The mesh is moving to the anchor `successor`: take the fleet there, after the move."],
   MessageNotSigned: ["Device `device` did not sign this message for the audience `audience`."],
   MessageTimeInvalid: [
@@ -185,9 +194,13 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
     "Only `deployer`, which deployed these contracts, and members in office can complete the move, not `caller`.",
   ],
   NotInBatch: ["Device `index` is not in the batch, which has `count` devices from `base` on."],
-  NotInOffice: ["`account` has no seat in the committee in office."],
+  NotInOffice: [
+    "`account` has no seat in the committee in office.",
+    "`account` has no seat in the committee in office, or in a former one that is still a witness.",
+  ],
   NotMalformed: ["Commitment `index` decodes, or the witness does not prove the contrary."],
   NotMeasured: ["The round of `epoch` is not settled, or had too few reports."],
+  NotMember: ["`account` has no seat in the committee in office, so it cannot confirm a change."],
   NotNewer: ["Number `number` is not newer than `last`, that of the last head or checkpoint."],
   NotOfThisMesh: [
     "The contract at `account` is not one of this mesh: deploy it with this anchor and the contracts that this genesis names, and name each once.",
@@ -214,6 +227,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   NothingOwed: ["`account` is owed nothing."],
   NothingPaid: ["No wei was sent."],
   NothingStale: ["The weights of these candidates have not changed."],
+  NothingToConfirm: ["The caller has already confirmed all of these changes."],
   NothingToEnforce: ["The ledger already agrees with the deadlines of these devices."],
   OfficeStays: [
     "The previous committee can be restored only after `until`, and only if head `head` has not been posted (0: the committee is not in probation).",
@@ -223,6 +237,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   PhaseLasts: ["Not everyone has acted, and the phase lasts until `deadline`: call advance after that."],
   PhaseOver: ["The phase ended at `deadline`: call advance."],
   PolicyTooLong: ["An appraisal policy has at most 65,536 bytes, not `length`."],
+  PoolInUse: ["The mesh still uses this pool: it is closed by a move or a dissolution."],
   PrecompileMissing: ["There is no precompile at address `precompile`: use a chain with EIP-2537 (Prague or later)."],
   PrecompileRefused: [
     "`precompile` refused its input: a point is off the curve, outside the subgroup, or not canonical.",
@@ -234,6 +249,7 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
     "Ceremony `ceremony` at the predecessor can still slash members that move (0: its committee is in probation). Wait until that is over.",
   ],
   ReceivingKeyMismatch: ["This is not the receiving key with which `receiver` accepted."],
+  RecoveryLapsed: ["The request for this recovery was cancelled or has expired: the root CA has to make a new one."],
   RecoveryUnderWay: ["A recovery has begun and will replace the keys: a re-key is not possible."],
   RewardsOff: ["Rewards are off: the genesis has 0 for the parameter rewardBps, epochSeconds or probesPerEpoch."],
   RootKeyUsed: ["This key is or was a root key of the mesh: generate a new one."],
@@ -283,8 +299,10 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   ],
   WeightTooLarge: ["The weight `weight` exceeds the maximum, `maximum`."],
   WeightsFrozen: ["The weights are locked since block `blockNumber`, until the committee of `epoch` takes office."],
-  WindowLasts: ["The recovery can be cancelled until `until`, and cannot begin before then; it is now `time`."],
-  WindowOver: ["The time to cancel the recovery ended at `until`; it is now `time`."],
+  WindowLasts: ["The recovery waits for a cancellation until `until`, and cannot begin before then; it is now `time`."],
+  WindowOver: [
+    "The time to cancel the recovery ended at `until`; it is now `time`. @dev Only contracts before release 5 revert with it. Programs decode their errors with this interface.",
+  ],
   WordsNotIncreasing: ["Words must be strictly increasing, and `word` is not."],
   WrongAttempt: ["The call is for attempt `given`, but ceremony `ceremony` is at attempt `actual`."],
   WrongCaller: ["Only `expected` may call this, not `caller`."],

@@ -20,10 +20,12 @@ import {
   FIRST_BATCH,
   adoptAll,
   begin,
+  confirm,
   deploySuccessor,
   nameSuccessor,
   prepare,
   register,
+  removeValidator,
   reportTwoHeads,
   revoke,
   use,
@@ -88,13 +90,36 @@ for (const [release, deployer] of ALL_RELEASES) {
       await revoke(from, [0], [1n << 4n]);
       await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
       await next.groupKeys.takeOver();
-      const list = next.revocations.connect(next.stranger);
-      await next.revocations.connect(next.registrar).release(FIRST_BATCH, [0], [1n << 2n]);
-      await list.adopt(0, 4);
+      const list = next.revocations;
+      const copy = (held: bigint) =>
+        confirm(next, (member) => list.connect(member).adoptLate([{ word: 0, revoked: 1n << 4n, held }]));
+      await list.connect(next.registrar).release(FIRST_BATCH, [0], [1n << 2n]);
+      await copy((1n << 2n) | (1n << 5n));
       expect([await list.revoked(0), await list.held(0)]).to.deep.equal([2n | (1n << 4n), 1n << 5n]);
 
-      await next.revocations.connect(next.registrar).release(FIRST_BATCH, [0], [1n << 5n]);
-      await expect(list.adopt(0, 4)).not.to.emit(list, "Held");
+      await list.connect(next.registrar).release(FIRST_BATCH, [0], [1n << 5n]);
+      await expect(copy(1n << 5n)).not.to.emit(list, "Held");
+    });
+
+    it("are copied after the move only if f + 1 members confirm them, and the former contracts have them", async () => {
+      const { from, next } = await loadFixture(prepared);
+      await revoke(from, [0], [1n << 4n]);
+      await next.groupKeys.takeOver();
+      await revoke(from, [0], [1n << 6n]);
+      const list = next.revocations;
+      const change = { word: 0, revoked: (1n << 4n) | (1n << 7n), held: 1n << 8n };
+      const by = (i: number, item = change) => list.connect(next.members[i]).adoptLate([item]);
+      await expect(by(4)).to.be.revertedWithCustomError(list, "NotMember").withArgs(next.members[4]);
+      await expect(by(0)).not.to.emit(list, "Revoked");
+      await expect(by(0)).to.be.revertedWithCustomError(list, "NothingToConfirm");
+      await expect(by(1, { ...change, revoked: 1n << 6n })).not.to.emit(list, "Revoked");
+      const item = keccak256(
+        ethers.AbiCoder.defaultAbiCoder().encode(["uint32", "uint256", "uint256"], Object.values(change)),
+      );
+      expect(await list.confirmations(item)).to.equal(1n << 1n);
+
+      await by(2);
+      expect([await list.revoked(0), await list.held(0)]).to.deep.equal([2n | (1n << 4n), 1n << 2n]);
     });
 
     it("are copied after the move if they invalidate or shorten a copied shard map", async () => {
@@ -110,8 +135,15 @@ for (const [release, deployer] of ALL_RELEASES) {
       await rotate(from, 4n, word(44));
       await former.invalidate(1, 0, 4);
 
-      const shards = next.shards.connect(next.stranger);
-      await expect(shards.adopt(1, [0, 7]))
+      const { shards } = next;
+      const copy = (version: number, grace: bigint) =>
+        confirm(next, (member) =>
+          shards
+            .connect(member)
+            .adoptLate([{ fleetId: 1, subject: 0, version, validUntil: 0, graceSeconds: grace, invalidated: true }]),
+        );
+      await copy(4, 0n);
+      await expect(copy(3, 0n))
         .to.emit(shards, "MapInvalidated")
         .withArgs(1n, 0n, 3n)
         .and.to.emit(shards, "MapShortened")
@@ -119,7 +151,7 @@ for (const [release, deployer] of ALL_RELEASES) {
       expect((await shards.mapOf(1, 0, 3)).invalidated).to.equal(true);
       const own = await shards.mapOf(1, 0, 4);
       expect([own.terms.root, own.invalidated]).to.deep.equal([word(4), false]);
-      expect((await (await shards.adopt(1, [0])).wait())?.logs).to.deep.equal([]);
+      expect((await (await copy(3, 1n)).wait())?.logs).to.deep.equal([]);
     });
 
     it("cannot block a limit on shards", async () => {
@@ -147,7 +179,7 @@ for (const [release, deployer] of ALL_RELEASES) {
           .connect(registrar)
           .rotateDevice(FIRST_BATCH, index, mapOf({ version, validFrom, validUntil: validFrom + DAY }), HOLDERS);
       for (const index of [3, 4]) for (const version of [1n, 2n]) await post(from, index, version);
-      for (const version of [0n, 4n]) {
+      for (const version of [0n, 2n ** 31n + 1n]) {
         await expect(post(next, 3, version)).to.be.revertedWithCustomError(next.shards, "WrongVersion");
       }
       await post(next, 3, 1n);
@@ -158,9 +190,8 @@ for (const [release, deployer] of ALL_RELEASES) {
       }
 
       const third = await prepare(next);
-      await third.shards.adopt(1, [5]);
       await third.groupKeys.takeOver();
-      await expect(post(third, 4, 1n)).to.emit(third.shards, "MapRotated");
+      await expect(post(third, 4, 3n)).to.emit(third.shards, "MapRotated");
     });
 
     it("end a copied version of a shard map that two newer ones have replaced", async () => {
@@ -173,38 +204,49 @@ for (const [release, deployer] of ALL_RELEASES) {
       expect(states.map(({ invalidated }) => invalidated)).to.deep.equal([true, false, false]);
     });
 
-    it("include jail terms: of members by the move itself, of others by a call", async () => {
+    it("include jail terms, which the move itself copies", async () => {
       const { from, next } = await loadFixture(prepared);
       for (const i of [3, 5]) await reportTwoHeads(from, i, 2n);
       await next.groupKeys.takeOver();
-      expect(await jailedUntil(next, 3))
-        .to.equal(await jailedUntil(from, 3))
-        .and.not.to.equal(0n);
+      for (const i of [3, 5]) {
+        expect(await jailedUntil(next, i))
+          .to.equal(await jailedUntil(from, i))
+          .and.not.to.equal(0n);
+      }
 
       const account = next.members[5] as Signer;
       await register(next, 5);
-      await next.registry.connect(next.stranger).adoptAgain([account, next.stranger]);
       expect(await next.registry.eligibleAmong([account])).to.equal(0n);
-      expect(await next.registry.candidateCount()).to.equal(8n);
       await time.increaseTo(await jailedUntil(from, 5));
       await next.registry.connect(account).unjail();
-      await expect(next.registry.adoptAgain([account])).not.to.emit(next.registry, "Jailed");
+      expect(await next.registry.eligibleAmong([account])).to.equal(1n);
     });
 
-    it("give no protection from slashing by a copied jail term, and no term for an offence long after the move", async () => {
+    it("give no protection from slashing by a copied jail term, and no term for a report after the move", async () => {
       const { from, next } = await loadFixture(prepared);
+      await reportTwoHeads(from, 1, 2n);
+      await register(next, 3);
       await next.groupKeys.takeOver();
       await time.increase(90);
       const tick = await currentTick(next);
-      await reportTwoHeads(from, 1, tick);
-      await next.registry.adoptAgain([next.members[1] as Signer]);
       await expect(reportTwoHeads(next, 1, tick)).to.emit(next.registry, "Slashed");
       await expect(reportTwoHeads(next, 1, tick - 1n)).to.be.revertedWithCustomError(next.registry, "AlreadyJailed");
 
-      await time.increase(DAY);
-      await reportTwoHeads(from, 2, await currentTick(from));
+      await reportTwoHeads(from, 2, tick);
       await expect(next.registry.adoptAgain([next.members[2] as Signer])).not.to.emit(next.registry, "Jailed");
     });
+
+    if (release >= 3) {
+      it("include removals, which the move itself copies", async () => {
+        const { from, next } = await loadFixture(prepared);
+        await register(next, 5);
+        const removed = [3, 5].map((i) => (from.members[i] as Signer).address);
+        for (const account of removed) await removeValidator(from, account);
+        await next.groupKeys.takeOver();
+        await expect(register(next, 3)).to.be.revertedWithCustomError(next.registry, "WrongState");
+        expect(await next.registry.eligibleAmong(removed)).to.equal(0n);
+      });
+    }
 
     it("include a new committee, whose members are copied if they were admitted late", async () => {
       const { from, next } = await loadFixture(prepared);

@@ -338,21 +338,16 @@ describe("a mesh that moves to other contracts", () => {
         .withArgs(next.anchor.target);
     });
 
-    it("accepts no revocations of the old list once the keys that sign there were replaced", async () => {
-      const { from, next } = await loadFixture(moved);
-      await install(next, officeOf(next, 3n, 2n, ROOT_SECRET));
-      await revoke(from, [0], [64n]);
-      await expect(next.revocations.adopt(0, 4)).to.be.revertedWithCustomError(next.registry, "MoveOver");
-    });
-
-    it("accepts no invalidation of a shard map once either place has other keys", async () => {
-      for (const place of ["from", "next"] as const) {
-        const { from, next, [place]: changed } = await loadFixture(moved);
-        await install(changed, officeOf(changed, (await changed.groupKeys.epoch()) + 1n, 2n, ROOT_SECRET));
-        await from.shards.connect(from.registrar).invalidate(1, 0, 3);
-        await next.shards.adopt(1, [0]);
-        expect((await next.shards.mapOf(1, 0, 3)).invalidated, place).to.equal(false);
+    it("lets no account copy revocations, holds, shard maps or limits after the move", async () => {
+      const { next } = await loadFixture(moved);
+      for (const copy of [
+        () => next.revocations.adopt(0, 4),
+        () => next.shards.adopt(1, [0]),
+        () => next.shards.adoptLimits(1, [], [3]),
+      ]) {
+        await expect(copy()).to.be.revertedWithCustomError(next.registry, "MoveOver");
       }
+      expect(await next.fleets.trustsFormerRegistrars()).to.equal(false);
     });
 
     it("separates a tenant's shard maps from those of a fleet with the same number at the old contracts", async () => {
@@ -432,7 +427,7 @@ describe("a mesh that moves to other contracts", () => {
       expect(await next.groupKeys.epoch()).to.equal(3n);
     });
 
-    it("copies holds and versions again if they changed, and revocations also after the move", async () => {
+    it("copies holds, revocations and versions again if they changed", async () => {
       const { from, next } = await loadFixture(prepared);
       const batch = { fleetId: 1, batch: 0, manifestRoot: word(9), base: 0, count: 300 };
       await from.revocations.connect(from.registrar).hold(batch, [1], [8n]);
@@ -442,14 +437,12 @@ describe("a mesh that moves to other contracts", () => {
         .withArgs(0n, ZeroAddress, `0x00000001${word(8).slice(2)}`);
       await next.shards.adopt(1, [0]);
       expect((await next.shards.mapOf(1, 0, 3)).invalidated).to.equal(true);
-      await next.groupKeys.takeOver();
 
-      await next.revocations.connect(next.registrar).release(batch, [0], [4n]);
       await revoke(from, [0], [16n]);
       await expect(next.revocations.adopt(0, 4))
         .to.emit(next.revocations, "Revoked")
         .withArgs(word(0), 0n, `0x00000000${word(16).slice(2)}`);
-      expect([await next.revocations.revoked(0), await next.revocations.held(0)]).to.deep.equal([18n, 0n]);
+      expect([await next.revocations.revoked(0), await next.revocations.held(0)]).to.deep.equal([18n, 4n]);
     });
   });
 

@@ -31,12 +31,16 @@ contract MeshStub {
         return ITrustAnchor(address(0));
     }
 
-    function hasMovedOn() external pure returns (bool) {
+    function isClosed() external pure returns (bool) {
         return false;
     }
 
     function verify(bytes32, BLS12381.G2Point calldata) external pure returns (bool) {
         return true;
+    }
+
+    function recordWitness() external pure {
+        return;
     }
 
     function setBound(address account, bool bound) external {

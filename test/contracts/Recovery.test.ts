@@ -2,13 +2,21 @@
  * Recovery by the root CA on the contracts: who may request and cancel it, and why a stolen root key is not sufficient.
  */
 import { expect } from "chai";
-import { AbiCoder, concat, getBytes, id, keccak256, toUtf8Bytes } from "ethers";
+import { AbiCoder, getBytes, id, keccak256 } from "ethers";
 
-import { recoveryDigest } from "../../src/operator/mesh/recovery.js";
 import { GENERATIONS_SLOTS, RECOVERY_SLOTS, bitsOf, stolenGeneration } from "../../src/ledger/storage-layout.js";
-import { domainSeparator } from "../../src/base/statements/eip712.js";
-import { Generations__factory, Recovery__factory } from "../../typechain-types/index.js";
-import { Phase, STAKE, present, register, type CeremonyMesh, type Member } from "./ceremony-fixture.js";
+import { Phase, STAKE, present, register, type Member } from "./ceremony-fixture.js";
+import {
+  type Asked,
+  Stage,
+  WINDOW,
+  contractsOf,
+  named,
+  operatorOfRecovery,
+  passWindow,
+  signed,
+  takeOfficeByRecovery,
+} from "./recovery-fixture.js";
 import {
   deployInOffice,
   handOver,
@@ -21,71 +29,6 @@ import {
   swarmSign,
   takeTurn,
 } from "./rotation-fixture.js";
-
-const WINDOW = 86_400n;
-const Stage = { None: 0n, Requested: 1n, Cancelled: 2n, Begun: 3n } as const;
-
-async function contractsOf({ ceremony, anchor }: CeremonyMesh) {
-  const generations = Generations__factory.connect(await ceremony.generations(), anchor.runner);
-  return { generations, recovery: Recovery__factory.connect(await generations.recovery(), anchor.runner) };
-}
-
-interface Asked {
-  readonly number?: bigint;
-  readonly generation?: bigint;
-  readonly isCompromised?: boolean;
-  readonly members?: readonly { readonly account: string; readonly operator: string }[];
-}
-
-/** Members in ascending order of account, with their operators from the genesis. */
-function named(mesh: CeremonyMesh, members: readonly Member[]) {
-  return members
-    .map((member) => ({ account: member.wallet.address, operator: id(`operator ${mesh.members.indexOf(member)}`) }))
-    .toSorted((a, b) => (a.account.toLowerCase() < b.account.toLowerCase() ? -1 : 1));
-}
-
-/** A request with the last four candidates, and the root CA's signature. */
-async function signed(mesh: CeremonyMesh, asked: Asked = {}) {
-  const { recovery } = await contractsOf(mesh);
-  const members = named(mesh, mesh.members.slice(-4));
-  const request = { number: 1n, generation: 1n, isCompromised: false, members, ...asked };
-  const verifyingContract = getBytes(recovery.target as string);
-  const separator = domainSeparator({ chainId: 31337n, verifyingContract, meshId: mesh.meshId });
-  const signature = mesh.rootSign(recoveryDigest(request, separator));
-  return [
-    { ...request, members: request.members.map((member) => ({ ...member })) },
-    signature.slice(0, 32),
-    signature.slice(32),
-  ] as const;
-}
-
-async function passWindow({ chain }: CeremonyMesh): Promise<void> {
-  await chain.networkHelpers.time.increase(WINDOW + 1n);
-}
-
-/** The requested members generate keys and take office. */
-async function takeOfficeByRecovery(mesh: CeremonyMesh): Promise<void> {
-  const { generations } = await contractsOf(mesh);
-  await joinNewKeyCeremony(mesh);
-  const derived = await newKeysToAcknowledge(mesh);
-  const { generation, epoch } = await mesh.groupKeys.office();
-  const digest = mesh.activationDigest(derived, mesh.meshId, epoch + 1n, generation + 1n);
-  const signature = mesh.sign(derived, seatsUpTo(mesh.quorum.t), digest);
-  await expect(mesh.ceremony.activate(mesh.id, 1, derived.outcome, signature)).to.be.revertedWithCustomError(
-    mesh.ceremony,
-    "WrongCaller",
-  );
-  await expect(
-    generations.activateRekey(mesh.id, 1, derived.outcome, signature, signature),
-  ).to.be.revertedWithCustomError(generations, "NotARekey");
-  await generations.activateRecovery(mesh.id, 1, derived.outcome, signature);
-  mesh.incumbents = { seated: mesh.seated, derived, quorum: mesh.quorum };
-}
-
-/** The operator that a recovery assigns to a member whose own operator is taken. */
-function operatorOfRecovery(account: string): string {
-  return concat([toUtf8Bytes("swarmkeep of"), account]);
-}
 
 describe("a recovery by the root CA", () => {
   it("cannot be prevented by a holder of the keys that admits others with its members' operators", async () => {
@@ -216,7 +159,7 @@ describe("a recovery by the root CA", () => {
     await expect(recovery.requestRecovery(request, r, s)).to.be.revertedWithCustomError(recovery, "WrongRequest");
   });
 
-  it("is cancelled by the swarm within the window, so that a stolen root key has no effect, and not later", async () => {
+  it("is cancelled by the swarm, so that a stolen root key has no effect", async () => {
     const mesh = await deployInOffice(4, 8);
     const { recovery } = await contractsOf(mesh);
     const cancellation = (number: bigint, seats?: readonly number[]) =>
@@ -233,15 +176,57 @@ describe("a recovery by the root CA", () => {
       .to.be.revertedWithCustomError(recovery, "WrongStage")
       .withArgs(Stage.Cancelled, Stage.Requested);
 
-    // The next request requires another cancellation, within its window.
+    // The next request requires another cancellation, which the swarm can also give after the window.
     await recovery.requestRecovery(...(await signed(mesh, { number: 2n })));
     await expect(recovery.cancelRecovery(2, cancellation(1n))).to.be.revertedWithCustomError(
       recovery,
       "InvalidSwarmSignature",
     );
     await passWindow(mesh);
-    await expect(recovery.cancelRecovery(2, cancellation(2n))).to.be.revertedWithCustomError(recovery, "WindowOver");
+    await expect(recovery.cancelRecovery(2, cancellation(2n))).to.emit(recovery, "RecoveryCancelled");
   });
+
+  for (const end of ["a cancellation", "the expiry of its request"]) {
+    it(`activates no keys after ${end}`, async () => {
+      const mesh = await deployInOffice(4, 8);
+      const { recovery, generations } = await contractsOf(mesh);
+      const cancellation = swarmSign(mesh, recovery, "RecoveryCancellation", { number: 1n });
+      await recovery.requestRecovery(...(await signed(mesh)));
+      await passWindow(mesh);
+      await recovery.beginRecovery(1);
+      if (end !== "a cancellation") await mesh.chain.networkHelpers.time.increaseTo((await recovery.expiry()) - 300n);
+      await recovery.startRecovery(1);
+      await joinNewKeyCeremony(mesh);
+      const derived = await newKeysToAcknowledge(mesh);
+      const signature = mesh.sign(derived, seatsUpTo(3), mesh.activationDigest(derived, mesh.meshId, 2n, 2n));
+      await generations.activateRecovery.staticCall(mesh.id, 1, derived.outcome, signature);
+
+      if (end === "a cancellation") await recovery.cancelRecovery(1, cancellation);
+      else await mesh.chain.networkHelpers.time.increase(300);
+      await expect(generations.activateRecovery(mesh.id, 1, derived.outcome, signature)).to.be.revertedWithCustomError(
+        generations,
+        "RecoveryLapsed",
+      );
+      expect(await recovery.isUnderWay()).to.equal(false);
+    });
+  }
+
+  for (const isCompromised of [false, true]) {
+    it(`expires 30 days after its window if nobody carries it out, for ${isCompromised ? "stolen" : "lost"} keys`, async () => {
+      const mesh = await deployInOffice(4, 8);
+      const { recovery } = await contractsOf(mesh);
+      const { time } = mesh.chain.networkHelpers;
+      await recovery.requestRecovery(...(await signed(mesh, { isCompromised })));
+      const expiry = BigInt(await time.latest()) + (isCompromised ? 0n : WINDOW) + 30n * 86_400n;
+      await time.increaseTo(expiry);
+      expect((await recovery.standing()).stage).to.equal(Stage.Requested);
+
+      const member = recovery.connect(mesh.memberAt(1).wallet);
+      await expect(isCompromised ? member.declareCompromise(1) : member.beginRecovery(1))
+        .to.be.revertedWithCustomError(recovery, "WrongStage")
+        .withArgs(Stage.Expired, Stage.Requested);
+    });
+  }
 
   it("of compromised keys requires declarations by more than a third of the committee, and no signature by these keys stops it", async () => {
     const mesh = await deployInOffice(4, 8);

@@ -200,34 +200,6 @@ describe("a move of the mesh", () => {
     });
   }
 
-  it("takes no hold or restriction from the old contracts once the swarm has cancelled a grant", async () => {
-    const mesh = await loadFixture(used);
-    const next = await move(mesh);
-    await cancelGrant(next, 1n);
-    await mesh.revocations.connect(mesh.registrar).hold(FIRST_BATCH, [0], [8n]);
-    await mesh.shards.connect(mesh.registrar).invalidate(1, 0, 3);
-    await revoke(mesh, [0], [16n]);
-    await next.revocations.adopt(0, 1);
-    await next.shards.adopt(1, [0]);
-    expect([await next.revocations.held(0), await next.revocations.revoked(0)]).to.deep.equal([4n, 18n]);
-    expect((await next.shards.mapOf(1, 0, 3)).invalidated).to.equal(false);
-  });
-
-  it("takes no hold or restriction from a registrar that handed its fleet over, from a day after the move", async () => {
-    const mesh = await loadFixture(used);
-    const next = await move(mesh);
-    await next.fleets.connect(mesh.registrar).offerFleet(1, mesh.stranger);
-    await next.fleets.connect(mesh.stranger).takeFleet(1, 2, SCOPES, POLICY);
-    expect(await next.fleets.trustsFormerRegistrars(), "for the late holds of other tenants").to.equal(true);
-    await time.increase(DAY);
-    await mesh.revocations.connect(mesh.registrar).hold(FIRST_BATCH, [0], [8n]);
-    await mesh.shards.connect(mesh.registrar).invalidate(1, 0, 3);
-    await next.revocations.adopt(0, 1);
-    await next.shards.adopt(1, [0]);
-    expect(await next.revocations.held(0)).to.equal(4n);
-    expect((await next.shards.mapOf(1, 0, 3)).invalidated).to.equal(false);
-  });
-
   it("keeps a handover that followed a transfer, and allows none meanwhile", async () => {
     const mesh = await loadFixture(used);
     await transferFleet(mesh, 1n, 2n);

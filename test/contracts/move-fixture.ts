@@ -1,7 +1,8 @@
 /** Moves of a mesh to other contracts: all steps separately, and a complete move. */
 import { p256 } from "@noble/curves/nist.js";
-import { AbiCoder, type Addressable, ZeroAddress, getBytes, hexlify, keccak256, solidityPacked } from "ethers";
+import { AbiCoder, type Addressable, ZeroAddress, getBytes, hexlify, id, keccak256, solidityPacked } from "ethers";
 
+import { releaseOf } from "../../src/ledger/compat/release.js";
 import {
   FAR,
   GROUP_SECRET,
@@ -177,7 +178,7 @@ export async function batchesOf({ fleets }: Mesh) {
   }));
 }
 
-/** Copies candidates, grants, batches, revocations and the map of fleet 1. */
+/** Copies candidates, grants, batches, revocations, and the map and the limit of fleet 1. */
 export async function adoptAll(from: Mesh, next: Mesh): Promise<void> {
   const by = next.stranger;
   await next.registry.connect(by).adopt(1_000);
@@ -185,6 +186,14 @@ export async function adoptAll(from: Mesh, next: Mesh): Promise<void> {
   await next.fleets.connect(by).adoptBatches(await batchesOf(from));
   await next.revocations.connect(by).adopt(0, 1_000);
   await next.shards.connect(by).adopt(1, [0]);
+  if ((await releaseOf(await next.anchor.getAddress(), next.on.ethers.provider)) < 5) return;
+  await next.shards.connect(by).adoptLimits(1, [id("grp:city")], []);
+}
+
+/** Lets f + 1 members of the committee of four send the same call. @returns the last transaction */
+export async function confirm<T>(mesh: Mesh, send: (member: Signer) => Promise<T>): Promise<T> {
+  await send(mesh.members[0] as Signer);
+  return send(mesh.members[1] as Signer);
 }
 
 /** Completes all steps before the move itself. @param deployed by default new contracts of this source */

@@ -1,6 +1,6 @@
 /**
- * The contracts of earlier releases as deployed: creation bytecode of Swarmkeep 0.1.0 (release 1), 0.2.0 and
- * 0.3.0, compiled with their settings. The compiled code of later sources differs, and existing meshes keep the old
+ * The contracts of earlier releases as deployed: creation bytecode of Swarmkeep 0.1.0 (release 1), 0.2.0, 0.3.0 and
+ * 0.4.0, compiled with their settings. The compiled code of later sources differs, and existing meshes keep the old
  * contracts.
  */
 import { readFileSync } from "node:fs";
@@ -52,6 +52,7 @@ function deployerOf(release: number): Deployer {
 export const release1 = deployerOf(1);
 export const release2 = deployerOf(2);
 export const release3 = deployerOf(3);
+export const release4 = deployerOf(4);
 export const newest: Deployer = ({ ethers }) => ethers.deployContract;
 
 /** Every release from which a mesh can move, the current source last. */
@@ -59,5 +60,6 @@ export const ALL_RELEASES: readonly (readonly [release: number, deployer: Deploy
   [1, release1],
   [2, release2],
   [3, release3],
-  [4, newest],
+  [4, release4],
+  [5, newest],
 ];

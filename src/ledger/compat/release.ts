@@ -6,10 +6,10 @@ import { AbiCoder, type Provider, id } from "ethers";
 
 import { LedgerError } from "../errors.js";
 
-export type Release = 1 | 2 | 3 | 4;
+export type Release = 1 | 2 | 3 | 4 | 5;
 
 /** Release of the contracts that this program deploys. */
-export const NEWEST_RELEASE: Release = 4;
+export const NEWEST_RELEASE: Release = 5;
 
 /** Release of an anchor that reports none. */
 export const FIRST_RELEASE: Release = 1;
@@ -79,6 +79,7 @@ export const RELEASES: Readonly<Record<Release, ReleaseRules>> = {
   2: SECOND,
   3: THIRD,
   4: { ...THIRD, guardsMoves: true, changesRoot: true },
+  5: { ...THIRD, guardsMoves: true, changesRoot: true },
 };
 
 /** Maximum batches per grant since release 3 (`MAXIMUM_BATCHES` in contracts/FleetRegistry.sol). */
@@ -90,6 +91,7 @@ export const GRANT_COUNTING: Readonly<Record<Release, string>> = {
   2: `each batch counts as a multiple of ${WORD} devices, or uses up the rest`,
   3: `each device counts once, in up to ${MAXIMUM_BATCHES} batches`,
   4: `each device counts once, in up to ${MAXIMUM_BATCHES} batches`,
+  5: `each device counts once, in up to ${MAXIMUM_BATCHES} batches`,
 };
 
 /** The selector of the anchor's `release()` getter, which release 1 does not have. */

@@ -768,4 +768,211 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
     },
   },
+  "5": {
+    creation: {
+      anchor: {
+        bytes: 24778,
+        hash: "0x95c976e54328e760a815f24dffb9e03ee996dbb9e72305fe505a39e6ae51a88c",
+        immutables: [],
+        links: [],
+      },
+      groupKeys: {
+        bytes: 17824,
+        hash: "0x194d1959aaa28ce23961b50456ab18f283ef94be617d8cb8392eb5e587ec59c7",
+        immutables: [],
+        links: [],
+      },
+      registry: {
+        bytes: 25957,
+        hash: "0xd31d6ad599cfd0b05e008ad72cf97b4841a991a261525f33fca618a37ce1412a",
+        immutables: [],
+        links: [],
+      },
+      fleets: {
+        bytes: 36930,
+        hash: "0x9193d8c178290e2edeebdfdd4b46695bc6a5c5204f66e5805be2f957d18f97d3",
+        immutables: [],
+        links: [],
+      },
+      revocations: {
+        bytes: 14381,
+        hash: "0x91acb18fbba8ed8ea4a7595d48bbedb0d80e971d0735fd82a7a9943bb6297d47",
+        immutables: [],
+        links: [],
+      },
+      rotation: {
+        bytes: 34099,
+        hash: "0x6f6dcc29ec4187684e36042cce96f827790e5637aa14ed0b739fda39243f13ca",
+        immutables: [],
+        links: [],
+      },
+      ceremony: {
+        bytes: 46908,
+        hash: "0x32ba417a9d658e4d03d2f43041e455edb0e97dbf99fb329ee8df2e7b9786573f",
+        immutables: [],
+        links: [3142, 6668, 8354],
+      },
+      judge: {
+        bytes: 8980,
+        hash: "0x554f6a3abcc109431f12f19e4c831d19e97c8e52bc70bd4cca1647c89d5d6cb9",
+        immutables: [],
+        links: [712, 2644],
+      },
+      ed25519: {
+        bytes: 11636,
+        hash: "0xbaae0fc621aab984b1e7e3ab7a7f10d39252e8f108b18358af21a0ec19406adc",
+        immutables: [],
+        links: [],
+      },
+      directory: {
+        bytes: 5412,
+        hash: "0x1e66c7ed8dadeee6a4df2596c81a0fe3f7c227d72220d1cc9a4997e1ea14d673",
+        immutables: [],
+        links: [],
+      },
+      attestations: {
+        bytes: 10934,
+        hash: "0x2a23c99396814084c55bb391d2b9fcec0463e5dc83a85567b9d5cbe27f4857fc",
+        immutables: [],
+        links: [],
+      },
+    },
+    deployed: {
+      anchor: {
+        bytes: 22048,
+        hash: "0x555559d877a2a2a0221dbb9b84ddaa5e2a48490cf87d226a5e29e81e3e841d57",
+        immutables: [
+          858, 1498, 1749, 1808, 2048, 2130, 3404, 3451, 4372, 4407, 5001, 6767, 6849, 8071, 8105, 8152, 8200, 9105,
+          9400, 9906, 10524, 12650, 13974, 14102, 15006, 15207, 15408, 15474, 16003, 16041, 16088, 16122, 16224, 16268,
+          16303, 16337, 17330, 18358, 18649, 18840, 18970, 19008, 19055,
+        ],
+        links: [],
+      },
+      groupKeys: {
+        bytes: 16824,
+        hash: "0xbd9088d6b666a42b1aab254b24d0a5f1b5ab970bedfa9e7cb86d108cb7324d33",
+        immutables: [
+          353, 394, 705, 769, 936, 1095, 1160, 2014, 4577, 5542, 6706, 6831, 7007, 8505, 9312, 10428, 10976, 11522,
+          12520, 14027, 14779,
+        ],
+        links: [],
+      },
+      registry: {
+        bytes: 24355,
+        hash: "0xd6cbd149f7d14cbf940bfffa7601c155c168243e33c4d0140af4181762040ace",
+        immutables: [
+          955, 1669, 2299, 2649, 2813, 3182, 4626, 5191, 5713, 5973, 6725, 7457, 7504, 7883, 9298, 9394, 9789, 10059,
+          10527, 10836, 12156, 12444, 13905, 13943, 13982, 14015, 14160, 14545, 14870, 15323, 15598, 16352, 16470,
+          17180, 18572, 18730, 18886, 19269, 19780, 19950, 19988, 20027, 20750, 20882, 20963, 21843, 21910,
+        ],
+        links: [],
+      },
+      fleets: {
+        bytes: 15715,
+        hash: "0x6644873fe823a52d6ec9e420f4b50a888ed9303445a3a979170bc334bc8b7bb0",
+        immutables: [
+          466, 1477, 1648, 1922, 3371, 3518, 4199, 4267, 4327, 7427, 10417, 10496, 12753, 12927, 13064, 13422, 13772,
+          14025, 14587, 14625, 14886,
+        ],
+        links: [],
+      },
+      shards: {
+        bytes: 18964,
+        hash: "0x909b1c48f3ec61a0c1d43eb8c6ae00776b9c270ef94c9c738b1eac32f9847568",
+        immutables: [
+          371, 456, 2619, 2689, 3069, 3700, 5217, 7286, 7356, 7759, 10305, 10375, 10644, 11135, 13812, 13948, 14240,
+          14840, 15276, 16326, 17332, 17370, 17631, 17818, 18020,
+        ],
+        links: [],
+      },
+      revocations: {
+        bytes: 12892,
+        hash: "0x0f789825d0eed3f8335a70cee478293d707c00e388073f25254500e0dc39a4bd",
+        immutables: [
+          493, 1826, 2183, 3088, 3720, 3805, 4342, 4941, 4988, 5306, 5695, 5782, 7012, 8482, 8855, 9372, 9410, 9665,
+          9703, 9765, 9950, 10459, 11299, 11507, 11638, 11812,
+        ],
+        links: [],
+      },
+      rotation: {
+        bytes: 12723,
+        hash: "0xf3c5300bfc2a64674b9fe4e85629eccd4bdc8827fb6bfe7c6b6e1e7a737d07eb",
+        immutables: [
+          362, 597, 1091, 1418, 1986, 2101, 2224, 2501, 3014, 3083, 3181, 3400, 3656, 4279, 4632, 4773, 4874, 5151,
+          5428, 6049, 6140, 7267, 7354, 7432, 7574, 7782, 9137, 10171, 10580, 10990, 11096, 11197, 11998, 12036, 12303,
+          12489,
+        ],
+        links: [],
+      },
+      measurement: {
+        bytes: 7608,
+        hash: "0x42c85bc03410d8787acce8dcd497ad0ea937d93d820aba41419d1b49433c0ccc",
+        immutables: [198, 238, 548, 615, 1157, 1850, 1984, 2352, 2423, 4314, 5407, 6015, 6477, 6584, 6888],
+        links: [],
+      },
+      reputation: {
+        bytes: 3443,
+        hash: "0x5df37b9a3762cb66e90956de36f6f326d0cfd00d6b77ec57998fab948dac7f8d",
+        immutables: [148, 189, 500, 653, 919, 1184, 1331, 2477, 3063],
+        links: [],
+      },
+      rewards: {
+        bytes: 5887,
+        hash: "0x69b284a7d198cabd2a20747c4fe1cab21a2c4b35eab9a23f7969437fd9f352df",
+        immutables: [31, 310, 350, 616, 772, 840, 1014, 1582, 1645, 1834, 2509, 3678, 4480, 4663, 5249],
+        links: [],
+      },
+      ceremony: {
+        bytes: 24139,
+        hash: "0xc5eaf3435cf2346c4ed10d14619a34066649f75ae9630bb5fff296ab2578c97f",
+        immutables: [
+          331, 400, 785, 1911, 2221, 2430, 2749, 2932, 3033, 4812, 6266, 6380, 9250, 9651, 11420, 13507, 13545, 13806,
+          14073, 14821, 15079, 15829, 17535, 17810, 17962, 18247, 18965, 19179, 21881, 22420, 23347, 23571, 23879,
+        ],
+        links: [1702, 5228, 6914],
+      },
+      generations: {
+        bytes: 7430,
+        hash: "0x1cb03f2eceabbc03b1695206c0c884aafe1c36849ab3b8aaa713c7a1c9dd7d93",
+        immutables: [
+          222, 291, 360, 717, 843, 1042, 1597, 1673, 1822, 3866, 4051, 4129, 4528, 4684, 4959, 5590, 6757, 6961, 6999,
+          7304,
+        ],
+        links: [],
+      },
+      recovery: {
+        bytes: 11872,
+        hash: "0x08a6398a5527102f7e620939afb1130ebb755a5ae75ebe2733d78c84160cce85",
+        immutables: [
+          341, 642, 1210, 2404, 2871, 3204, 3437, 4266, 4404, 4746, 4884, 5061, 5567, 6026, 7488, 8673, 8972, 9343,
+          9624, 9662, 9967, 10048, 10263, 10521, 10664, 10969,
+        ],
+        links: [],
+      },
+      judge: {
+        bytes: 8950,
+        hash: "0x46fbe4dab24e090aa6f1a18b4fd0bb1ed4f00413a572fd6fdd8db2959a5811e9",
+        immutables: [],
+        links: [682, 2614],
+      },
+      ed25519: {
+        bytes: 11606,
+        hash: "0x5af1a7ff50eab40d2d3dee9187ca5cd7fd58d792fb9078c4b87463e1c5c8298e",
+        immutables: [],
+        links: [],
+      },
+      directory: {
+        bytes: 4235,
+        hash: "0x139654a282e0d32f9c2c8193f183f989a7798fc70f0d1c6fb36b9030fe745aab",
+        immutables: [153, 527, 1097, 1867, 1909, 2412, 2450, 2497],
+        links: [],
+      },
+      attestations: {
+        bytes: 9756,
+        hash: "0x8002aeb7c6356f596acd53dfefe711d088a12d7d7f0f7427c5a2d28e85bd6f01",
+        immutables: [2464, 3796, 7320, 7547, 7589, 7849, 7887, 7934],
+        links: [],
+      },
+    },
+  },
 };

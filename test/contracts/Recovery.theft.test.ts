@@ -1,0 +1,211 @@
+/** A thief who has the group keys, and signs whatever it can against a recovery. */
+import { expect } from "chai";
+import { ZeroAddress, getBytes, id } from "ethers";
+
+import { type CeremonyMesh, type Member, STAKE, deployMesh, register } from "./ceremony-fixture.js";
+import { FAR, signaturesOf, startRekey } from "./generations-fixture.js";
+import { Stage, WINDOW, contractsOf, named, signed, takeOfficeByRecovery } from "./recovery-fixture.js";
+import {
+  deployInOffice,
+  handOver,
+  newKeysToAcknowledge,
+  passProbation,
+  postHead,
+  refreshAll,
+  resize,
+  swarmSign,
+} from "./rotation-fixture.js";
+
+const accountsOf = (members: readonly Member[]) => members.map(({ wallet }) => wallet.address);
+
+async function newAccounts(mesh: CeremonyMesh, count = 4): Promise<Member[]> {
+  const { ethers, networkHelpers } = mesh.chain;
+  const members = Array.from({ length: count }, (_, i) => {
+    const wallet = new ethers.Wallet(id(`account ${mesh.members.length + i}`), ethers.provider);
+    return { wallet, secret: 0n } as unknown as Member;
+  });
+  for (const account of accountsOf(members)) await networkHelpers.setBalance(account, 10n * STAKE);
+  mesh.members.push(...members);
+  return members;
+}
+
+function admit(mesh: CeremonyMesh, account: string) {
+  const values = { account: getBytes(account), operator: getBytes(id(account)), expiry: FAR };
+  return mesh.registry.admit(account, id(account), FAR, swarmSign(mesh, mesh.registry, "Admission", values));
+}
+
+function remove(mesh: CeremonyMesh, account: string) {
+  const values = { account: getBytes(account), replacement: getBytes(ZeroAddress), expiry: FAR };
+  return mesh.registry.remove(account, ZeroAddress, FAR, swarmSign(mesh, mesh.registry, "Removal", values));
+}
+
+async function request(mesh: CeremonyMesh, members: readonly Member[]) {
+  const { recovery } = await contractsOf(mesh);
+  await recovery.requestRecovery(...(await signed(mesh, { isCompromised: true, members: named(mesh, members) })));
+  return recovery;
+}
+
+async function declare(mesh: CeremonyMesh, members: readonly Member[]): Promise<void> {
+  const { recovery } = await contractsOf(mesh);
+  for (const { wallet } of members) await recovery.connect(wallet).declareCompromise(1);
+}
+
+/** The thief replaces all candidates by its own, which get every seat at the next handover. */
+async function captureSeats(mesh: CeremonyMesh) {
+  const honest = mesh.seated;
+  const own = await newAccounts(mesh);
+  for (const account of accountsOf(honest)) await remove(mesh, account);
+  for (const member of own) {
+    await admit(mesh, member.wallet.address);
+    await register(mesh, member);
+  }
+  await refreshAll(mesh);
+  await handOver(mesh);
+  await passProbation(mesh);
+  expect([...(await mesh.groupKeys.committee())]).to.have.members(accountsOf(own));
+  return { honest, own };
+}
+
+/** Deploys the contracts of a move that the root CA has signed, and has the group keys name them. */
+async function prepareMove(from: CeremonyMesh): Promise<CeremonyMesh> {
+  const next = await deployMesh(4, 4, 4, { from });
+  const successor = { chainId: 31337n, anchor: next.anchor.target as string, meshId: from.meshId, expiry: FAR };
+  const values = { ...successor, anchor: getBytes(successor.anchor) };
+  await from.anchor.nameSuccessor(successor, swarmSign(from, from.anchor, "Successor", values));
+  await next.registry.adopt(100);
+  for (const member of from.seated) await register(next, member);
+  return next;
+}
+
+describe("a thief of the group keys", () => {
+  it("has no statement accepted from the last declaration of the theft on, while heads are still posted", async () => {
+    const mesh = await deployInOffice(4, 8);
+    const recovery = await request(mesh, mesh.members.slice(-4));
+    await declare(mesh, mesh.seated.slice(0, 1));
+    await resize(mesh, 5n);
+    await expect(recovery.connect(mesh.memberAt(2).wallet).declareCompromise(1))
+      .to.emit(mesh.groupKeys, "KeysDisabled")
+      .withArgs(1n);
+
+    for (const statement of [
+      () => remove(mesh, mesh.memberAt(1).wallet.address),
+      () => admit(mesh, recovery.target as string),
+      () => resize(mesh, 6n),
+    ]) {
+      await expect(statement()).to.be.revertedWithCustomError(mesh.registry, "InvalidSwarmSignature");
+    }
+    await postHead(mesh);
+    // Only a recovery can replace disabled keys, so its request does not expire.
+    await mesh.chain.networkHelpers.time.increase(365 * 86_400);
+    await recovery.beginRecovery(1);
+    await recovery.startRecovery(1);
+    await takeOfficeByRecovery(mesh);
+    await resize(mesh, 6n);
+  });
+
+  it("cannot stop a recovery by removing its members between the request and the declarations", async () => {
+    const mesh = await deployInOffice(4);
+    const fresh = await newAccounts(mesh, 2);
+    const members = [...mesh.seated.slice(0, 2), ...fresh];
+    const recovery = await request(mesh, members);
+    for (const account of accountsOf(fresh)) await admit(mesh, account);
+    for (const account of accountsOf(members)) await remove(mesh, account);
+    await declare(mesh, mesh.seated);
+
+    await expect(recovery.beginRecovery(1)).to.emit(mesh.registry, "ValidatorReinstated");
+    for (const member of fresh) await register(mesh, member);
+    await recovery.startRecovery(1);
+    await takeOfficeByRecovery(mesh);
+    expect([...(await mesh.groupKeys.committee())]).to.have.members(accountsOf(members));
+  });
+
+  it("cannot keep the mesh by giving every seat to its own candidates and replacing the keys", async () => {
+    const mesh = await deployInOffice(4);
+    const { honest, own } = await captureSeats(mesh);
+    const { generations } = await contractsOf(mesh);
+    const before = await startRekey(mesh);
+    const derived = await newKeysToAcknowledge(mesh);
+    const { activation, succession } = await signaturesOf(mesh, before, derived);
+    await generations.activateRekey(mesh.id, 1, derived.outcome, activation, succession);
+
+    // The request names generation 1, as one does that the re-key has overtaken.
+    const recovery = await request(mesh, honest);
+    await declare(mesh, honest.slice(0, 2));
+    await recovery.beginRecovery(1);
+    await recovery.startRecovery(1);
+    await takeOfficeByRecovery(mesh);
+    expect(await mesh.groupKeys.generation()).to.equal(3n);
+    expect(await mesh.registry.eligibleAmong(accountsOf([...honest, ...own]))).to.equal(0b1111n);
+    expect([...(await mesh.groupKeys.witnesses())]).to.deep.equal([]);
+  });
+
+  it("cannot shorten the time of the witness that was recorded before its first statement", async () => {
+    const mesh = await deployInOffice(4);
+    const { time } = mesh.chain.networkHelpers;
+    const candidates = async () => (await mesh.groupKeys.witnesses()).map((witness) => witness.candidates);
+    const accounts = accountsOf(await newAccounts(mesh));
+    await admit(mesh, accounts[0] as string);
+    const first = BigInt(await time.latest());
+    await time.increaseTo(first + WINDOW - 10n);
+    await admit(mesh, accounts[1] as string);
+    expect(await candidates()).to.deep.equal([4n]);
+    await time.increaseTo(first + WINDOW);
+    await admit(mesh, accounts[2] as string);
+    await time.increaseTo(first + 2n * WINDOW - 10n);
+    await admit(mesh, accounts[3] as string);
+    expect(await candidates()).to.deep.equal([4n, 6n]);
+    await time.increaseTo(first + 2n * WINDOW);
+    expect(await candidates()).to.deep.equal([6n]);
+  });
+
+  it("cannot outlast the removal of its candidates by admitting more than one call removes", async () => {
+    const mesh = await deployInOffice(4);
+    const own = Array.from({ length: 130 }, (_, i) => id(`thief ${i}`).slice(0, 42));
+    for (const account of own) await admit(mesh, account);
+    const recovery = await request(mesh, mesh.seated);
+    await declare(mesh, mesh.seated);
+    await recovery.beginRecovery(1);
+    expect((await recovery.standing()).stage).to.equal(Stage.Requested);
+    await expect(recovery.beginRecovery(1)).to.emit(recovery, "RecoveryBegun");
+    for (const account of own) expect(await mesh.registry.candidateOf(id(account))).to.equal(ZeroAddress);
+  });
+
+  it("cannot escape the declaration by completing a move that the root CA has signed", async () => {
+    const declared = await deployInOffice(4);
+    const waiting = await prepareMove(declared);
+    await request(declared, declared.seated);
+    await declare(declared, declared.seated);
+    await expect(waiting.groupKeys.takeOver()).to.be.revertedWithCustomError(waiting.groupKeys, "FormerKeysDisabled");
+
+    const mesh = await deployInOffice(4);
+    const { honest } = await captureSeats(mesh);
+    const next = await prepareMove(mesh);
+    await next.groupKeys.takeOver();
+    await request(next, honest);
+    await declare(next, honest.slice(0, 2));
+    expect(await next.groupKeys.areKeysDisabled()).to.equal(true);
+  });
+
+  it("cannot call what only the contracts of the mesh may", async () => {
+    const mesh = await deployInOffice(4);
+    for (const call of [
+      () => mesh.groupKeys.disableKeys(),
+      () => mesh.groupKeys.recordWitness(),
+      () => mesh.registry.removeSuspects(0, 1),
+      () => mesh.anchor.closeAdoption(),
+      () => mesh.rotation.closeAdoption(),
+    ]) {
+      await expect(call()).to.be.revertedWithCustomError(mesh.groupKeys, "WrongCaller");
+    }
+  });
+});
+
+describe("a thief of the root key", () => {
+  it("cannot have the group keys disabled with a former committee whose record has ended", async () => {
+    const mesh = await deployInOffice(4);
+    const { honest: former } = await captureSeats(mesh);
+    await mesh.chain.networkHelpers.time.increase(WINDOW);
+    const recovery = await request(mesh, former);
+    await expect(declare(mesh, former)).to.be.revertedWithCustomError(recovery, "NotInOffice");
+  });
+});
