@@ -9,10 +9,12 @@ import {SwarmGoverned} from "./SwarmStatements.sol";
 import {IAdopter, IAdoption} from "./interfaces/IAdoption.sol";
 import {IFleetRegistry} from "./interfaces/IFleetRegistry.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
+import {IRevocationList} from "./interfaces/IRevocationList.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
 import {Scope} from "./libraries/Scope.sol";
 import {Statements} from "./libraries/Statements.sol";
+import {Successors} from "./libraries/Successors.sol";
 
 /// @title Implements {IFleetRegistry}
 contract FleetRegistry is IFleetRegistry, Adoption {
@@ -190,6 +192,7 @@ contract FleetRegistry is IFleetRegistry, Adoption {
             if (batch.base < nextIndex) continue;
             if (batch.base >= _adoptionEnd) revert BeyondAdoption(batch.base, _adoptionEnd);
             // Each batch begins where the previous one ends, so that none can be left out.
+            if (batch.base != _aligned(nextIndex)) _skipUncopied();
             uint256 next = _aligned(nextIndex);
             if (batch.base != next) revert BaseMoved(batch.base, uint64(next));
             bytes32 hash = keccak256(abi.encode(batch));
@@ -202,6 +205,7 @@ contract FleetRegistry is IFleetRegistry, Adoption {
             batchHash[batch.fleetId][batch.batch] = hash;
             emit BatchAppended(batch.fleetId, batch.batch, batch.manifestRoot, batch.base, batch.count);
         }
+        if (nextIndex < _adoptionEnd) _skipUncopied();
     }
 
     /// @inheritdoc IAdopter
@@ -409,6 +413,21 @@ contract FleetRegistry is IFleetRegistry, Adoption {
         _requireAdopting();
         predecessor = IFleetRegistry(_predecessor);
         if (_adoptionEnd == 0) _adoptionEnd = predecessor.nextIndex();
+    }
+
+    /// @dev Advances {nextIndex} over indexes that belong to no batch, because an earlier move left their devices
+    /// behind ({IRevocationList-uncopied}). One late batch of any registrar would otherwise prevent all further moves.
+    /// Contracts before release 3 do not store these indexes.
+    function _skipUncopied() private {
+        ITrustAnchor place = anchor.predecessor();
+        while (Successors.releaseOf(place) >= 3 && address(place.predecessor()) != address(0)) {
+            (, uint64 first) = IAdoption(place.fleets()).adoption();
+            (, uint64 end) = IRevocationList(place.revocations()).uncopied();
+            bool isSkipped = nextIndex == first && end > first;
+            if (isSkipped) nextIndex = end;
+            // The indexes that a later move left behind may follow directly.
+            place = isSkipped ? anchor.predecessor() : place.predecessor();
+        }
     }
 
     /// @dev Fleets are copied in the order of their numbers, each with its batch 0.

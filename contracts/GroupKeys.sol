@@ -7,6 +7,7 @@ import {IGenerations} from "./interfaces/IGenerations.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {IKeyCeremony} from "./interfaces/IKeyCeremony.sol";
 import {IRevocationList} from "./interfaces/IRevocationList.sol";
+import {IRotation} from "./interfaces/IRotation.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
@@ -78,6 +79,7 @@ contract GroupKeys is IGroupKeys, MeshContract {
             // Only a recovery replaces disabled keys. The committees before it may be the thief's.
             if (areKeysDisabled) _witnesses.clear();
             areKeysDisabled = false;
+            anchor.cancelPendingChanges();
             (_generation, _blsKey, edKey, _keysHash) = (next.generation, next.blsKey, next.edKey, keysHash);
         }
 
@@ -154,16 +156,14 @@ contract GroupKeys is IGroupKeys, MeshContract {
 
         areKeysDisabled = true;
         emit KeysDisabled(_generation);
+        anchor.cancelPendingChanges();
     }
 
     /// @inheritdoc IGroupKeys
     function recordWitness() external {
-        IValidatorRegistry registry = IValidatorRegistry(anchor.registry());
-        if (msg.sender != anchor.rotation()) _requireCaller(address(registry));
-        if (!_witnesses.isDue(_witnessPeriod())) return;
+        if (msg.sender != anchor.rotation()) _requireCaller(anchor.registry());
 
-        Term storage term = _term();
-        _addWitness(Witness(term.epoch, uint64(block.timestamp), uint64(registry.candidateCount()), term.committee));
+        if (_witnesses.isDue(_witnessPeriod())) _addWitness(currentWitness());
     }
 
     /// @inheritdoc IGroupKeys
@@ -206,6 +206,20 @@ contract GroupKeys is IGroupKeys, MeshContract {
     /// @inheritdoc IGroupKeys
     function witnesses() external view returns (Witness[] memory) {
         return _witnesses.valid(_witnessPeriod());
+    }
+
+    /// @inheritdoc IGroupKeys
+    function currentWitness() public view returns (Witness memory) {
+        IRotation rotation = IRotation(anchor.rotation());
+        return
+            Witness({
+                epoch: _term().epoch,
+                time: uint64(block.timestamp),
+                candidates: uint64(IValidatorRegistry(anchor.registry()).candidateCount()),
+                seats: rotation.seats(),
+                attestations: rotation.attestations(),
+                committee: _term().committee
+            });
     }
 
     /// @inheritdoc IGroupKeys
@@ -277,10 +291,13 @@ contract GroupKeys is IGroupKeys, MeshContract {
     }
 
     /// @dev Whether the mesh has had no new committee for so long that none can be expected. The time of the genesis
-    /// counts until there is a first committee.
+    /// counts until there is a first committee. A mesh without rotation is overdue only if it has stopped its heads.
     function _isOverdue() private view returns (bool) {
+        uint256 epochSeconds = anchor.parameters().epochSeconds;
         uint256 from = since == 0 ? anchor.start() : since;
-        return block.timestamp > from + anchor.parameters().epochSeconds + LONGEST_OVERDUE;
+        if (block.timestamp <= from + epochSeconds + LONGEST_OVERDUE) return false;
+        if (epochSeconds != 0) return true;
+        return block.timestamp > anchor.tickTime(IRevocationList(anchor.revocations()).headNumber()) + LONGEST_OVERDUE;
     }
 
     function _witnessPeriod() private view returns (uint256) {
@@ -294,11 +311,11 @@ contract GroupKeys is IGroupKeys, MeshContract {
 
     /// @dev Keeps a thief of the group keys from escaping a recovery by completing a move that the root CA has signed.
     function _adoptWitnesses() private {
-        if (IGroupKeys(_predecessor).areKeysDisabled()) revert FormerKeysDisabled();
         Witness[] memory former = IGroupKeys(_predecessor).witnesses();
         for (uint256 i = 0; i < former.length; i++) {
-            // Candidates have other positions here, so none is known to precede the record.
-            former[i].candidates = 0;
+            // Candidates have other positions here, so none is known to precede the record. The root CA has signed the
+            // size in the genesis.
+            (former[i].candidates, former[i].seats) = (0, anchor.parameters().committeeSize);
             _addWitness(former[i]);
         }
     }

@@ -7,6 +7,7 @@ import {SwarmGoverned} from "./SwarmStatements.sol";
 import {IGenerations} from "./interfaces/IGenerations.sol";
 import {IGroupKeys} from "./interfaces/IGroupKeys.sol";
 import {IRecovery} from "./interfaces/IRecovery.sol";
+import {IRotation} from "./interfaces/IRotation.sol";
 import {ITrustAnchor} from "./interfaces/ITrustAnchor.sol";
 import {IValidatorRegistry} from "./interfaces/IValidatorRegistry.sol";
 import {BLS12381} from "./libraries/BLS12381.sol";
@@ -22,8 +23,8 @@ contract Recovery is IRecovery, SwarmGoverned {
 
     /// @dev Time in which a request has to be carried out, from the end of its window.
     uint64 private constant REQUEST_LIFETIME = 30 days;
-    /// @dev Candidates that one call removes, at up to 60,000 gas each.
-    uint256 private constant REMOVALS_AT_ONCE = 128;
+    /// @dev Candidates that one call examines. A removal takes up to 100,000 gas.
+    uint256 private constant SUSPECTS_AT_ONCE = 64;
 
     /// @inheritdoc IRecovery
     IGenerations public immutable generations;
@@ -42,9 +43,12 @@ contract Recovery is IRecovery, SwarmGoverned {
     uint64 public activationDeadline;
     /// @inheritdoc IRecovery
     bool public isDeclared;
-    /// @dev Positions [next, end) of the candidates that stolen keys may have admitted, and that are not removed yet.
+    /// @dev Positions [next, end) of the candidates that stolen keys may have changed, and that are not examined yet.
     uint64 private _nextSuspect;
     uint64 private _suspectsEnd;
+    /// @dev The rotation's settings before the oldest change that may be the thief's.
+    uint8 private _formerSeats;
+    address private _formerAttestations;
 
     constructor(
         ITrustAnchor anchor_,
@@ -64,6 +68,9 @@ contract Recovery is IRecovery, SwarmGoverned {
         bool isOutdated = asked.isCompromised ? asked.generation == 0 : asked.generation < current;
         if (current == 0 || isOutdated || asked.generation > current) revert WrongGeneration(asked.generation, current);
         _requireUndissolved();
+        // Keys that are declared stolen stay so: a further request only names other members.
+        isDeclared = groupKeys.areKeysDisabled();
+        if (isDeclared && !asked.isCompromised) revert KeysAreDeclaredStolen();
         if (asked.number != _standing.number + 1) revert WrongRequest(asked.number, _standing.number + 1);
         _checkMembers(asked.members);
         bytes32 membersHash = keccak256(abi.encode(asked.members));
@@ -79,8 +86,8 @@ contract Recovery is IRecovery, SwarmGoverned {
             isCompromised: asked.isCompromised,
             stage: Stage.Requested
         });
-        (_rootNumber, isDeclared) = (rootNumber, false);
-        expiry = uint64(Math.max(until, block.timestamp)) + REQUEST_LIFETIME;
+        _rootNumber = rootNumber;
+        if (!isDeclared) expiry = uint64(Math.max(until, block.timestamp)) + REQUEST_LIFETIME;
         delete _members;
         for (uint256 i = 0; i < asked.members.length; i++) _members.push(asked.members[i]);
         emit RecoveryRequested(asked.number, current, asked.isCompromised, until, asked.members);
@@ -116,7 +123,7 @@ contract Recovery is IRecovery, SwarmGoverned {
             declarations[number][epoch] = declared.with(seat);
             emit CompromiseDeclared(number, epoch, msg.sender, seat);
             bool isEnough = declared.count() + 1 >= _declarationsNeeded(committees[i].committee.length);
-            if (isEnough && !isDeclared) _acceptDeclarations(committees[0].candidates);
+            if (isEnough && !isDeclared) _acceptDeclarations(committees[0], committees.length > 1);
         }
         if (lastSeat == 0) revert NotInOffice(msg.sender);
         if (!isNew) revert AlreadyDeclared(lastSeat);
@@ -130,7 +137,7 @@ contract Recovery is IRecovery, SwarmGoverned {
         } else if (!isDeclared) {
             uint256 declared = declarations[number][groupKeys.epoch()].count();
             revert TooFewDeclarations(declared, _declarationsNeeded(groupKeys.seats()));
-        } else if (!_removeSuspects()) {
+        } else if (!_undoChanges()) {
             return;
         }
 
@@ -170,35 +177,36 @@ contract Recovery is IRecovery, SwarmGoverned {
     }
 
     /// @dev Disables the keys in the same call as the last declaration, so that no statement fits in between.
-    /// @param firstSuspect Number of candidates before the oldest change that may be the thief's.
-    function _acceptDeclarations(uint64 firstSuspect) private {
+    /// @param oldest The state before the oldest change that may be the thief's.
+    /// @param isChanged Whether there was such a change.
+    function _acceptDeclarations(IGroupKeys.Witness memory oldest, bool isChanged) private {
         // The request no longer expires, because only a recovery can replace disabled keys.
         (isDeclared, expiry, _standing.generation) = (true, type(uint64).max, groupKeys.generation());
-        // With open admission, a thief needs no statement to admit its candidates.
+        // With open admission a thief needs no statement to admit candidates, but may have removed any.
         bool isOpen = anchor.parameters().admission == Quorum.OPEN_ADMISSION;
-        (_nextSuspect, _suspectsEnd) = (firstSuspect, isOpen ? firstSuspect : uint64(registry.candidateCount()));
+        (_nextSuspect, _suspectsEnd) = (isChanged && isOpen ? 0 : oldest.candidates, uint64(registry.candidateCount()));
+        (_formerSeats, _formerAttestations) = (oldest.seats, oldest.attestations);
         groupKeys.disableKeys();
     }
 
-    /// @dev Removes the next candidates that the stolen keys may have admitted: the first draw would otherwise give the
-    /// new keys to the thief. The registry reinstates those that the root CA has named.
+    /// @dev Undoes the next changes that the stolen keys may have made to the draw, which would otherwise give the new
+    /// keys to the thief.
     /// @return isDone Whether none is left.
-    function _removeSuspects() private returns (bool isDone) {
+    function _undoChanges() private returns (bool isDone) {
         uint64 first = _nextSuspect;
-        uint64 end = uint64(Math.min(_suspectsEnd, first + REMOVALS_AT_ONCE));
+        uint64 end = uint64(Math.min(_suspectsEnd, first + SUSPECTS_AT_ONCE));
         _nextSuspect = end;
-        registry.removeSuspects(first, end);
-        return end == _suspectsEnd;
+        registry.undoChanges(first, end);
+        isDone = end == _suspectsEnd;
+        if (isDone) IRotation(anchor.rotation()).restore(_formerSeats, _formerAttestations);
     }
 
-    /// @dev The witnesses, oldest first, and then the committee in office with the present number of candidates.
+    /// @dev The witnesses, oldest first, and then the committee in office.
     function _declaringCommittees() private view returns (IGroupKeys.Witness[] memory committees) {
         IGroupKeys.Witness[] memory witnesses = groupKeys.witnesses();
         committees = new IGroupKeys.Witness[](witnesses.length + 1);
         for (uint256 i = 0; i < witnesses.length; i++) committees[i] = witnesses[i];
-        IGroupKeys.Witness memory inOffice = committees[witnesses.length];
-        (inOffice.epoch, inOffice.committee) = (groupKeys.epoch(), groupKeys.committee());
-        inOffice.candidates = uint64(registry.candidateCount());
+        committees[witnesses.length] = groupKeys.currentWitness();
     }
 
     /// @dev The sender's seat; 0 if it has none.

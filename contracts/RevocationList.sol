@@ -84,7 +84,9 @@ contract RevocationList is IRevocationList, Adoption {
         bytes memory holds = RevocationEntries.reserve(bits.length);
 
         for (uint256 i = 0; i < bits.length; i++) {
-            if (bits[i] != 0) _copy(LateWord(uint32(first + i), bits[i], bits[i]), revocations, holds);
+            if (bits[i] == 0) continue;
+            uint32 word = uint32(first + i);
+            _copy(LateWord(word, bits[i], IRevocationList(_predecessor).held(word)), revocations, holds);
         }
         if (first <= _adoptedWords && last > _adoptedWords) _adoptedWords = uint32(last);
         _emitCopies(revocations, holds);
@@ -224,18 +226,18 @@ contract RevocationList is IRevocationList, Adoption {
         return otherAnchor.revocations();
     }
 
-    /// @dev Copies those of the given revocations and holds that the predecessor has, and appends the new ones to the
-    /// two lists of entries.
+    /// @dev Copies the given holds, and those of the given revocations that the predecessor has, and appends the new
+    /// ones to the two lists of entries. The predecessor's holds are not compared, because a former registrar can
+    /// release them there after the move.
     function _copy(LateWord memory change, bytes memory revocations, bytes memory holds) private {
-        IRevocationList predecessor = IRevocationList(_predecessor);
         uint32 word = change.word;
-        uint256 added = change.revoked & predecessor.revoked(word) & ~revoked[word];
+        uint256 added = change.revoked & IRevocationList(_predecessor).revoked(word) & ~revoked[word];
         if (added != 0) {
             revoked[word] |= added;
             RevocationEntries.append(revocations, word, added);
         }
         // Copy each hold only once, so that a later copy does not undo a release by the registrar here.
-        added = change.held & predecessor.held(word) & ~adoptedHolds[word];
+        added = change.held & ~adoptedHolds[word];
         if (added != 0) {
             adoptedHolds[word] |= added;
             held[word] |= added;

@@ -159,6 +159,16 @@ contract Rotation is IRotation, SwarmGoverned {
         _follow(msg.sender);
     }
 
+    /// @inheritdoc IRotation
+    function restore(uint8 seats_, address log) external {
+        _requireCaller(groupKeys.recovery());
+
+        if (log != address(_attestations)) _follow(log);
+        if (seats_ == seats()) return;
+        (_seats, decisions) = (seats_, decisions + 1);
+        emit CommitteeResized(seats_);
+    }
+
     /// @inheritdoc IAdopter
     function closeAdoption() external {
         _requireCaller(address(groupKeys));

@@ -25,7 +25,7 @@ abstract contract SwarmStatements is MeshContract, ISwarmStatements {
         if (!_groupKeys().verify(digest, signature)) revert InvalidSwarmSignature(digest);
     }
 
-    /// @dev As {_requireSwarmSignature}, for a statement that decides nothing, and is therefore accepted from disabled
+    /// @dev As {_requireSwarmSignature}, for a statement that grants no right, and is therefore accepted from disabled
     /// keys too ({IGroupKeys-isSigned}).
     function _requireServingSignature(bytes32 structHash, BLS12381.G2Point calldata signature) internal view {
         bytes32 digest = _digest(structHash);

@@ -41,7 +41,7 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     uint256 private constant REQUEST_LIFETIME = 30 days;
     uint256 private constant MAXIMUM_CERTIFICATE_LENGTH = 4096;
     /// @dev A move copies the certificate hashes of this many generations, so that it fits into a transaction.
-    uint256 private constant GENERATIONS_COPIED = 64;
+    uint256 private constant GENERATIONS_COPIED = 16;
 
     bytes32 private immutable _rootX;
     bytes32 private immutable _rootY;
@@ -251,6 +251,14 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
     }
 
     /// @inheritdoc ITrustAnchor
+    function cancelPendingChanges() external {
+        _requireCaller(_contracts.groupKeys);
+
+        // Companions find the mesh's current contracts through the entry of a completed move.
+        if (!hasMovedOn()) _cancelPendingChanges();
+    }
+
+    /// @inheritdoc ITrustAnchor
     function dissolve(
         address beneficiary_,
         uint64 expiry,
@@ -266,7 +274,6 @@ contract TrustAnchor is ITrustAnchor, SwarmStatements {
         _requireSignature(digest, r, s, x, y);
 
         beneficiary = beneficiary_;
-        _cancelPendingChanges();
         emit Dissolved(beneficiary_);
         _groupKeys().disableKeys();
         IRotation(_contracts.rotation).rewards().close();

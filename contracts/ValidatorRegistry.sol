@@ -113,10 +113,16 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     }
 
     /// @inheritdoc IValidatorRegistry
-    function removeSuspects(uint256 first, uint256 end) external {
+    function undoChanges(uint256 first, uint256 end) external {
         _requireRecovery();
 
-        for (uint256 position = first; position < end; position++) _remove(_candidates[position]);
+        bool isOpen = _isOpen();
+        for (uint256 position = first; position < end; position++) {
+            address account = _candidates[position];
+            Validator storage candidate = _validators[account];
+            if (!isOpen) _remove(account);
+            else if (candidate.operator == 0 && candidate.stake != 0) _reinstate(account, Operators.ofAccount(account));
+        }
     }
 
     /// @inheritdoc IValidatorRegistry
@@ -415,7 +421,7 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         else _startUnbonding(account);
     }
 
-    /// @dev Starts the unbonding period of an account that has no seat. An exiting account gets no new seat.
+    /// @dev Starts the unbonding period of an account that has no seat. No ceremony invites an exiting account.
     function _startUnbonding(address account) private {
         uint64 withdrawable = uint64(block.timestamp) + anchor.parameters().unbondingSeconds;
         _validators[account].withdrawable = withdrawable;

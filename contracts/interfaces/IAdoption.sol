@@ -4,8 +4,8 @@ pragma solidity ^0.8.37;
 /// @title A contract that takes part in a move (docs/protocol/ledger.md, section 1.9)
 interface IAdopter {
     /// @notice Copies the last values from the predecessor, and ends copying. It is called only in the transaction of
-    /// {IGroupKeys-takeOver}, and reverts while records are missing. No view reads the predecessor afterwards, because
-    /// retired keys and former registrars can still write there.
+    /// {IGroupKeys-takeOver}, and reverts while records are missing. Afterwards no view reads a value that can
+    /// change at the predecessor, because retired keys and former registrars can still write there.
     function closeAdoption() external;
 }
 
@@ -31,7 +31,8 @@ interface IAdoption is IAdopter {
 
 /// @title Functions of contracts that copy, after a move, changes that the predecessor accepted before it
 /// @notice The predecessor does not store when a change was made; only its events show that. So a change is copied
-/// only when f + 1 members in office have each sent it, and only if the predecessor has it too.
+/// only when f + 1 members in office have each sent it. A change that cannot be undone is also compared with the
+/// predecessor.
 interface ILateAdoption {
     /// @notice `account` has no seat in the committee in office, so it cannot confirm a change.
     error NotMember(address account);

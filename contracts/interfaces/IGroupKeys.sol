@@ -52,10 +52,14 @@ interface IGroupKeys {
     /// declare the keys compromised ({IRecovery-declareCompromise}), as the committee in office may.
     /// @param time Unix time of the record, which ends after twice `recoverySeconds`.
     /// @param candidates Number of accounts that had been admitted at that time.
+    /// @param seats {IRotation-seats} at that time.
+    /// @param attestations {IRotation-attestations} at that time.
     struct Witness {
         uint64 epoch;
         uint64 time;
         uint64 candidates;
+        uint8 seats;
+        address attestations;
         address[] committee;
     }
 
@@ -77,7 +81,7 @@ interface IGroupKeys {
     /// again. {OfficeTaken} follows with the next epoch.
     event OfficeReverted(uint64 indexed failed);
 
-    /// @notice No contract acts on statements of the keys of `generation` any more.
+    /// @notice {verify} accepts no statement of the keys of `generation` any more.
     event KeysDisabled(uint64 indexed generation);
 
     /// @notice The committee of `epoch` is a {Witness} before Unix time `until`.
@@ -106,9 +110,6 @@ interface IGroupKeys {
     /// @notice `eligible` members of the committee in office have registered here with enough stake; `needed` are
     /// required.
     error TooFewStaked(uint256 eligible, uint256 needed);
-    /// @notice The group keys are declared stolen at the predecessor: complete the recovery there, and then move to
-    /// newly deployed contracts.
-    error FormerKeysDisabled();
     /// @notice Only `deployer`, which deployed these contracts, and members in office can complete the move, not
     /// `caller`.
     error NotDeployerOrMember(address caller, address deployer);
@@ -141,8 +142,8 @@ interface IGroupKeys {
     /// @dev DST `BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_`. An invalid point gives false, not a revert.
     function verify(bytes32 digest, BLS12381.G2Point calldata signature) external view returns (bool);
 
-    /// @notice As {verify}, but also for disabled keys. It is for heads, checkpoints and beacons, which decide nothing:
-    /// the committee serves with its keys until a recovery has replaced them.
+    /// @notice As {verify}, but also for disabled keys. It is for heads, checkpoints and beacons, which grant no
+    /// right: the committee serves and rotates with its keys until a recovery has replaced them.
     function isSigned(bytes32 digest, BLS12381.G2Point calldata signature) external view returns (bool);
 
     /// @notice The {IRecovery} of the mesh.
@@ -152,6 +153,8 @@ interface IGroupKeys {
     /// @notice The witnesses whose records have not ended: at most two, oldest first. A re-key and a move keep the
     /// records, and a recovery of compromised keys ends them.
     function witnesses() external view returns (Witness[] memory);
+    /// @notice The record that the committee in office would get now.
+    function currentWitness() external view returns (Witness memory);
     /// @notice When and in which blocks the mesh moved here.
     function move() external view returns (Move memory);
     /// @notice The committee in office and its keys; all zero before the first committee.

@@ -9,10 +9,10 @@ import {IValidatorRegistry} from "./IValidatorRegistry.sol";
 
 /// @title Recovery: the root CA has the group keys replaced after their loss or theft
 /// @notice The root CA requests new keys and names the members that make them.
-/// - Lost keys: the request waits for `recoverySeconds`, and the swarm can cancel it until new keys are activated, so
-///   that a stolen root key alone cannot take over the mesh.
+/// - Lost keys: the request waits for `recoverySeconds`, in which the swarm can cancel it, so that a stolen root key
+///   alone cannot take over the mesh. The swarm can also cancel it later, as long as it is the newest request.
 /// - Compromised keys: more than a third of the committee in office, or of a witness ({IGroupKeys-Witness}), must
-///   declare it, which includes an honest member. From then on no contract acts on a statement of those keys.
+///   declare it, which includes an honest member. That disables the keys ({IGroupKeys-disableKeys}).
 ///
 /// After that anyone may begin the recovery, which admits its members, and start its ceremony, again if an attempt
 /// fails. The committee in office serves until the new keys are activated. Then the root CA certifies them, as it did
@@ -87,6 +87,9 @@ interface IRecovery is ISwarmGoverned {
     error InvalidRootSignature(bytes32 digest);
     /// @notice The swarm cannot cancel request `number`, because it is about compromised keys.
     error NotCancellable(uint64 number);
+    /// @notice The group keys are already declared stolen: request the recovery of compromised keys, which then needs
+    /// no further declarations.
+    error KeysAreDeclaredStolen();
     /// @notice Request `number` is about lost keys: it needs no declarations, only the end of its window.
     error NotCompromised(uint64 number);
     /// @notice The time to cancel the recovery ended at `until`; it is now `time`.
@@ -118,8 +121,9 @@ interface IRecovery is ISwarmGoverned {
     function declareCompromise(uint64 number) external;
 
     /// @notice Admits the members, once the window has ended or enough members have declared. Anyone may call it.
-    /// For compromised keys it first removes the candidates that were admitted since the oldest witness was recorded,
-    /// except with open admission. One call removes 128: call it again while the stage is Requested.
+    /// For compromised keys it first undoes the changes since the oldest witness was recorded
+    /// ({IValidatorRegistry-undoChanges}, {IRotation-restore}). One call examines 64 candidates: call it again while
+    /// the stage is Requested.
     function beginRecovery(uint64 number) external;
 
     /// @notice Starts the ceremony for new keys, and abandons any other. Anyone may call it when n - f members are
@@ -140,7 +144,7 @@ interface IRecovery is ISwarmGoverned {
     function expiry() external view returns (uint64);
     /// @notice Last second in which the newest ceremony of a recovery can be activated; 0 after a cancellation.
     function activationDeadline() external view returns (uint64);
-    /// @notice Whether enough members have declared for the newest request.
+    /// @notice Whether enough members have declared the keys of the newest request compromised.
     function isDeclared() external view returns (bool);
     /// @notice Whether a recovery of the current keys is declared, or at the stage Begun.
     function isUnderWay() external view returns (bool);

@@ -40,7 +40,7 @@ interface IReputation {
     function credit(uint64 epoch, address[] calldata committee) external;
 
     /// @notice Copies scores from the predecessor. Only the rotation may call it, in the transaction of a move, for the
-    /// committee and the first 128 candidates. Other accounts start in the middle again.
+    /// committee and the first 64 candidates. Other accounts start in the middle again.
     function adopt(address[] calldata candidates, address[] calldata committee) external;
 
     /// @notice Score of `account`, 0 to 15.

@@ -92,6 +92,10 @@ interface IRotation is IAdopter {
         BLS12381.G2Point calldata signature
     ) external;
 
+    /// @notice Sets the committee size and the attestation log (zero for none) back to those from before stolen keys
+    /// may have changed them. Only the {IRecovery} may call it.
+    function restore(uint8 size, address log) external;
+
     /// @notice The attestation log that reports whether attestation is required and which candidates are attested; zero
     /// for none. A move copies the predecessor's log.
     function attestations() external view returns (address);

@@ -177,6 +177,10 @@ interface ITrustAnchor is IAdopter, IRootSuccession {
     ///   `expiry`.
     function renewNaming(uint64 expiry, BLS12381.G2Point calldata signature) external;
 
+    /// @notice Cancels a pending move and a waiting root key. Only {IGroupKeys} may call it, when the keys that have
+    /// signed them are disabled or replaced.
+    function cancelPendingChanges() external;
+
     /// @notice Ends the mesh for good: the group keys are disabled and cannot be replaced, seats no longer lock any
     /// stake, and the rest of the reward pool is owed to `beneficiary`. Anyone may submit the single-use statement
     /// Dissolution, which both the root CA and the swarm sign.
@@ -240,6 +244,6 @@ interface ITrustAnchor is IAdopter, IRootSuccession {
     /// @notice The root CA's signature for this anchor; all zero before the genesis, and if the mesh began here.
     function signedGenesis() external view returns (SignedGenesis memory);
     /// @notice keccak256 of the newest cross-certificate for a generation; zero if there is none. The
-    /// event has the certificate. A move copies the hashes of the last 64 generations.
+    /// event has the certificate. A move copies the hashes of the last 16 generations.
     function certificateHash(uint64 generation) external view returns (bytes32);
 }

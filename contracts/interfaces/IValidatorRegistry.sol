@@ -148,19 +148,20 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     function adopt(uint256 count) external;
 
     /// @notice Copies later changes to these accounts from the predecessor: jail terms, removals, and committee members
-    /// that are unknown here. Anyone may call it. The move itself does this for the committee and the first 128
+    /// that are unknown here. Anyone may call it. The move itself does this for the committee and the first 64
     /// candidates; afterwards the call has no effect.
     function adoptAgain(address[] calldata accounts) external;
 
     /// @notice Admits the members of a recovery that are not known yet, and reinstates those that were removed, or
     /// whose device is revoked or held. Only the {IRecovery} may call it. If the given operator already has a
     /// candidate, or is not one that {admit} accepts, the member's operator is `swarmkeep of` in ASCII (12 bytes) and
-    /// the account. So no admission, removal or revocation by a thief of the old keys blocks a recovery.
+    /// the account. So no earlier admission, removal or revocation by a thief of the old keys bars a member.
     function acceptRecovery(ITrustAnchor.Member[] calldata members) external;
 
-    /// @notice Removes the candidates at positions [first, end) of {candidates}, as {remove} does. Only the {IRecovery}
-    /// may call it, for candidates that stolen keys may have admitted.
-    function removeSuspects(uint256 first, uint256 end) external;
+    /// @notice Undoes what stolen keys may have done with the candidates at positions [first, end) of {candidates}: it
+    /// removes them, as {remove} does. With open admission it instead reinstates those that were removed and still
+    /// have a stake. Only the {IRecovery} may call it.
+    function undoChanges(uint256 first, uint256 end) external;
 
     /// @notice Admits a candidate, authorised by the swarm's single-use Admission statement. Anyone may submit it.
     function admit(address account, bytes32 operator, uint64 expiry, BLS12381.G2Point calldata signature) external;

@@ -71,6 +71,9 @@ library DeviceMessages {
     /// @notice The mesh has moved to the trust anchor `successor`: confirm that with its operators, and use that
     /// anchor.
     error AnchorSuperseded(address successor);
+    /// @notice The group keys are declared stolen, or the mesh is dissolved. After a recovery the device has to renew
+    /// its certificate.
+    error GroupKeysDisabled();
     /// @notice The swarm of this mesh did not sign this certificate for device `device`.
     error DeviceNotCertified(uint64 device);
     /// @notice Device `device` is revoked, or held by its registrar.
@@ -152,6 +155,8 @@ library DeviceMessages {
         bytes memory signed,
         Certificate calldata certificate
     ) private view {
+        // The call fails, and so gives zero, before release 5.
+        if (Successors.word(address(keys), IGroupKeys.areKeysDisabled.selector) != 0) revert GroupKeysDisabled();
         if (BLS12381.verify(keys.blsKey(), signed, bytes(Statements.DST_SIGNATURE), certificate.signature)) return;
         uint64 current = keys.generation();
         if (certificate.generation != current) revert CertificateOfOtherKeys(certificate.generation, current);

@@ -70,13 +70,13 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
   EvidenceTooEarly: [
     "The evidence is about `number` (a time or an epoch), but nothing after `latest` can have been signed yet.",
   ],
-  FormerKeysDisabled: [
-    "The group keys are declared stolen at the predecessor: complete the recovery there, and then move to newly deployed contracts.",
-  ],
   FreezeNotFinal: ["The freeze is final from block `from` on."],
   GenesisAlreadyAccepted: ["The mesh has already begun."],
   GenesisMissing: ["The mesh has not begun: submit the genesis first."],
   GrantExpired: ["The grant expired at `expiry`."],
+  GroupKeysDisabled: [
+    "The group keys are declared stolen, or the mesh is dissolved. After a recovery the device has to renew its certificate.",
+  ],
   InOffice: [
     "A seat binds `account`: in the committee, in the previous one during a probation, or in a running ceremony, from the invitation on. Withdraw once another committee has passed its probation.",
   ],
@@ -158,6 +158,9 @@ export const ERROR_NOTICES: Readonly<Record<string, readonly string[]>> = {
     "Heads and checkpoints from before the mesh moved here, at `moved` (0: it has not yet), are judged by the previous registry: report them to `registry`.",
   ],
   KeyReplaced: ["The owner replaced this TLS key at `time`, and the evidence is about a later vote."],
+  KeysAreDeclaredStolen: [
+    "The group keys are already declared stolen: request the recovery of compromised keys, which then needs no further declarations.",
+  ],
   KeysExist: ["The mesh already has keys, of generation `generation`: resharing hands them to new committees."],
   KeysOfGenerationChanged: ["The keys of `generation` cannot change: new keys need a new generation."],
   MeshClosed: ["The mesh is dissolved, or has moved to other contracts: these contracts no longer accept the call."],

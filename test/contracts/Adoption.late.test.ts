@@ -90,6 +90,7 @@ for (const [release, deployer] of ALL_RELEASES) {
       await revoke(from, [0], [1n << 4n]);
       await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
       await next.groupKeys.takeOver();
+      await from.revocations.connect(from.registrar).release(FIRST_BATCH, [0], [1n << 5n]);
       const list = next.revocations;
       const copy = (held: bigint) =>
         confirm(next, (member) => list.connect(member).adoptLate([{ word: 0, revoked: 1n << 4n, held }]));
@@ -101,13 +102,13 @@ for (const [release, deployer] of ALL_RELEASES) {
       await expect(copy(1n << 5n)).not.to.emit(list, "Held");
     });
 
-    it("are copied after the move only if f + 1 members confirm them, and the former contracts have them", async () => {
+    it("are copied after the move only if f + 1 members confirm them, and revoke no more than the former list", async () => {
       const { from, next } = await loadFixture(prepared);
       await revoke(from, [0], [1n << 4n]);
       await next.groupKeys.takeOver();
       await revoke(from, [0], [1n << 6n]);
       const list = next.revocations;
-      const change = { word: 0, revoked: (1n << 4n) | (1n << 7n), held: 1n << 8n };
+      const change = { word: 0, revoked: (1n << 4n) | (1n << 7n), held: 0n };
       const by = (i: number, item = change) => list.connect(next.members[i]).adoptLate([item]);
       await expect(by(4)).to.be.revertedWithCustomError(list, "NotMember").withArgs(next.members[4]);
       await expect(by(0)).not.to.emit(list, "Revoked");
@@ -267,6 +268,24 @@ for (const [release, deployer] of ALL_RELEASES) {
       await expect(next.groupKeys.takeOver())
         .to.emit(next.registry, "ValidatorAdmitted")
         .withArgs(from.registrar.address, keccak256(from.registrar.address));
+    });
+
+    it("do not prevent further moves if they include new devices", async () => {
+      let { from, next } = await loadFixture(prepared);
+      // The first two gaps in the indexes are adjacent, and a batch precedes the third.
+      for (const base of [1_024, 1_280, 1_792]) {
+        if (base === 1_792) {
+          await from.fleets.connect(from.registrar).appendBatch(1, word(20), 1_536, 1);
+          next = await prepare(from);
+        } else if (base === 1_280) next = await prepare(from);
+        await from.fleets.connect(from.registrar).appendBatch(1, word(base), base, 5);
+        await next.groupKeys.takeOver();
+        from = next;
+      }
+      const last = await prepare(from);
+      await last.groupKeys.takeOver();
+      expect([...(await last.revocations.effectiveRange(4, 4))]).to.deep.equal([31n, 31n, 0n, 31n]);
+      expect(await last.fleets.nextIndex()).to.equal(1_797n);
     });
 
     it("include new devices, which the move revokes, and any account those beyond its 64 words", async () => {

@@ -39,9 +39,13 @@ contract MeshStub {
         return true;
     }
 
-    function recordWitness() external pure {
-        return;
+    function beneficiary() external pure returns (address) {
+        return address(0);
     }
+
+    function recordWitness() external pure {}
+
+    function cancelPendingChanges() external pure {}
 
     function setBound(address account, bool bound) external {
         isBound[account] = bound;

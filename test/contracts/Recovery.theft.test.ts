@@ -139,6 +139,35 @@ describe("a thief of the group keys", () => {
     expect([...(await mesh.groupKeys.witnesses())]).to.deep.equal([]);
   });
 
+  it("leaves neither its committee size nor its attestation log to the new keys", async () => {
+    const mesh = await deployInOffice(4);
+    const { wallet } = mesh.memberAt(1);
+    await resize(mesh, 32n);
+    const values = { fleetId: 1, decision: 1, expiry: FAR };
+    const signature = swarmSign(mesh, { target: wallet.address }, "AttestedValidators", values);
+    await mesh.rotation.connect(wallet).followAttestations(1, 1, FAR, signature);
+    const recovery = await request(mesh, mesh.seated);
+    await declare(mesh, mesh.seated);
+    await recovery.beginRecovery(1);
+    expect([await mesh.rotation.seats(), await mesh.rotation.attestations()]).to.deep.equal([4n, ZeroAddress]);
+  });
+
+  it("gains nothing if the root CA names other members after the declaration", async () => {
+    const mesh = await deployInOffice(4);
+    const { honest, own } = await captureSeats(mesh);
+    const recovery = await request(mesh, await newAccounts(mesh));
+    await declare(mesh, honest);
+    await mesh.chain.networkHelpers.time.increase(40n * WINDOW);
+    const again = { number: 2n, members: named(mesh, honest) };
+    await expect(recovery.requestRecovery(...(await signed(mesh, again)))).to.be.revertedWithCustomError(
+      recovery,
+      "KeysAreDeclaredStolen",
+    );
+    await recovery.requestRecovery(...(await signed(mesh, { ...again, isCompromised: true })));
+    await recovery.beginRecovery(2);
+    expect(await mesh.registry.eligibleAmong(accountsOf([...honest, ...own]))).to.equal(0b1111n);
+  });
+
   it("cannot shorten the time of the witness that was recorded before its first statement", async () => {
     const mesh = await deployInOffice(4);
     const { time } = mesh.chain.networkHelpers;
@@ -160,7 +189,7 @@ describe("a thief of the group keys", () => {
 
   it("cannot outlast the removal of its candidates by admitting more than one call removes", async () => {
     const mesh = await deployInOffice(4);
-    const own = Array.from({ length: 130 }, (_, i) => id(`thief ${i}`).slice(0, 42));
+    const own = Array.from({ length: 66 }, (_, i) => id(`thief ${i}`).slice(0, 42));
     for (const account of own) await admit(mesh, account);
     const recovery = await request(mesh, mesh.seated);
     await declare(mesh, mesh.seated);
@@ -175,7 +204,7 @@ describe("a thief of the group keys", () => {
     const waiting = await prepareMove(declared);
     await request(declared, declared.seated);
     await declare(declared, declared.seated);
-    await expect(waiting.groupKeys.takeOver()).to.be.revertedWithCustomError(waiting.groupKeys, "FormerKeysDisabled");
+    await expect(waiting.groupKeys.takeOver()).to.be.revertedWithCustomError(waiting.registry, "NotSuccessor");
 
     const mesh = await deployInOffice(4);
     const { honest } = await captureSeats(mesh);
@@ -191,7 +220,9 @@ describe("a thief of the group keys", () => {
     for (const call of [
       () => mesh.groupKeys.disableKeys(),
       () => mesh.groupKeys.recordWitness(),
-      () => mesh.registry.removeSuspects(0, 1),
+      () => mesh.registry.undoChanges(0, 1),
+      () => mesh.rotation.restore(4, ZeroAddress),
+      () => mesh.anchor.cancelPendingChanges(),
       () => mesh.anchor.closeAdoption(),
       () => mesh.rotation.closeAdoption(),
     ]) {

@@ -12,10 +12,14 @@ import {
   type Signer,
   blsSign,
   connection,
+  deployMesh,
+  genesisOf,
   officeOf,
   opened,
+  postHead,
   rootSign,
   secretOf,
+  submit,
 } from "./mesh.js";
 import { giveGrant, move, prepare, use } from "./move-fixture.js";
 
@@ -98,6 +102,18 @@ describe("a committee that nobody replaces", () => {
     await expect(registry.withdraw()).to.emit(registry, "ExitStarted");
     await time.increase(PARAMETERS.unbondingSeconds);
     await expect(registry.withdraw()).to.changeEtherBalance(ethers, member, PARAMETERS.minimumStake);
+  });
+
+  it("stays bound in a mesh without rotation until 90 days after its last head", async () => {
+    const mesh = await deployMesh(connection, 2n);
+    await submit(mesh, await genesisOf(mesh, { epochSeconds: 0 }));
+    await mesh.ceremony.install(officeOf(mesh));
+    await postHead(mesh, (100n * DAY) / BigInt(PARAMETERS.tickSeconds));
+    const member = mesh.members[0] as Signer;
+    await time.increase(89n * DAY);
+    expect(await mesh.groupKeys.isBound(member)).to.equal(true);
+    await time.increase(2n * DAY);
+    expect(await mesh.groupKeys.isBound(member)).to.equal(false);
   });
 });
 
