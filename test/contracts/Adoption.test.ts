@@ -27,6 +27,7 @@ import {
 import {
   batchesOf,
   begin,
+  confirm,
   deploySuccessor,
   install,
   move,
@@ -165,7 +166,7 @@ describe("a mesh that moves to other contracts", () => {
       expect(await third[part].domainSeparator()).to.equal(hexlify(domainSeparator(domain)));
     }
     expect(await third.anchor.predecessor()).to.equal(second.anchor.target);
-    expect([await second.anchor.release(), await third.anchor.release()]).to.deep.equal([4n, 4n]);
+    expect([await second.anchor.release(), await third.anchor.release()]).to.deep.equal([5n, 5n]);
     expect((await third.groupKeys.office()).epoch).to.equal(3n);
   });
 
@@ -321,7 +322,7 @@ describe("a mesh that moves to other contracts", () => {
       // Word 6 is of other devices at each place.
       await old.appendBatch(1, word(15), 1_536, 1);
       await revoke(from, [6], [1n]);
-      await next.revocations.adopt(0, 100);
+      await confirm(next, (member) => next.revocations.connect(member).adoptLate([{ word: 6, revoked: 1n, held: 1n }]));
       expect(await next.revocations.effective(6)).to.equal(0n);
     });
 

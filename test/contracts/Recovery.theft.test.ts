@@ -1,6 +1,6 @@
 /** A thief who has the group keys, and signs whatever it can against a recovery. */
 import { expect } from "chai";
-import { ZeroAddress, getBytes, id } from "ethers";
+import { ZeroAddress, getBytes, id, toBeHex } from "ethers";
 
 import { type CeremonyMesh, type Member, STAKE, deployMesh, register } from "./ceremony-fixture.js";
 import { FAR, signaturesOf, startRekey } from "./generations-fixture.js";
@@ -150,6 +150,24 @@ describe("a thief of the group keys", () => {
     await declare(mesh, mesh.seated);
     await recovery.beginRecovery(1);
     expect([await mesh.rotation.seats(), await mesh.rotation.attestations()]).to.deep.equal([4n, ZeroAddress]);
+  });
+
+  it("does not keep the candidates that it removed out of the draw, with open admission", async () => {
+    const mesh = await deployInOffice(4, 6);
+    // Sets the parameter `admission` in the anchor's storage, since a genesis with it needs 31 members.
+    const { networkHelpers } = mesh.chain;
+    const anchor = await mesh.anchor.getAddress();
+    await networkHelpers.setStorageAt(
+      anchor,
+      9,
+      toBeHex(BigInt(await networkHelpers.getStorageAt(anchor, 9)) | (1n << 8n), 32),
+    );
+    expect((await mesh.anchor.parameters()).admission).to.equal(1n);
+    for (const account of accountsOf(mesh.members)) await remove(mesh, account);
+    const recovery = await request(mesh, mesh.seated);
+    await declare(mesh, mesh.seated);
+    await recovery.beginRecovery(1);
+    expect(await mesh.registry.eligibleAmong(accountsOf(mesh.members))).to.equal(0b111111n);
   });
 
   it("gains nothing if the root CA names other members after the declaration", async () => {

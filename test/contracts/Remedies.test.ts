@@ -23,7 +23,6 @@ import {
   prepare,
   register,
   removeValidator,
-  revoke,
   transferFleet,
   use,
 } from "./move-fixture.js";

@@ -21,7 +21,7 @@ import {
   secretOf,
   submit,
 } from "./mesh.js";
-import { giveGrant, move, prepare, use } from "./move-fixture.js";
+import { giveGrant, prepare, use } from "./move-fixture.js";
 
 const { ethers, networkHelpers } = connection;
 const { loadFixture, time } = networkHelpers;
@@ -122,7 +122,10 @@ describe("the reward pool of a mesh that moves", () => {
     const mesh = await loadFixture(used);
     const former = await poolOf(mesh);
     await expect(former.close()).to.be.revertedWithCustomError(former, "PoolInUse");
-    const pool = await poolOf(await move(mesh));
+    const next = await prepare(mesh);
+    const pool = await poolOf(next);
+    await expect(pool.payIn(1, { value: 1n })).to.be.revertedWithCustomError(next.registry, "MovePending");
+    await next.groupKeys.takeOver();
     expect([await pool.unallotted(), await ethers.provider.getBalance(pool)]).to.deep.equal([PAID, PAID]);
     expect([await former.totalOwed(), await ethers.provider.getBalance(former)]).to.deep.equal([0n, 0n]);
     await expect(former.payIn(1, { value: 1n })).to.be.revertedWithCustomError(former, "MeshClosed");

@@ -121,6 +121,14 @@ describe("the root on the ledger", () => {
     await refused(complete(), "NoWaitingRoot");
   });
 
+  it("stays if the spare key's request is not completed within 30 days of its wait", async () => {
+    await replace(mesh, { isSpare: true });
+    const { time } = mesh.on.networkHelpers;
+    await time.increaseTo((await mesh.anchor.waitingRoot()).until + 30n * 86_400n);
+    expect(BigInt((await mesh.anchor.waitingRoot()).request)).not.to.equal(0n);
+    await refused(complete(), "NoWaitingRoot");
+  });
+
   it("stays if the swarm cancels, a recovery begins, or the group keys change", async () => {
     await replace(mesh, { isSpare: true });
     const request = getBytes((await mesh.anchor.waitingRoot()).request);

@@ -222,6 +222,14 @@ describe("the example contract for readings of devices", () => {
     await expect(send({ signedAt: now + 1, certificate: renewed })).to.emit(readings, "ReadingSubmitted");
   });
 
+  it("refuses all certificates once the group keys are disabled", async () => {
+    const { mesh, send, refuses } = await loadFixture(deployed);
+    const anchor = await mesh.anchor.getAddress();
+    await connection.networkHelpers.setBalance(anchor, 10n ** 18n);
+    await mesh.groupKeys.connect(await connection.ethers.getImpersonatedSigner(anchor)).disableKeys();
+    await refuses(send(), "GroupKeysDisabled");
+  });
+
   it("refuses everything once the mesh has moved, and trusts no successor by itself", async () => {
     const first = openMesh(connection, 1n, { deploy: release1(connection) });
     const { mesh, readings, now, send, refuses } = await deployOn(first);
