@@ -235,7 +235,7 @@ function ledgerClientOf(mesh: ServedMesh): Verifier {
   };
 }
 
-/** The verifiers, grouped by the code that they share. */
+/** The verifiers, in groups that share their code or the source of their keys. */
 export const PROGRAMS: readonly (readonly VerifierKind[])[] = [
   [{ name: "an agent", open: (mesh, devices) => agentOf(mesh, devices, "bundle") }],
   [{ name: "an agent as delivered", open: (mesh, devices) => agentOf(mesh, devices, "delivery") }],
@@ -259,8 +259,8 @@ export const PROGRAMS: readonly (readonly VerifierKind[])[] = [
       open: (mesh, devices) => onDevice(mesh, devices, "bundle", "--root", hex(mesh.world.rootFingerprint)),
     },
   ],
-  [{ name: "the explorer", open: async (mesh) => explorerOf(mesh), readsLedger: true }],
   [
+    { name: "the explorer", open: async (mesh) => explorerOf(mesh), readsLedger: true },
     {
       name: "a client of the ledger",
       open: async (mesh) => ledgerClientOf(mesh),
