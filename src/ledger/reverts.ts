@@ -25,11 +25,14 @@ const LIBRARY_ERRORS = [
 
 const WITHOUT_REGISTRAR = "the grant does not exist, or was cancelled by the operators (NotRegistrar)";
 
+const UNSIGNED_ADVICE =
+  "The group keys may have been replaced or declared stolen since they signed: `swarmkeep mesh status` shows it.";
+
 /** Names of states and phases, which contracts encode as numbers, by error and argument. */
 const STATES = ["none", "admitted", "active", "exiting", "exited"];
 const PHASES = ["none", "accept", "deal", "complain", "acknowledge", "active", "abandoned"];
 const ROUND_PHASES = ["none", "commit", "reveal", "settle", "settled"];
-const STAGES = ["none", "requested", "cancelled", "begun"];
+const STAGES = ["none", "requested", "cancelled", "begun", "expired"];
 const NAMES: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   "WrongState(address,uint8,uint8)": { state: STATES, expected: STATES },
   "WrongPhase(uint8,uint8)": { actual: PHASES, expected: PHASES },
@@ -90,7 +93,8 @@ function describe({ name, signature }: ErrorDescription, args: Readonly<Record<s
 export function revertError(data: string | undefined, action: string, cause?: unknown): LedgerError {
   const { reason, details } =
     data === undefined || data === "0x" ? { reason: "no reason given", details: {} } : decodeRevert(data);
-  return new LedgerError("reverted", `the ledger refused to ${action}: ${reason}`, details, cause);
+  const advice = "error" in details && details["error"] === "InvalidSwarmSignature" ? UNSIGNED_ADVICE : undefined;
+  return new LedgerError("reverted", `the ledger refused to ${action}: ${reason}`, details, cause, advice);
 }
 
 function decodeRevert(data: string): { readonly reason: string; readonly details: Record<string, unknown> } {

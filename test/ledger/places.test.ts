@@ -100,7 +100,7 @@ describe("the ledger of a mesh that moves", () => {
     expect(places.all).to.have.length(2);
     expect(places.current.addresses.anchor).to.equal(await next.anchor.getAddress());
     expect(await addressesOf(anchor, endpoint.provider)).to.deep.equal(places.current.addresses);
-    expect(await releaseOf(places.current.addresses.anchor, endpoint.provider)).to.equal(4);
+    expect(await releaseOf(places.current.addresses.anchor, endpoint.provider)).to.equal(5);
 
     expect(projection.office).to.deep.equal({ ...before.office, epoch: (before.office?.epoch ?? 0n) + 1n });
     expect(projection.genesis?.blockNumber).to.equal(before.start);

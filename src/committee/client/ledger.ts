@@ -135,8 +135,13 @@ export function formerLedger(ledger: MeshLedger): MeshLedger {
       advice: "Omit --former.",
     });
   }
-  const { addresses } = former;
-  return { ...ledger, addresses, contracts: contractsAt(addresses, ledger.endpoint.provider) };
+  return ledgerAt(ledger, former.addresses);
+}
+
+function ledgerAt(ledger: MeshLedger, addresses: MeshAddresses): MeshLedger {
+  const { provider } = ledger.endpoint;
+  const release = () => releaseOf(addresses.anchor, provider);
+  return { ...ledger, addresses, contracts: contractsAt(addresses, provider), release };
 }
 
 /**
@@ -164,8 +169,7 @@ export async function abandonedLedger(ledger: MeshLedger, anchor: string): Promi
   for (const former of isInUse ? [] : places.all) {
     const { kind } = await checkSuccessor(at, former.addresses.anchor, addresses);
     // Exiting and withdrawing send no funds to these contracts, so it is enough that their bytecode is recognised.
-    if (kind === "genuine" || kind === "unproven")
-      return { ...ledger, addresses, contracts: contractsAt(addresses, provider) };
+    if (kind === "genuine" || kind === "unproven") return ledgerAt(ledger, addresses);
   }
   throw new SwarmkeepError(`${anchor} is not the trust anchor of a move that this mesh has abandoned`, {
     kind: "usage",

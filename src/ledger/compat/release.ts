@@ -39,6 +39,17 @@ export interface ReleaseRules {
   readonly guardsMoves: boolean;
   /** Whether the root can be renewed and replaced. */
   readonly changesRoot: boolean;
+  /**
+   * Whether the contracts read nothing from their predecessor after the move. Until then they also copy removals and
+   * limits of shards. Changes from just before the move need the confirmations of f + 1 members.
+   */
+  readonly ignoresPredecessor: boolean;
+  /** Whether keys that are declared stolen decide nothing more, and a recovery removes the candidates they admitted. */
+  readonly disablesKeys: boolean;
+  /** Whether a request for a recovery expires, and one for lost keys can be cancelled until then. */
+  readonly cancelsLate: boolean;
+  /** Whether the mesh can be dissolved, and the seats of an overdue committee stop binding stakes. */
+  readonly canDissolve: boolean;
   /** Number of indexes that a batch of `count` devices takes from a grant with `remaining` left. */
   charge(count: bigint, remaining: bigint): bigint;
 }
@@ -62,6 +73,10 @@ const FIRST: ReleaseRules = {
   namesAgain: false,
   guardsMoves: false,
   changesRoot: false,
+  ignoresPredecessor: false,
+  disablesKeys: false,
+  cancelsLate: false,
+  canDissolve: false,
   charge: chargeDevices,
 };
 const SECOND: ReleaseRules = {
@@ -73,14 +88,18 @@ const SECOND: ReleaseRules = {
   charge: chargeWords,
 };
 const THIRD: ReleaseRules = { ...SECOND, copiesLateRecords: true, hasRemedies: true, charge: chargeDevices };
+const FOURTH: ReleaseRules = { ...THIRD, guardsMoves: true, changesRoot: true };
 
 export const RELEASES: Readonly<Record<Release, ReleaseRules>> = {
   1: FIRST,
   2: SECOND,
   3: THIRD,
-  4: { ...THIRD, guardsMoves: true, changesRoot: true },
-  5: { ...THIRD, guardsMoves: true, changesRoot: true },
+  4: FOURTH,
+  5: { ...FOURTH, ignoresPredecessor: true, disablesKeys: true, cancelsLate: true, canDissolve: true },
 };
+
+/** Seconds for which a request for a recovery outlasts its window (`REQUEST_LIFETIME` in contracts/Recovery.sol). */
+export const REQUEST_LIFETIME = 30 * 86_400;
 
 /** Maximum batches per grant since release 3 (`MAXIMUM_BATCHES` in contracts/FleetRegistry.sol). */
 export const MAXIMUM_BATCHES = 16_384;

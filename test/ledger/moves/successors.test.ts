@@ -189,7 +189,7 @@ function refusesLookAlikes(deployer: Deployer): void {
     const copy = await lookAlikeOf(from, next, deployer);
     await nameSuccessor(from, copy);
     await claimMove(from, copy.groupKeys);
-    // Only release 4 stores the signature, so that its absence can be proven.
+    // Releases from 4 on store the signature, so that its absence can be proven.
     const isProvable = deployer === newest;
     expect(await codeOf(places())).to.equal(isProvable ? "none" : "move-unproven");
     await expectRefused(copy, "the root CA has not signed", isProvable ? {} : { unmovedAnchor: moving.file.anchor });
@@ -372,7 +372,7 @@ describeMove("2 -> 3", release2, release3, () => {
   });
 });
 
-describeMove("1 -> 4", release1, newest, () => {
+describeMove("1 -> 5", release1, newest, () => {
   it("cannot be left as abandoned, since no other can follow", async () => {
     await from.on.networkHelpers.time.increase(31n * DAY);
     const abandoned = withLedger(moving.file, (ledger) => abandonedLedger(ledger, next.anchor.target as string));
@@ -408,7 +408,7 @@ describeMove("1 -> 4", release1, newest, () => {
     await replaceKeys();
     expect((await places()).next?.obstacle?.kind).to.equal("ended");
     await expect(renewNaming(from, next)).to.be.revertedWithCustomError(next.anchor, "InvalidSwarmSignature");
-    expect(await shown(next)).to.contain("of release 1 -> 4");
+    expect(await shown(next)).to.contain("of release 1 -> 5");
     await renewNaming(from, next, secretOf(8n));
     await expect(renewNaming(from, next, secretOf(8n))).to.be.revertedWithCustomError(next.anchor, "StatementUsed");
     expect((await places()).next?.isUnderWay).to.equal(true);
@@ -416,7 +416,7 @@ describeMove("1 -> 4", release1, newest, () => {
   });
 });
 
-describeMove("3 -> 4", release3, newest, () => {
+describeMove("3 -> 5", release3, newest, () => {
   refusesLookAlikes(newest);
 
   it("is refused if the root CA has signed a false contract beside a genuine anchor", async () => {
