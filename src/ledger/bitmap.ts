@@ -239,7 +239,8 @@ export class RevocationBitmap {
   }
 }
 
-function* entriesOf(entries: string): Generator<{ readonly word: number; readonly mask: bigint }> {
+/** Reads the entries of a revocation event. */
+export function* entriesOf(entries: string): Generator<{ readonly word: number; readonly mask: bigint }> {
   for (let at = 2; at < entries.length; at += ENTRY_DIGITS) {
     const word = Number.parseInt(entries.slice(at, at + WORD_DIGITS), 16);
     const mask = BigInt(`0x${entries.slice(at + WORD_DIGITS, at + ENTRY_DIGITS)}`);

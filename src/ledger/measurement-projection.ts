@@ -52,6 +52,8 @@ export class MeasurementProjection {
   lastCredited = 0n;
   #qualities: number[] = [];
   #credits = new Map<string, readonly Credit[]>();
+  /** The scores that were set since a move reset them all. Before, each account's last credit counts. */
+  #scores: Map<string, number> | undefined;
 
   apply(event: Extract<LedgerEvent, { contract: "measurement" | "reputation" }>): void {
     switch (event.name) {
@@ -82,16 +84,21 @@ export class MeasurementProjection {
         const key = account.toLowerCase();
         const credits = this.#credits.get(key) ?? [];
         this.#credits.set(key, [...credits, { ...credit, blockNumber: event.blockNumber }]);
+        this.#scores?.set(key, credit.score);
         this.lastCredited = epoch;
         return;
       }
+      case "ScoresReset":
+        this.#scores = new Map();
+        return;
+      case "ScoreAdopted":
+        this.#scores?.set(event.args.account.toLowerCase(), Number(event.args.score));
+        return;
       default:
     }
   }
 
-  /**
-   * Resets the quality grades when the mesh moves, because the new contracts renumber candidates. Reputation is kept.
-   */
+  /** Resets the quality grades when the mesh moves, because the new contracts renumber candidates. */
   onMove(): void {
     this.#qualities.length = 0;
   }
@@ -103,7 +110,8 @@ export class MeasurementProjection {
 
   /** Score of an account, 0 to 15; 8 if it was never in office. */
   scoreOf(account: string): number {
-    return this.creditsOf(account).at(-1)?.score ?? WEIGHT.neutral;
+    const score = this.#scores ? this.#scores.get(account.toLowerCase()) : this.creditsOf(account).at(-1)?.score;
+    return score ?? WEIGHT.neutral;
   }
 
   /** Returns an account's reputation updates, oldest first. */
@@ -117,12 +125,15 @@ export class MeasurementProjection {
   }
 
   save() {
-    return { rounds: this.rounds, lastCredited: this.lastCredited, qualities: this.#qualities, credits: this.#credits };
+    const { rounds, lastCredited } = this;
+    // `scores` is omitted at older contracts, so that members running older versions sign identical snapshots.
+    const scores = this.#scores && { scores: this.#scores };
+    return { rounds, lastCredited, qualities: this.#qualities, credits: this.#credits, ...scores };
   }
 
-  restore({ rounds, lastCredited, qualities, credits }: ReturnType<MeasurementProjection["save"]>): void {
+  restore({ rounds, lastCredited, qualities, credits, scores }: ReturnType<MeasurementProjection["save"]>): void {
     refill(this.rounds, rounds);
-    [this.lastCredited, this.#qualities, this.#credits] = [lastCredited, qualities, credits];
+    [this.lastCredited, this.#qualities, this.#credits, this.#scores] = [lastCredited, qualities, credits, scores];
   }
 
   #recordResult({ args, blockNumber }: LedgerEventNamed<"RoundSettled">): void {

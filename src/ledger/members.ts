@@ -38,6 +38,11 @@ export function memberAfter(before: Member, event: Extract<LedgerEvent, { contra
       // Removal changes only a candidate that never registered: an active validator has just become `exiting` through
       // `ExitStarted`. Keep the `operator` field, which may identify a device that is revoked later.
       return before.state === "admitted" ? { ...before, state: "exited" } : before;
+    case "ValidatorReinstated": {
+      // An account that still has its stake is active again, and any other has to register.
+      const state = before.state === "exiting" ? "active" : "admitted";
+      return { ...before, state, operator: event.args.operator, withdrawable: 0n };
+    }
     case "ValidatorRegistered": {
       const { blsKey, tlsPin, endpoint, scope, stake } = event.args;
       return { ...before, state: "active", contact: { blsKey, tlsPin, endpoint, scope }, stake };

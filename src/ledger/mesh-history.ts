@@ -17,6 +17,8 @@ export type LogReader = (addresses: readonly string[], from: number, to: number)
 
 const SUCCESSOR_NAMED = INTERFACES.anchor.getEvent("SuccessorNamed")?.topicHash;
 const GENESIS_ACCEPTED = INTERFACES.anchor.getEvent("GenesisAccepted")?.topicHash;
+/** Topic of an event that the new contracts emit in every move. */
+export const ADOPTION_CLOSED = INTERFACES.fleets.getEvent("AdoptionClosed")?.topicHash;
 
 const isGenesis = ({ topics }: LedgerLog): boolean => topics[0] === GENESIS_ACCEPTED;
 
@@ -31,13 +33,19 @@ export async function logsOfPlaces(
   to: number,
   companions: readonly string[] = [],
 ): Promise<readonly LedgerLog[]> {
-  const logs: LedgerLog[] = [];
+  let logs: LedgerLog[] = [];
   for (const [i, { addresses, move }] of places.entries()) {
     const contracts = Object.values(addresses);
     if (move !== undefined && from <= move.blockNumber && move.blockNumber <= to) {
+      const former = new Set(Object.values(places[i - 1]?.addresses ?? {}).map((address) => address.toLowerCase()));
       const before: LedgerLog[] = [];
       const ask = (first: number, last: number) => read(contracts, first, last);
       for await (const part of new BlockRanges().read(move.deployedIn, move.blockNumber, ask)) before.push(...part);
+      // The old contracts stay writable, also in the rest of the move's block.
+      const { logIndex = Infinity } = before.find(({ topics }) => topics[0] === ADOPTION_CLOSED) ?? {};
+      const isLate = (log: LedgerLog): boolean =>
+        log.blockNumber === move.blockNumber && log.logIndex > logIndex && former.has(log.address);
+      logs = logs.filter((log) => !isLate(log));
       // The new contracts may copy the old ones' data before their genesis is submitted. Put the genesis event first
       // all the same, because the projection clears the old data when it sees that event.
       const [genesis, copied] = [before.filter(isGenesis), before.filter((log) => !isGenesis(log))];

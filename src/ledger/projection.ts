@@ -27,6 +27,7 @@ import { MeasurementProjection } from "./measurement-projection.js";
 import { RewardProjection } from "./reward-projection.js";
 import { RotationProjection } from "./rotation-projection.js";
 import { AttestationRules } from "./attestation-rules.js";
+import { MissingWords } from "./late/missing-words.js";
 import type { Member } from "./members.js";
 import type { Horizon } from "./horizon.js";
 import { type Office, Offices, type Takeover } from "./offices.js";
@@ -78,6 +79,10 @@ export class Projection {
   readonly certifications = new Map<bigint, readonly string[]>();
   /** Renewals and replacements of the root, in order. The contract has not parsed their certificates. */
   rootChanges: readonly LedgerEventNamed<"RootRenewed" | "RootReplaced">["args"][] = [];
+  /** The generation in office, while the contracts accept none of its decisions. */
+  disabledKeys: bigint | undefined;
+  dissolution: { readonly beneficiary: string; readonly blockNumber: number } | undefined;
+  readonly missingWords = new MissingWords();
   readonly grants = new Map<bigint, Grant>();
   readonly fleets = new Map<bigint, Fleet>();
   readonly bitmap = new RevocationBitmap();
@@ -135,6 +140,7 @@ export class Projection {
   apply(event: LedgerEvent): void {
     this.#isBegun = true;
     this.#applyOwn(event);
+    this.missingWords.apply(event);
     for (const state of this.#parts.values()) state.apply(event);
   }
 
@@ -154,6 +160,7 @@ export class Projection {
 
   /** Returns the state without `times` and `dealings`. It is not a copy: encode it before the next event. */
   save() {
+    const missingWords = this.missingWords.save();
     return {
       genesis: this.genesis,
       successor: this.successor,
@@ -161,6 +168,9 @@ export class Projection {
       certifications: this.certifications,
       // Omitted while empty, so that members running older versions sign identical snapshots.
       ...(this.rootChanges.length > 0 && { rootChanges: this.rootChanges }),
+      ...(this.disabledKeys !== undefined && { disabledKeys: this.disabledKeys }),
+      ...(this.dissolution && { dissolution: this.dissolution }),
+      ...(missingWords && { missingWords }),
       grants: this.grants,
       fleets: this.fleets,
       ceremonies: this.ceremonies,
@@ -203,6 +213,8 @@ export class Projection {
       new Map([...saved.certifications].map(([generation, all]) => [generation, all.at(-1) ?? ""])),
     );
     this.rootChanges = saved.rootChanges ?? [];
+    [this.disabledKeys, this.dissolution] = [saved.disabledKeys, saved.dissolution];
+    this.missingWords.restore(saved.missingWords);
     refill(this.grants, saved.grants);
     refill(this.fleets, saved.fleets);
     refill(this.ceremonies, saved.ceremonies);
@@ -253,6 +265,13 @@ export class Projection {
       case "RecoveryStarted":
         this.recoveries.add(event.args.ceremony);
         return;
+      case "KeysDisabled":
+        this.disabledKeys = event.args.generation;
+        return;
+      case "Dissolved":
+        this.dissolution = { beneficiary: event.args.beneficiary, blockNumber: block };
+        return;
+      case "WitnessRecorded":
       case "RootReplacementRequested":
       case "RootReplacementCancelled":
       case "RecoveryRequested":
@@ -270,6 +289,7 @@ export class Projection {
       case "OfficeTaken":
         this.#offices.take(event.args, block);
         this.#generations.set(event.args.generation, event.args);
+        if (event.args.generation !== this.disabledKeys) this.disabledKeys = undefined;
         return;
       case "ProbationBegan":
         this.#offices.beginProbation(event.args.head);
@@ -455,6 +475,7 @@ export class Projection {
     this.#formerFleets = new Map(this.fleets);
     this.fleets.clear();
     this.#batches = [];
+    this.missingWords.onMove(this.bitmap, block);
     const words = this.bitmap.touchedWords().map((word) => toBeHex(word, 4).slice(2) + ZERO_MASK);
     this.bitmap.change(block, `0x${words.join("")}`, () => ({ revoked: 0n, held: 0n }));
     for (const state of this.#parts.values()) state.onMove?.();

@@ -64,6 +64,14 @@ export class RewardProjection {
         this.totalOwed += amount;
         return;
       }
+      case "PoolClosed": {
+        const { heir, amount } = args;
+        const { earned, owed } = this.earningsOf(heir);
+        this.#earnings.set(heir.toLowerCase(), { earned: earned + amount, owed: owed + amount });
+        this.unallotted -= amount;
+        this.totalOwed += amount;
+        return;
+      }
       case "Claimed": {
         const { account, amount } = args;
         const { earned, owed } = this.earningsOf(account);
@@ -76,7 +84,7 @@ export class RewardProjection {
     }
   }
 
-  /** Called when the mesh moves. Unallotted funds stay in the old contract. */
+  /** Called when the mesh moves. If the new pool takes over the unallotted funds, it reports them as a payment. */
   onMove(): void {
     this.unallotted = 0n;
   }

@@ -2,6 +2,8 @@
  * Tracks committee rotation from contract events: candidate weights, the current rotation, and the chain of random
  * beacons. Each rotation keeps the weights that were frozen for it, so that its draw can be replayed.
  */
+import { ZeroAddress } from "ethers";
+
 import { refill } from "../base/collections/maps.js";
 import type { WeightInputs } from "../base/statements/weight.js";
 import type { LedgerEvent } from "./events.js";
@@ -69,7 +71,9 @@ export class RotationProjection {
         this.seats = Number(event.args.seats);
         return;
       case "AttestationsFollowed":
-        this.followsAttestationsFrom ??= event.blockNumber;
+        // A recovery restores the log from before a theft, which may be none.
+        if (event.args.log === ZeroAddress) this.followsAttestationsFrom = undefined;
+        else this.followsAttestationsFrom ??= event.blockNumber;
         return;
       case "Frozen": {
         const { epoch, blockNumber, prevrandao, seats, candidates } = event.args;

@@ -18,6 +18,7 @@ import { ATTESTATION_SLOTS } from "./attestation-slots.js";
 import {
   ANCHOR_SLOTS,
   FLEET_SLOTS,
+  OFFICE_SLOTS,
   RECOVERY_SLOTS,
   REVOCATION_SLOTS,
   bitsOf,
@@ -54,6 +55,8 @@ export async function stateDifference(check: StateCheck, block: VerifiedHeader):
 
   const place = places.at(block.number);
   const { addresses } = place;
+  const areUsable = projection.disabledKeys === undefined && projection.dissolution === undefined;
+  if (areUsable === (await areDisabled(source, addresses.groupKeys, block))) return "the standing of the group keys";
   const inRegistry: Prove = (slots) => provenWords(source, addresses.fleets, slots, block);
   const inLog: Prove = (slots) => provenWords(source, attestationLog ?? "", slots, block);
   const [counters = 0n] = await inRegistry([FLEET_SLOTS.nextIndex]);
@@ -168,15 +171,22 @@ export async function isBeforeGenesis(check: StateCheck, block: VerifiedHeader):
 }
 
 /**
- * Whether the root CA and over a third of the committee have declared the keys in office stolen.
+ * Whether the root CA and over a third of the committee have declared the keys in office stolen, or the mesh
+ * was dissolved.
  * @throws LedgerError
  */
 export async function areKeysStolen({ source, places }: Pick<StateCheck, "source" | "places">): Promise<boolean> {
   const block = await source.finalised();
-  const { recovery } = places.at(block.number).addresses;
+  const { recovery, groupKeys } = places.at(block.number).addresses;
+  if (await areDisabled(source, groupKeys, block)) return true;
   const [standing = 0n] = await source.storage(recovery, [RECOVERY_SLOTS.standing], block);
   const stolen = stolenGeneration(standing);
   return stolen !== undefined && stolen === (await new MeshReader(source, places).groupKeys(block)).generation;
+}
+
+async function areDisabled(source: LedgerSource, groupKeys: string, block: VerifiedHeader): Promise<boolean> {
+  const [word = 0n] = await source.storage(groupKeys, [OFFICE_SLOTS.disabled], block);
+  return bitsOf(word, 0n, 8n) === 1n;
 }
 
 export async function provenWords(

@@ -127,4 +127,6 @@ export const OFFICE_SLOTS = {
   edKey: 11n,
   /** The move to this contract, since release 2: uint64 block of the move, uint64 block of the deployment. */
   move: 13n,
+  /** Since release 5, a bool at bit 0: whether the keys in office are disabled. */
+  disabled: 14n,
 } as const;

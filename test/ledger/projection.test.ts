@@ -6,7 +6,7 @@ import { RevocationBitmap } from "../../src/ledger/bitmap.js";
 import type { LedgerEvent } from "../../src/ledger/events.js";
 import { History } from "../../src/ledger/history.js";
 import { type PartState, Projection } from "../../src/ledger/projection.js";
-import { ledgerEvent } from "./support/events.js";
+import { applierTo, ledgerEvent } from "./support/events.js";
 
 const WORDS = 4;
 const account = (n: number): string => zeroPadValue(toBeHex(n + 1), 20);
@@ -184,6 +184,29 @@ describe("projection", () => {
     bitmap.change(5, entriesOf([[0, 1n]]), ({ revoked, held }, mask) => ({ revoked, held: held | mask }));
     bitmap.change(6, entriesOf([[0, 1n]]), ({ revoked, held }, mask) => ({ revoked, held: held & ~mask }));
     expect([bitmap.differs(4, 5), bitmap.differs(5, 6), bitmap.differs(4, 6)]).to.deep.equal([true, true, false]);
+  });
+
+  it("keeps reputation across a move, unless the new contracts reset it", () => {
+    const projection = new Projection();
+    const apply = applierTo(projection);
+    const scores = (of: Projection) => [0, 1].map((n) => of.measurement.scoreOf(account(n)));
+    const credit = (n: number, score: bigint) =>
+      apply("reputation", "Credited", { account: account(n), epoch: 1n, participated: 15n, score });
+    apply("anchor", "GenesisAccepted", {});
+    for (const n of [0, 1]) credit(n, 12n);
+    apply("anchor", "GenesisAccepted", {});
+    expect(scores(projection)).to.deep.equal([12, 12]);
+    expect(projection.save().measurement).not.to.have.property("scores");
+    apply("reputation", "ScoresReset", {});
+    apply("reputation", "ScoreAdopted", { account: account(0), score: 12n });
+    const restored = new Projection();
+    restored.restore(projection.save());
+    expect([scores(projection), scores(restored)]).to.deep.equal([
+      [12, 8],
+      [12, 8],
+    ]);
+    credit(1, 9n);
+    expect(scores(projection)).to.deep.equal([12, 9]);
   });
 
   it("refuses a block out of order", () => {
