@@ -4,6 +4,7 @@ import type { ContractRunner } from "ethers";
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { checkEntry, decodeEntry, decodePlacedEntry } from "../keys/entry.js";
+import { type FleetHistory, formerVersion } from "./former-versions.js";
 import { ShardError } from "../core/errors.js";
 import { type OneTimeSignature, verifyOnce } from "../keys/one-time-keys.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
@@ -11,10 +12,14 @@ import { scopeContains, scopesOverlap } from "../../base/statements/scope.js";
 import { type MeshContracts, contractsAt } from "../../ledger/contracts.js";
 import { placesOf, type Places } from "../../ledger/places.js";
 import { ShardMapState, type MapVersion } from "../ledger/shard-map-state.js";
-import type { Projection } from "../../ledger/projection.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { withLedger } from "../../committee/client/ledger.js";
-import { type StateOptions, readMeshState, readThroughProvider } from "../../committee/client/mesh-state.js";
+import {
+  type MeshState,
+  type StateOptions,
+  readMeshState,
+  readThroughProvider,
+} from "../../committee/client/mesh-state.js";
 
 /** A mesh, with the values of its mesh file. */
 export interface VerifierMesh {
@@ -58,13 +63,11 @@ export interface OneTimeSigner {
   readonly root: Uint8Array;
 }
 
-/** A fleet, with every contract deployment on which it has existed, newest first. */
-interface Fleet {
-  readonly fleetId: number;
-  readonly places: readonly [MeshContracts, ...MeshContracts[]];
+interface Fleet extends FleetHistory {
+  /** The mesh's current contracts. */
+  readonly contracts: MeshContracts;
   /** The scopes that the fleet's policy allows. */
   readonly scopes: readonly string[];
-  readonly book: ShardMapState;
 }
 
 type Signer = Pick<OneTimeSigner, "device" | "fleetId" | "version">;
@@ -116,8 +119,9 @@ export async function verifyDeviceSignature(
   await expectNotBarred(fleet, mesh, signer);
   expectNotLimited(fleet, map, signer, options.scope, now);
   // A version that was not copied when the mesh moved to new contracts has no status there, and counts as ended.
-  const status =
-    STATUS[Number(await fleet.places[0].shards.statusAt(fleet.fleetId, map.subject, version, now))] ?? "ended";
+  const stored =
+    map.isLeft === true ? 0n : await fleet.contracts.shards.statusAt(fleet.fleetId, map.subject, version, now);
+  const status = STATUS[Number(stored)] ?? "ended";
   // Mark the index as used last, so that a rejected signature does not consume it.
   verifyOnce(signature, oneTime.root, digest, options.used);
   return { ...signer, status, root: oneTime.root };
@@ -129,7 +133,7 @@ export async function verifyDeviceSignature(
  */
 async function fleetOfDevice(mesh: VerifierMesh, device: number): Promise<Fleet> {
   const places = await placesOf(mesh.anchor, mesh.provider, mesh.file);
-  const projection = await fleetsOf(mesh, places);
+  const { projection, events } = await fleetsOf(mesh, places);
   const fleet = projection.fleets.get(projection.batchOf(BigInt(device))?.fleetId ?? 0n);
   if (fleet === undefined) {
     throw new ShardError("map-mismatch", `the signature names device ${device}, which this mesh does not have`, {
@@ -138,42 +142,40 @@ async function fleetOfDevice(mesh: VerifierMesh, device: number): Promise<Fleet>
   }
   // Skip deployments that predate the fleet, where the same number may have belonged to another tenant's fleet.
   const first = places.all.indexOf(places.at(fleet.batches[0]?.blockNumber ?? Infinity));
-  const own = places.all.slice(first).map(({ addresses }) => contractsAt(addresses, mesh.provider));
   return {
     fleetId: Number(fleet.fleetId),
-    places: own.toReversed() as [MeshContracts, ...MeshContracts[]],
+    contracts: contractsAt(places.current.addresses, mesh.provider),
+    runner: mesh.provider,
+    places: places.all.slice(first),
+    events,
     scopes: fleet.policy.scopes,
     book: projection.stateOf(ShardMapState),
   };
 }
 
-async function fleetsOf({ file, provider, deployedBlock = 0 }: VerifierMesh, places: Places): Promise<Projection> {
+function fleetsOf({ file, provider, deployedBlock = 0 }: VerifierMesh, places: Places): Promise<MeshState> {
   const options: StateOptions = { contracts: ["shards"], parts: [ShardMapState] };
-  const state =
-    file === undefined
-      ? readThroughProvider(provider, places, deployedBlock, options)
-      : withLedger(file, (ledger) => readMeshState(ledger, options));
-  return (await state).projection;
+  return file === undefined
+    ? readThroughProvider(provider, places, deployedBlock, options)
+    : withLedger(file, (ledger) => readMeshState(ledger, options));
 }
 
 /**
  * Finds the version in the fleet's map or the device's own. Searches earlier deployments too, because a move to new
  * contracts copies only the newest two versions.
  */
-async function mapOfEntry(
-  { fleetId, places }: Fleet,
-  signer: Signer,
-  isUnder: (root: string) => boolean,
-): Promise<MapVersion> {
-  for (const subject of [0, signer.device + 1]) {
-    const maps = await Promise.all(places.map(({ shards }) => shards.mapOf(fleetId, subject, signer.version)));
-    const own = maps.filter(({ terms }) => isUnder(terms.root));
-    if (own.some(({ invalidated }) => invalidated)) {
-      throw new ShardError("map-invalid", `${signedBy(signer)}, which its registrar invalidated`, signer);
-    }
-    const map = own[0]?.terms;
-    if (map !== undefined)
-      return { fleetId: BigInt(fleetId), subject: BigInt(subject), map, holders: "", invalidated: false };
+async function mapOfEntry(fleet: Fleet, signer: Signer, isUnder: (root: string) => boolean): Promise<MapVersion> {
+  const fleetId = BigInt(fleet.fleetId);
+  for (const subject of [0n, BigInt(signer.device + 1)]) {
+    const { terms, invalidated } = await fleet.contracts.shards.mapOf(fleetId, subject, signer.version);
+    const current = isUnder(terms.root) ? { fleetId, subject, map: terms, holders: "", invalidated } : undefined;
+    // The events may show an invalidation from just before a move, which the current contract has yet to copy.
+    const known = fleet.book.version(fleetId, subject, signer.version);
+    const listed = known !== undefined && isUnder(known.map.root) ? known : undefined;
+    const map = current ?? listed ?? (await formerVersion(fleet, subject, signer.version, isUnder));
+    if (map === undefined) continue;
+    if (!map.invalidated && listed?.invalidated !== true) return map;
+    throw new ShardError("map-invalid", `${signedBy(signer)}, which its registrar invalidated`, signer);
   }
   const claim = `version ${signer.version} of device ${signer.device}`;
   throw new ShardError("map-mismatch", `the signature names ${claim}, but no map of this mesh has its keys`, signer);
@@ -191,11 +193,11 @@ function expectSigner(signer: Signer, { device = signer.device, fleetId = signer
 }
 
 async function expectNotBarred(
-  { places }: Fleet,
+  { contracts }: Fleet,
   { attestationLog, provider }: VerifierMesh,
   signer: Signer,
 ): Promise<void> {
-  const { revocations } = places[0];
+  const { revocations } = contracts;
   const { device } = signer;
   if (await revocations.isRevoked(device)) {
     const isFinal = (((await revocations.revoked(Math.floor(device / 256))) >> BigInt(device % 256)) & 1n) === 1n;

@@ -16,8 +16,8 @@ import {
 import { expectSentence, swarmkeep } from "../../cli/command-line.js";
 import { deployLog, enforce, logDeadlines } from "../../contracts/attestation-log-fixture.js";
 import { type Mesh, SCOPES, connection, word } from "../../contracts/mesh.js";
-import { move, register, revoke } from "../../contracts/move-fixture.js";
-import { BATCH, POLICY, withFleet } from "../../contracts/shard-map-fixture.js";
+import { move, prepare, register, revoke } from "../../contracts/move-fixture.js";
+import { BATCH, HOLDERS, POLICY, mapOf, withFleet } from "../../contracts/shard-map-fixture.js";
 import { expectFailure } from "../../device/device-fixture.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
@@ -138,6 +138,32 @@ describe("a one-time signature against the mesh", () => {
     await expectFailure(verify(invalidated), "map-invalid");
     expect(await verify(left)).to.include({ version: 3, status: "ended" });
     expect(await verify(copied)).to.include({ version: 5, status: "active" });
+  });
+
+  it("ignores what a registrar sends to the former contracts after a move", async () => {
+    const later = [];
+    for (const version of [2, 3]) later.push(await postSigningDevice(mesh, { version }));
+    for (let i = 0; i < 6; i++) await register(mesh, i);
+    await move(mesh);
+    for (const version of [1, 3]) await shards().invalidate(1, 0, version);
+    expect(await verify(first)).to.include({ version: 1, status: "ended" });
+    expect(await verify(later[1] as OneTimeSignature)).to.include({ version: 3, status: "active" });
+    await expectFailure(verify(await postSigningDevice(mesh, { version: 4 })), "map-mismatch");
+  });
+
+  it("judges a version whose number was used again by the former contracts' state at the move", async () => {
+    for (let i = 0; i < 6; i++) await register(mesh, i);
+    const next = await prepare(mesh);
+    const cutOff = await postSigningDevice(mesh, { version: 2 });
+    const invalidated = await postSigningDevice(mesh, { version: 3 });
+    await shards().invalidate(1, 0, 3);
+    await next.groupKeys.takeOver();
+    const validFrom = await time.latest();
+    const terms = mapOf({ version: 2, validFrom, validUntil: validFrom + 86_400 });
+    await next.shards.connect(next.registrar).rotate(1, terms, HOLDERS);
+    await shards().invalidate(1, 0, 2);
+    expect(await verify(cutOff)).to.include({ version: 2, status: "ended" });
+    await expectFailure(verify(invalidated), "map-invalid");
   });
 
   it("by the command: is good until the device is revoked, which a bare root does not show and says so", async () => {
