@@ -237,7 +237,8 @@ export class LogKeeper {
     if (table === undefined) return;
     // Enforce deadlines before proposing: a new batch changes the root against which the contract checks the proofs.
     await this.#enforcer.advance(table, finalised, interval, this.#stop.signal);
-    if (interval === this.#done) return;
+    // Records wait while the contract accepts no batch from the keys in office.
+    if (interval === this.#done || this.#options.signingStatus.projection.disabledKeys !== undefined) return;
     if (await this.#propose(finalised, interval, table)) this.#done = interval;
   }
 

@@ -28,7 +28,7 @@ export async function coSignCandidacy(
   binding: Uint8Array,
 ): Promise<PartialAnswer> {
   const { context, signingStatus, prover, checks, nowSeconds } = options;
-  const { signer, committee, projection, finalised } = signingStatus.inOffice();
+  const { signer, committee, projection, finalised } = signingStatus.governing();
   const now = nowSeconds();
   const trust = committeeTrust(context, { committee, projection }, now);
   const { account, expiry, channelBinding, device } = verifyCandidacy(body, trust, now, checks);

@@ -1,5 +1,6 @@
 /** The state that a validator reports, with the remedy for its cause. */
 import { type Cause, type Condition, describeCondition, isWell } from "../../committee/core/condition.js";
+import { meshDissolved } from "../../committee/core/disabled-keys.js";
 import { type Finding, ok, problem } from "./finding.js";
 import { SYNCHRONISE } from "./swarm-checks.js";
 
@@ -13,6 +14,7 @@ const REMEDIES: ReadonlyMap<string | null, string> = new Map<Cause, string>([
   ["copy", "If another process runs for this validator, stop this one. After a restore, see docs/operate/recover.md."],
   ["network", "Open or forward the port of its registered address for the other validators."],
   ["share", "Read its log. The other members repair a share within minutes, if a quorum of them runs."],
+  ["dissolved", meshDissolved().advice],
   ["quorum", OTHERS],
   ["lease", OTHERS],
   ["records", OTHERS],

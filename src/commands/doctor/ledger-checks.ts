@@ -21,6 +21,7 @@ import { readMeshState } from "../../committee/client/mesh-state.js";
 import { type MeshStatus, meshStatus } from "../../operator/mesh/mesh-status.js";
 import { balanceOf, fundsOf, gasPriceOf, memberGas, roughEther } from "../../committee/client/running-costs.js";
 import { describeCondition } from "../../committee/core/condition.js";
+import { keysDisabled, meshDissolved } from "../../committee/core/disabled-keys.js";
 import { HistoryMark } from "../../committee/node/chain/history-mark.js";
 import { readSettings } from "../../daemon/settings.js";
 import { nowSeconds } from "../shared/trust.js";
@@ -56,6 +57,8 @@ export async function checkLedger(mesh: MeshFile, folders: readonly Examined[]):
       const naming = await falseNaming(ledger.places, ledger.endpoint.provider);
       if (naming !== undefined) ofMesh.push(failure("successor", naming));
       const status = await meshStatus(ledger);
+      if (status.dissolved !== undefined) return void ofMesh.push(failure("signing", meshDissolved()));
+      if (status.keysStolen === true) ofMesh.push(failure("signing", keysDisabled()));
       ofMesh.push(...(await checkSwarm(ledger, status)));
       ofMesh.push(...(await attempt("certificate", () => checkLeftOut(ledger))));
       for (const { path } of folders.filter(({ role }) => role === "operator"))

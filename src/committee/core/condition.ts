@@ -17,6 +17,7 @@ const STATE_BY_CAUSE = {
   clock: "refuses",
   disk: "refuses",
   copy: "refuses",
+  dissolved: "refuses",
   network: "unreachable",
   starting: "waits",
   "no-seat": "waits",

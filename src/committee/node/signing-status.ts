@@ -6,6 +6,7 @@ import type { Office, Projection } from "../../ledger/projection.js";
 import type { VerifiedHeader } from "../../ledger/state-proof.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type OwnCondition, conditionOf } from "../core/condition.js";
+import { keysDisabled, meshDissolved } from "../core/disabled-keys.js";
 import type { Committee } from "./office/committee.js";
 import { notInOffice } from "./office/not-in-office.js";
 import type { Signer } from "./signing/signer.js";
@@ -54,6 +55,7 @@ export class SigningStatus {
 
   /** Why this validator may not sign at present; undefined if it may. */
   get silence(): string | undefined {
+    if (this.projection.dissolution !== undefined) return meshDissolved().message;
     return this.#silence ?? (this.#ignoresLoss ? undefined : this.loss());
   }
 
@@ -87,12 +89,23 @@ export class SigningStatus {
   }
 
   /**
+   * As `inOffice`, for a statement that decides something on the ledger.
+   * @throws SwarmkeepError `keys-disabled`, and those of `inOffice`
+   */
+  governing(): InOffice {
+    const office = this.inOffice();
+    if (this.projection.disabledKeys !== undefined) throw keysDisabled();
+    return office;
+  }
+
+  /**
    * Returns the last finalised block.
-   * @throws SwarmkeepError `ledger-away` while the view of the ledger is not good enough to sign
+   * @throws SwarmkeepError `mesh-dissolved`; `ledger-away` while the view of the ledger is not good enough to sign
    */
   expectLedger(): FinalisedBlock {
     const { silence, finalised } = this;
     if (silence === undefined && finalised !== undefined) return finalised;
+    if (this.projection.dissolution !== undefined) throw meshDissolved();
     throw silent("ledger-away", silence ?? "the ledger has not been read yet");
   }
 

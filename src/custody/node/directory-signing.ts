@@ -20,7 +20,7 @@ export function coSignDirectory(
   body: Uint8Array,
   digestOf: DirectoryCheck,
 ): PartialAnswer {
-  const { signer, committee } = signingStatus.inOffice();
+  const { signer, committee } = signingStatus.governing();
   const separatorOf = (verifyingContract: Uint8Array): Uint8Array =>
     domainSeparator({ chainId, meshId, verifyingContract });
   const isOfSwarm: SwarmCheck = (digest, signature) => blstBls.verify(committee.keys.bls, digest, signature);

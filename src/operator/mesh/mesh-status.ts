@@ -10,6 +10,8 @@ import { formatEther } from "../../base/statements/ether.js";
 import { quorumOf } from "../../base/statements/quorum.js";
 import { quotedText } from "../../base/statements/text.js";
 import { describeCondition } from "../../committee/core/condition.js";
+import { meshDissolved } from "../../committee/core/disabled-keys.js";
+import { keyStanding } from "../../committee/client/key-standing.js";
 import { type MeshLedger, VALIDATOR_STATES, blockTime, rootNumber } from "../../committee/client/ledger.js";
 import type { GenesisMember } from "./genesis.js";
 import { type MeshParameters, PUBLIC_PARAMETERS } from "../../committee/client/parameters.js";
@@ -69,6 +71,7 @@ export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMemb
   };
   const expected = entries.filter(({ account, state }) => state === "active" || term.committee.includes(account));
   const replies = await askUntilReady(expected, term);
+  const { areStolen, beneficiary } = await keyStanding(ledger);
   const gasPrice = await gasPriceOf(endpoint);
   // Infer how often validators post heads (`postEvery`), which is not on the ledger. Only with a fixed interval do they
   // post a checkpoint with each head.
@@ -87,6 +90,9 @@ export async function meshStatus(ledger: MeshLedger, known: readonly GenesisMemb
     moves: places.all.length - 1,
     movingTo: places.next?.obstacle === undefined ? places.next?.anchor : undefined,
     ignoredSuccessor: places.next?.obstacle && { anchor: places.next.anchor, ...places.next.obstacle },
+    /** True while the group keys are declared stolen, and the ledger accepts none of their decisions. */
+    keysStolen: areStolen || undefined,
+    dissolved: beneficiary === undefined ? undefined : { beneficiary },
     parameters: Object.fromEntries(
       (Object.keys(PUBLIC_PARAMETERS) as (keyof MeshParameters)[]).map((name) => [name, parameters[name]]),
     ) as Record<keyof MeshParameters, bigint>,
@@ -185,9 +191,10 @@ function describeSigning({ canSign, ready, needed }: Signing): string {
 
 /**
  * Throws unless enough members are ready to sign.
- * @throws SwarmkeepError `cannot-sign`
+ * @throws SwarmkeepError `cannot-sign`, `mesh-dissolved`
  */
-export function expectSigning({ signing, members }: MeshStatus): void {
+export function expectSigning({ signing, members, dissolved }: MeshStatus): void {
+  if (dissolved !== undefined) throw meshDissolved();
   if (signing.canSign) return;
   const away = members.filter(
     ({ seat, problem, condition }) => seat !== undefined && problem !== undefined && condition?.cause !== "quorum",
@@ -229,6 +236,18 @@ function describeFunds(members: MeshStatus["members"]): string[] {
   return [`funds        each validator has enough for about ${Math.floor(Math.min(...days))} days or more`];
 }
 
+function describeStanding({ keysStolen, dissolved }: MeshStatus): string[] {
+  if (dissolved !== undefined) {
+    return [
+      "dissolved    the mesh has ENDED: validators get their stakes back by `swarmkeep validator exit` and `withdraw`",
+      `beneficiary  ${dissolved.beneficiary} gets the rest of the reward pool`,
+    ];
+  }
+  return keysStolen === true
+    ? ["stolen       the keys are DISABLED: the ledger accepts none of their decisions (swarmkeep mesh recover)"]
+    : [];
+}
+
 /** Formats the status as text. @param issuer extra lines about the P-256 issuer, whose state is not on the ledger */
 export function describeStatus(status: MeshStatus, issuer: readonly string[] = []): string {
   const { office, members, head, signing } = status;
@@ -253,6 +272,7 @@ export function describeStatus(status: MeshStatus, issuer: readonly string[] = [
           `successor    ${status.ignoredSuccessor.anchor} is named, but ${status.ignoredSuccessor.reason} (docs/operate/upgrade.md)`,
         ]),
     `keys         ${keys}`,
+    ...describeStanding(status),
     ...issuer,
     `quorum       ${t} of ${n} validators sign, ${f} may be faulty`,
     `signing      ${signing.canSign ? "yes" : "NO"}: ${describeSigning(signing)}`,

@@ -278,6 +278,8 @@ export class KeyKeeper {
     const { seat } = this.#holder();
     const next = this.#expectNext(committee.epoch, (this.#newest?.number ?? 0) + 1);
     const { round, known } = next;
+    // The contract accepts no key from group keys that are declared stolen.
+    if (this.#options.signingStatus.projection.disabledKeys !== undefined) return;
     // Even the first proposer waits one turn, so that the other members have read the same blocks.
     const pause = Math.min(2 ** next.attempts, LONGEST_PAUSE / turnSeconds);
     const turn = pause + (complaint === null ? placeInTurn(seat, round.number, committee.quorum.n) : 0);

@@ -147,7 +147,8 @@ class Repeater {
   }
 
   advance(finalised: FinalisedBlock): void {
-    const { committee, signer } = this.#host.signingStatus;
+    const { committee, signer, projection } = this.#host.signingStatus;
+    if (projection.disabledKeys !== undefined) return this.#turns.rest();
     const words = this.#lacking().words.filter(({ revoked }) => revoked !== 0n);
     if (words.length === 0 || committee === undefined || signer === undefined) return this.#turns.rest();
     if (!this.#turns.hasCome("repeat", signer.seat - 1, finalised.timestamp)) return;

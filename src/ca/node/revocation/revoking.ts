@@ -79,7 +79,7 @@ function alreadyRevoked(): SwarmkeepError {
 /** Returns this member's part of a revocation's signature. @throws SwarmkeepError of kind `refused`, Refusal */
 export function coSignRevocation(options: RevokingOptions, body: Uint8Array, binding: Uint8Array): PartialAnswer {
   const { context, signingStatus } = options;
-  const { signer, projection } = signingStatus.inOffice();
+  const { signer, projection } = signingStatus.governing();
   const request = decodeRevokeRequest(body);
   const asked = askedBy(options, projection, request, binding);
   expectExpiry("revocation", asked.expiry, options.nowSeconds());
@@ -204,7 +204,7 @@ function byDevice(options: RevokingOptions, encoded: Uint8Array, binding: Uint8A
  */
 export async function submitRevocation(options: RevokingOptions, body: Uint8Array): Promise<string> {
   const { context, signingStatus, checks, sender } = options;
-  const { committee, projection, finalised } = signingStatus.inOffice();
+  const { committee, projection, finalised } = signingStatus.governing();
   const revocation = decodeSignedRevocation(body);
   const digest = revocationDigest(context.separators.revocations, revocation, revocation.reason, revocation.expiry);
   if (!checks.bls.verify(committee.keys.bls, digest, revocation.signature)) {

@@ -14,6 +14,7 @@ import {
   isOfHandover,
   isWell,
 } from "../../core/condition.js";
+import { meshDissolved } from "../../core/disabled-keys.js";
 import type { LedgerWatch } from "../chain/ledger-watch.js";
 import { seatOf } from "../office/committee.js";
 import type { SigningStatus } from "../signing-status.js";
@@ -191,6 +192,7 @@ export class MemberWatch {
     const read = status.finalised?.number ?? 0;
     const isLagging = this.#arrears.blocks.age(read, finalisedBlock, elapsed()) > MILLISECONDS.lag;
     const [disk, node] = [this.#failures.get("disk"), ledger.failure ?? this.#failures.get("ledger")];
+    if (status.projection.dissolution !== undefined) return conditionOf("dissolved", meshDissolved().message);
     if (disk !== undefined) return conditionOf("disk", disk);
     if (status.isDisputed) return conditionOf("copy", status.doubts() ?? "another process has signed in its place");
     if (clockAhead !== undefined) {

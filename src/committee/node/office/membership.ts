@@ -47,6 +47,7 @@ export interface MembershipOptions {
  */
 export async function ensureRegistered(options: MembershipOptions): Promise<void> {
   const { projection, sender, keys, settings, log } = options;
+  if (projection.dissolution !== undefined) return;
   const member = projection.member(sender.address);
   const isOpen = Number(projection.genesis?.parameters.admission) === OPEN_ADMISSION;
   if (member === undefined && !isOpen && !(await isAdmittedNow(options))) {

@@ -102,7 +102,10 @@ export class RotationRunner {
     const { rotation, genesis } = projection;
     if (genesis === undefined) return undefined;
     const { epochSeconds, phaseSeconds, probationSeconds, committeeSize } = genesis.parameters;
-    switch (rotationPhase(projection)) {
+    const phase = rotationPhase(projection);
+    // The contracts start no handover of keys that are declared stolen.
+    if (projection.disabledKeys !== undefined && (phase === "serving" || phase === "drawn")) return undefined;
+    switch (phase) {
       case "serving": {
         const end = this.#options.isEpochHeld() ? Infinity : since + Number(epochSeconds);
         const isTime = now > since + Number(epochSeconds) / 2 && (now >= end || !isMeasuring(projection));

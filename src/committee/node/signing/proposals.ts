@@ -29,7 +29,7 @@ export async function coSignStatement(
   const digest = governedDigest(context, statement);
   if (!(await isForApprovedRecipient(context, signingStatus, folder, statement)))
     await expectApproval(folder, digest, statement);
-  return signingStatus.inOffice().signer.partial(digest);
+  return signingStatus.governing().signer.partial(digest);
 }
 
 async function isForApprovedRecipient(
