@@ -13,6 +13,8 @@ import { revocationDigest, revocationEntries, revocationParts } from "../ca/core
 import { signatureStruct } from "../ledger/points.js";
 import type { Receipt, TransactionSender } from "../ledger/sender.js";
 import { type MeshLedger, assertNotMoving } from "../committee/client/ledger.js";
+import { expectGoverning } from "../committee/client/key-standing.js";
+import { sendRestriction } from "../committee/client/restrictions.js";
 import { batchesOfDevices, expectRegistrar, signByAccount } from "./registrar.js";
 import { type Validators, askPatiently, gatherSwarmSignature } from "../ca/client/swarm-signature.js";
 
@@ -63,6 +65,7 @@ export async function revokeDevices(
   const begun = performance.now();
   const indexes = [...new Set(request.indexes)].sort((a, b) => a - b);
   await expectRegistrar(ledger, indexes, wallet.address);
+  await expectGoverning(ledger);
 
   const { reason } = request;
   const expiry = Math.floor(Date.now() / 1000) + LIFETIME_SECONDS;
@@ -88,7 +91,12 @@ export async function revokeDevices(
     expiry,
     signatureStruct(swarm),
   ]);
-  const receipt = await sender.send({ to: ledger.addresses.revocations, data, action: "revoke the devices" });
+  const receipt = await sendRestriction(ledger, sender, {
+    contract: "revocations",
+    data,
+    action: "revoke the devices",
+    isInForce: async (contracts) => (await revokedAlready({ contracts }, indexes)).length === indexes.length,
+  });
   return { receipt, signedAfter, minedAfter: performance.now() - begun - signedAfter };
 }
 
@@ -116,5 +124,7 @@ export async function holdDevices(
   const { interface: abi } = ledger.contracts.revocations;
   const values: [typeof batch, number[], string[]] = [batch, [...words], masks.map((mask) => toHex0x(mask))];
   const data = kind === "hold" ? abi.encodeFunctionData("hold", values) : abi.encodeFunctionData("release", values);
-  return sender.send({ to: ledger.addresses.revocations, data, action: `${kind} the devices` });
+  const call = { data, action: `${kind} the devices` };
+  if (kind === "release") return sender.send({ to: ledger.addresses.revocations, ...call });
+  return sendRestriction(ledger, sender, { contract: "revocations", ...call });
 }

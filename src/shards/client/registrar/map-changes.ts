@@ -2,11 +2,14 @@
  * A registrar's changes to existing shard maps: ends versions early, excludes devices, and adds gateway-class devices
  * as holders. Each takes effect from its block on.
  */
+import { id } from "ethers";
+
 import { toHex0x } from "../../../base/encoding/hex.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
 import type { Receipt, TransactionSender } from "../../../ledger/sender.js";
 import type { MapName } from "../../core/messages.js";
 import { type MeshLedger, blockTime } from "../../../committee/client/ledger.js";
+import { sendRestriction } from "../../../committee/client/restrictions.js";
 import { batchOfDevice } from "../../../fleet/registrar.js";
 
 export interface RegistrarOnLedger {
@@ -23,7 +26,12 @@ export function invalidateShards(
   { fleetId, subject, version }: MapName,
 ): Promise<Receipt> {
   const data = ledger.contracts.shards.interface.encodeFunctionData("invalidate", [fleetId, subject, version]);
-  return sender.send({ to: ledger.addresses.shards, data, action: "invalidate the shards" });
+  return sendRestriction(ledger, sender, {
+    contract: "shards",
+    data,
+    action: "invalidate the shards",
+    isInForce: async ({ shards }) => (await shards.mapOf(fleetId, subject, version)).invalidated,
+  });
 }
 
 /** Moves the end of a version to an earlier time. @param validUntil seconds since 1970 */
@@ -35,7 +43,7 @@ export function shortenShards(
 ): Promise<Receipt> {
   const values = [fleetId, subject, version, validUntil, graceSeconds] as const;
   const data = ledger.contracts.shards.interface.encodeFunctionData("shorten", [...values]);
-  return sender.send({ to: ledger.addresses.shards, data, action: "shorten the schedule" });
+  return sendRestriction(ledger, sender, { contract: "shards", data, action: "shorten the schedule" });
 }
 
 /** Denies shards to a scope's devices after `until`. Applies only to versions that started before that time. */
@@ -46,14 +54,24 @@ function limitScope(
   until: number,
 ): Promise<Receipt> {
   const data = ledger.contracts.shards.interface.encodeFunctionData("limitScope", [fleetId, scope, until]);
-  return sender.send({ to: ledger.addresses.shards, data, action: "limit a scope" });
+  return sendRestriction(ledger, sender, {
+    contract: "shards",
+    data,
+    action: "limit a scope",
+    isInForce: async ({ shards }) => (await shards.scopeLimit(fleetId, id(scope))) === BigInt(until),
+  });
 }
 
 /** Denies shards to one device after `until`. Applies only to versions that started before that time. */
 async function limitDevice({ ledger, sender }: RegistrarOnLedger, index: number, until: number): Promise<Receipt> {
   const batch = await batchOfDevice(ledger, index);
   const data = ledger.contracts.shards.interface.encodeFunctionData("limitDevice", [batch, index, until]);
-  return sender.send({ to: ledger.addresses.shards, data, action: "limit a device" });
+  return sendRestriction(ledger, sender, {
+    contract: "shards",
+    data,
+    action: "limit a device",
+    isInForce: async ({ shards }) => (await shards.deviceLimit(batch.fleetId, index)) === BigInt(until),
+  });
 }
 
 /**
