@@ -31,6 +31,8 @@ import { FundsWatch } from "../committee/node/chain/funds-watch.js";
 import { HistoryMark } from "../committee/node/chain/history-mark.js";
 import { LedgerWatch } from "../committee/node/chain/ledger-watch.js";
 import { EntryWatch, ensureRegistered } from "../committee/node/office/membership.js";
+import { keysDisabled } from "../committee/core/disabled-keys.js";
+import { ShardMapState } from "../shards/ledger/shard-map-state.js";
 import { MoveWatch } from "../committee/node/office/move-watch.js";
 import { stakeLimit } from "../committee/node/office/stake-limit.js";
 import { meshContext } from "../committee/node/mesh-context.js";
@@ -240,7 +242,7 @@ class Validator implements RunningValidator {
     this.#entry = new EntryWatch(registered);
     this.#reach = parts.reach;
     this.#records = [parts.replication, parts.inheritance];
-    const move = new MoveWatch({ ...registered, provider: endpoint.provider });
+    const move = new MoveWatch({ ...registered, provider: endpoint.provider, Shards: ShardMapState });
     const step = this.#stepOf(parts, source, mark, { entry: this.#entry, move, funds }, metrics);
     const onBlock = (block: FinalisedBlock) =>
       step(block).finally(() => remembered.keep(places.first.addresses, projection, block.number));
@@ -331,12 +333,20 @@ class Validator implements RunningValidator {
     const memory = new MemoryRelease(this.#clock);
     const youngGeneration = new YoungGeneration();
     const adaptHeapGrowth = limitHeapGrowth();
+    let reportedKeys: bigint | undefined;
     return async (finalised) => {
-      const { genesis } = this.#signingStatus.projection;
+      const { genesis, dissolution, disabledKeys } = this.#signingStatus.projection;
       if (genesis === undefined) return;
       source.finalityBlocks = Number(genesis.parameters.finalityBlocks);
       finalisedBlock.set(finalised.number);
       await this.#compareClock(source);
+      // A dissolved mesh has no duties left, and its contracts would refuse the transactions.
+      if (dissolution !== undefined) return mark.move(finalised);
+      if (disabledKeys !== undefined && disabledKeys !== reportedKeys) {
+        const { message, advice } = keysDisabled();
+        this.#options.log.warn(`${message}. This validator keeps serving certificates and heads. ${advice}`);
+      }
+      reportedKeys = disabledKeys;
       entry.advance();
       void funds.advance();
       withheld.set(this.#allowance?.warnings.length ?? 0);
@@ -364,6 +374,7 @@ class Validator implements RunningValidator {
     const { log } = this.#options;
     const signingStatus = this.#signingStatus;
     let [isAlone, isRegistered] = [false, false];
+    let lastState: string | undefined;
     try {
       await first.pending?.catch((error: unknown) => this.#stop.signal.aborted || Promise.reject(error));
       let place = first.place();
@@ -377,6 +388,10 @@ class Validator implements RunningValidator {
           isRegistered = false;
           log.info({ anchor: place.addresses.anchor }, "the mesh has moved to other contracts");
         }
+        // A recovery can admit a validator again after its removal.
+        const state = signingStatus.projection.member(this.account)?.state;
+        if (state === "admitted" && lastState === "exited") isRegistered = false;
+        lastState = state;
         signingStatus.silence = this.#watch.look(follower.health);
         if (!isAlone) {
           await first.expectAlone();

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { type Migrated, abandonMove, migrateMesh } from "../../operator/mesh/migration.js";
 import { parseParameters } from "../../committee/client/parameters.js";
 import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { ShardMapState } from "../../shards/ledger/shard-map-state.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { text, withOperator } from "../shared/sessions.js";
 import { approvalHint } from "./approval-hint.js";
@@ -41,7 +42,7 @@ async function migrate(context: CommandContext, options: MigrateOptions): Promis
   await withOperator(context, async (operator) => {
     const say = (line: string): void => void process.stderr.write(`${line}\n`);
     const onProposal = (): void => say(describeProposal(operator.folder.path, out));
-    const common = { proposalPath: out, onProposal, waitSeconds, say };
+    const common = { proposalPath: out, onProposal, waitSeconds, say, Shards: ShardMapState };
     if (options.abandon === true) {
       const abandoned = await abandonMove(operator, common);
       const stake = `validators get it back by \`validator exit\` and \`withdraw\` with --abandoned ${abandoned}`;
@@ -63,7 +64,8 @@ function describeProposal(founder: string, statement: string): string {
   return `proposal     ${lines.join("\n             ")}`;
 }
 
-function describe({ from, to, changed, devices, fleets, grants, epoch, unregistered, late }: Migrated): string {
+function describe(moved: Migrated): string {
+  const { from, to, changed, devices, fleets, grants, epoch, unregistered, late, missing } = moved;
   const changes = Object.entries(changed).map(
     ([name, [before, after]]) => `parameter    ${name} ${before} -> ${after}`,
   );
@@ -72,6 +74,11 @@ function describe({ from, to, changed, devices, fleets, grants, epoch, unregiste
     `to           release ${to.release}, anchor ${to.addresses.anchor}, in office from epoch ${epoch} on`,
     `records      ${grants} grants, ${fleets} fleets, device indexes up to ${devices}`,
     ...(late === 0 ? [] : [`late         revocations and holds in ${late} words were copied after the move`]),
+    ...(missing.length === 0
+      ? []
+      : [
+          `missing      ${missing.length} late changes: run this command again to check that validators have copied them`,
+        ]),
     ...(changes.length === 0 ? ["parameters   unchanged"] : changes),
     ...unregistered.map(
       (account) => `unregistered ${account} is in office without a stake: check that it runs and has funds`,

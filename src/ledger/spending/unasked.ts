@@ -59,13 +59,13 @@ export const PURPOSES: readonly Purpose[] = [
   {
     name: "late records",
     daemon: "validator run",
-    functions: { registry: ["adoptAgain"], shards: ["adopt"] },
+    functions: { registry: ["adoptAgain"], shards: ["adopt", "adoptLimits", "adoptLate"] },
     isRationed: true,
   },
   {
     name: "late revocations",
     daemon: "validator run",
-    functions: { revocations: ["adopt", "revokeUncopied"] },
+    functions: { revocations: ["adopt", "adoptLate", "revokeUncopied"] },
     isRationed: true,
   },
   { name: "holds", daemon: "validator run", functions: { attestations: ["enforce"] }, isRationed: true },

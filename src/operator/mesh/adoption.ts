@@ -4,7 +4,9 @@
  * interruption.
  */
 import { type MeshAddresses, type MeshContracts, INTERFACES, contractsAt } from "../../ledger/contracts.js";
-import { AT_ONCE, type LateCall, LateRecords } from "../../ledger/late-records.js";
+import { LateRecords } from "../../ledger/late-records.js";
+import { AT_ONCE, type LateCall, type ShardRecords } from "../../ledger/late/comparison.js";
+import { placesOf } from "../../ledger/places.js";
 import type { TransactionSender } from "../../ledger/sender.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import type { Batch } from "../../ledger/projection.js";
@@ -16,6 +18,8 @@ const FLEET_RECORDS_AT_ONCE = 100;
 const REPORTS: Readonly<Record<LateCall["kind"], (count: number) => string>> = {
   candidates: (count) => `candidates   ${count} copied again`,
   revocations: (count) => `revocations  ${count} words copied again`,
+  statements: () => "revocations  a late revocation repeated",
+  limits: (count) => `limits       ${count} limits of shards copied`,
   uncopied: (count) => `uncopied     ${count} words of devices that were registered too late revoked`,
   maps: (count) => `shard maps   ${count} copied`,
 };
@@ -27,23 +31,34 @@ export interface Adoption {
   /** The contracts to which the mesh moves. */
   readonly next: MeshContracts;
   readonly late: LateRecords;
-  /** Called after each copied part. */
+  /** Reports each step. */
   readonly say: (text: string) => void;
+}
+
+export interface AdoptionOptions extends Pick<Adoption, "say"> {
+  /** The state of shard maps. */
+  readonly Shards: new () => ShardRecords;
 }
 
 export function adoptionOf(
   ledger: MeshLedger,
   next: MeshAddresses,
   sender: TransactionSender,
-  say: Adoption["say"],
+  { say, Shards }: AdoptionOptions,
 ): Adoption {
   const { addresses, places, endpoint, mesh } = ledger;
+  const { provider } = endpoint;
   const place = places.all.find((one) => one.addresses.anchor === addresses.anchor);
   // Shard maps can be enumerated only through events, so scan from the old contracts' deployment.
   const from = place?.move?.deployedIn ?? mesh.deployedBlock;
-  const state = async () => (await readMeshState(ledger, { contracts: ["registry", "shards"] })).projection;
-  const late = new LateRecords(endpoint.provider, addresses, next, from, state);
-  return { ledger, sender, next: contractsAt(next, endpoint.provider), late, say };
+  const state = async () => {
+    // The mesh may have moved since the ledger was opened.
+    const current = { ...ledger, places: await placesOf(mesh.anchor, provider, mesh) };
+    const options = { contracts: ["registry", "revocations", "shards"], parts: [Shards] } as const;
+    return (await readMeshState(current, options)).projection;
+  };
+  const late = new LateRecords({ provider, former: addresses, next, from, state, Shards });
+  return { ledger, sender, next: contractsAt(next, provider), late, say };
 }
 
 /** Copies all missing records. @throws LedgerError, with the requirement of the contract */
@@ -59,11 +74,13 @@ export interface LateCopy {
   readonly words: number;
   /** Changes that the next contracts cannot copy, with their remedies. */
   readonly lost: readonly string[];
+  /** Changes from before the move that members in office have yet to confirm. */
+  readonly missing: readonly string[];
 }
 
 /** Copies the records that differ, before or after the move. @throws LedgerError */
 export async function adoptLate({ late, sender, say }: Adoption): Promise<LateCopy> {
-  const { isMoved, calls, lost } = await late.differences();
+  const { isMoved, calls, unconfirmed, lost } = await late.differences();
   let words = 0;
   for (const { kind, count, ...call } of calls) {
     // Revoke late-registered devices only after the move. One registrar transaction can add any number of them, which
@@ -74,7 +91,10 @@ export async function adoptLate({ late, sender, say }: Adoption): Promise<LateCo
     if (kind === "revocations") words += count;
   }
   for (const text of lost) say(`lost         ${text}`);
-  return { words, lost };
+  const missing = unconfirmed.map(({ description }) => description);
+  for (const text of missing)
+    say(`missing      ${text}: validators copy it once the move is final, or its author repeats it`);
+  return { words, lost, missing };
 }
 
 async function adoptCandidates({ ledger, next, sender, say }: Adoption): Promise<void> {

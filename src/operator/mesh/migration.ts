@@ -21,7 +21,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { deviceOfOperator } from "../../base/statements/device-operator.js";
 import { quorumOf } from "../../base/statements/quorum.js";
 import { decodeText } from "../../base/statements/text.js";
-import { type Adoption, adoptAll, adoptLate, adoptionOf } from "./adoption.js";
+import { type Adoption, type AdoptionOptions, type LateCopy, adoptAll, adoptLate, adoptionOf } from "./adoption.js";
 import {
   type MeshLedger,
   VALIDATOR_STATES,
@@ -30,6 +30,7 @@ import {
   withLedger,
   withSender,
 } from "../../committee/client/ledger.js";
+import { expectGoverning } from "../../committee/client/key-standing.js";
 import { type MoveTarget, expectReplaceable, forgetMoveTarget, prepareMoveTarget } from "./move-target.js";
 import type { OperatorFolder } from "./operator-folder.js";
 import { type MeshParameters, formatParameters } from "../../committee/client/parameters.js";
@@ -38,7 +39,7 @@ import { swarmSignature } from "../proposals/proposal-kind.js";
 import { lossesBy, parametersInForce, reviewSuccessor } from "./successor-review.js";
 import { type Validators, openValidators } from "../../ca/client/swarm-signature.js";
 
-export interface MigrationOptions {
+export interface MigrationOptions extends AdoptionOptions {
   /** New parameters; by default those of the mesh. */
   readonly parameters?: { readonly values: MeshParameters; readonly path: string } | undefined;
   /** File of the proposal for the validators' operators. */
@@ -48,8 +49,6 @@ export interface MigrationOptions {
   /** Maximum time for each wait. */
   readonly waitSeconds: number;
   readonly confirmations?: number | undefined;
-  /** Reports each step, and what the command is waiting for. */
-  readonly say: (text: string) => void;
 }
 
 export interface Migrated {
@@ -65,6 +64,8 @@ export interface Migrated {
   readonly unregistered: readonly string[];
   /** Number of revocation list words that were copied after the move because they changed late at the old contracts. */
   readonly late: number;
+  /** Changes from just before the move that validators have yet to copy. */
+  readonly missing: readonly string[];
 }
 
 /** Time for the approvals and the move together. */
@@ -123,6 +124,7 @@ async function migrate(
   options: MigrationOptions,
 ): Promise<Migrated> {
   const { say, parameters } = options;
+  await expectGoverning(ledger);
   const release = await ledger.release();
   const former = await parametersInForce(ledger);
   const hasMoved = ledger.places.all.length > 1;
@@ -131,7 +133,7 @@ async function migrate(
     parameters === undefined || (hasMoved && formatParameters(parameters.values) === formatParameters(former));
   // Copy any changes that reached the former contracts after the previous move. This is the last chance, since the next
   // move copies only from the current contracts.
-  if (hasMoved) await adoptLate(adoptionOf(formerLedger(ledger), ledger.addresses, sender, say));
+  if (hasMoved) await adoptLate(adoptionOf(formerLedger(ledger), ledger.addresses, sender, options));
   if (
     release === NEWEST_RELEASE &&
     isSame &&
@@ -144,13 +146,13 @@ async function migrate(
     });
   }
   const place = await prepareMoveTarget(operator, ledger, options);
-  const adoption = adoptionOf(ledger, place.addresses, sender, say);
+  const adoption = adoptionOf(ledger, place.addresses, sender, options);
   for (const loss of await lossesBy(ledger, place.addresses.anchor)) say(loss);
   await nameSuccessor(adoption, place, options);
   await during("copying the records", () => adoptAll(adoption));
   await untilFinal(ledger, place.addresses.anchor, options);
   await takeOver(adoption, options);
-  return summary(ledger, former, place, adoption.next, (await adoptLate(adoption)).words);
+  return summary(ledger, former, place, adoption.next, await adoptLate(adoption));
 }
 
 /** Has the committee name the next anchor, once enough operators have approved it. */
@@ -374,7 +376,7 @@ async function summary(
   former: MeshParameters,
   { addresses, parameters }: MoveTarget,
   next: MeshContracts,
-  late: number,
+  { words: late, missing }: LateCopy,
 ): Promise<Migrated> {
   const moved = await placesOf(ledger.mesh.anchor, ledger.endpoint.provider, ledger.mesh);
   if (moved.current.addresses.anchor !== addresses.anchor) {
@@ -401,5 +403,6 @@ async function summary(
     epoch,
     unregistered: await unregistered(ledger, next),
     late,
+    missing,
   };
 }

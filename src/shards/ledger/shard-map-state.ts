@@ -218,6 +218,13 @@ export class ShardMapState implements PartState {
     return [...scopes].some(([scope, limits]) => limits.some(concerns) && covers(scope));
   }
 
+  /** Returns the scopes and device indexes that have a limit. */
+  limited(): readonly (readonly [fleetId: bigint, target: string | bigint])[] {
+    return [...this.#scopes, ...this.#devices].flatMap(([fleetId, limits]) =>
+      [...limits.keys()].map((target) => [fleetId, target] as const),
+    );
+  }
+
   offered(fleetId: bigint): readonly OfferedHolder[] {
     return [...(this.#holders.get(fleetId)?.values() ?? [])];
   }

@@ -1,8 +1,9 @@
 /** Copies the records of a mesh to the contracts to which it moves, like `mesh migrate`. */
 import { expect } from "chai";
+import { id } from "ethers";
 
 import { TransactionSender } from "../../../src/ledger/sender.js";
-import { type MeshLedger, assertNotMoving, openMeshLedger } from "../../../src/committee/client/ledger.js";
+import { type MeshLedger, assertNotMoving, openMeshLedger, withLedger } from "../../../src/committee/client/ledger.js";
 import { type Adoption, adoptAll, adoptLate, adoptionOf } from "../../../src/operator/mesh/adoption.js";
 import { expectEnoughMembers, migrateMesh } from "../../../src/operator/mesh/migration.js";
 import type { OperatorFolder } from "../../../src/operator/mesh/operator-folder.js";
@@ -11,16 +12,20 @@ import { REKEY } from "../../../src/operator/proposals/kinds/rekey.js";
 import { DAY, FAR, ROOT_SECRET, SCOPES, type Mesh, officeOf, passProbation, word } from "../../contracts/mesh.js";
 import {
   FIRST_BATCH,
+  batchesOf,
   deploySuccessor,
   install,
   nameSuccessor,
   register,
+  removeValidator,
   reportTwoHeads,
   revoke,
 } from "../../contracts/move-fixture.js";
-import { type Deployer, release1, release2 } from "../../contracts/releases.js";
+import { type Deployer, release1, release2, release4 } from "../../contracts/releases.js";
 import { HOLDERS, POLICY, mapOf } from "../../contracts/shard-map-fixture.js";
 import { type MovingMesh, movingMesh, walletOf } from "../../ledger/support/moving-mesh.js";
+import { newestVersion } from "../../../src/shards/client/registrar/newest-version.js";
+import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
 import { RECENT_BLOCKS } from "../../../src/ledger/node-history.js";
 
 let moving: MovingMesh;
@@ -44,7 +49,7 @@ function withMove(former: Deployer, successor?: Deployer): void {
     if (addresses === undefined) throw new Error("the ledger names no successor");
     const sender = new TransactionSender({ endpoint: ledger.endpoint, wallet: walletOf(10), pollMs: 20 });
     said = [];
-    adoption = adoptionOf(ledger, addresses, sender, (text) => void said.push(text));
+    adoption = adoptionOf(ledger, addresses, sender, { say: (text) => void said.push(text), Shards: ShardMapState });
   });
   afterEach(() => {
     adoption.sender.close();
@@ -60,7 +65,7 @@ async function takeOver(): Promise<void> {
 /** Runs the command as the account that deployed the next contracts; their naming needs no validators any more. */
 function migrate(): ReturnType<typeof migrateMesh> {
   const operator = { wallet: walletOf(0), meshFile: async () => moving.file } as unknown as OperatorFolder;
-  return migrateMesh(operator, { proposalPath: "", waitSeconds: 1, say: adoption.say });
+  return migrateMesh(operator, { proposalPath: "", waitSeconds: 1, say: adoption.say, Shards: ShardMapState });
 }
 
 describe("the records of a mesh that moves", () => {
@@ -75,7 +80,7 @@ describe("the records of a mesh that moves", () => {
     expect(await next.fleets.nextIndex()).to.equal(await from.fleets.nextIndex());
     expect([...(await next.revocations.effectiveRange(0, 4))]).to.deep.equal([6n, 0n, 1n, 0n]);
     expect((await next.shards.mapOf(1, 0, 3)).terms.version).to.equal(3n);
-    const copied = ["candidates", "grants", "batches", "revocations", "shard"];
+    const copied = ["candidates", "grants", "batches", "revocations", "shard", "limits"];
     expect(said.map((line) => line.split(" ")[0])).to.deep.equal(copied);
     await adoptAll(adoption);
     expect(said).to.have.length(copied.length);
@@ -119,14 +124,89 @@ describe("the records of a mesh that moves", () => {
     ]);
   });
 
+  it("include limits of shards, also from old blocks", async () => {
+    const until = (await from.on.networkHelpers.time.latest()) + 9_000;
+    await from.shards.connect(from.registrar).limitDevice(FIRST_BATCH, 7, until);
+    await from.on.networkHelpers.mine(RECENT_BLOCKS + 1, { interval: 0 });
+    await adoptAll(adoption);
+    await from.shards.connect(from.registrar).limitDevice(FIRST_BATCH, 8, until);
+    await adoptAll(adoption);
+    await takeOver();
+    const limits = ({ shards }: Mesh) =>
+      Promise.all([shards.deviceLimit(1, 7), shards.deviceLimit(1, 8), shards.scopeLimit(1, id("grp:city"))]);
+    expect(await limits(next)).to.deep.equal(await limits(from));
+    expect(await limits(next)).not.to.include(0n);
+  });
+});
+
+describe("the records of a mesh that moves from contracts of release 4", () => {
+  withMove(release4);
+
+  it("include a removal after the first copy", async () => {
+    await adoptAll(adoption);
+    await removeValidator(from, walletOf(5).address);
+    await adoptAll(adoption);
+    expect((await next.registry.validator(walletOf(5))).operator).to.equal(word(0));
+    expect((await adoption.late.differences()).calls).to.deep.equal([]);
+  });
+
+  it("are reported as missing if they changed just before the move, and ignored if they changed after it", async () => {
+    await adoptAll(adoption);
+    await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
+    await from.shards.connect(from.registrar).invalidate(1, 0, 3);
+    await takeOver();
+    await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 6n]);
+    const missing = ["the hold of devices 5", "the invalidation of version 3 of the shard map of fleet 1"];
+    expect(await adoptLate(adoption)).to.deep.equal({ words: 0, lost: [], missing });
+
+    await next.revocations.connect(next.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
+    await next.shards.connect(next.registrar).invalidate(1, 0, 3);
+    expect((await adoptLate(adoption)).missing).to.deep.equal([]);
+  });
+
+  it("include the committee's revocation after the move, unless its keys are retired", async () => {
+    await adoptAll(adoption);
+    await takeOver();
+    await revoke(from, [0], [1n << 9n]);
+    await adoptLate(adoption);
+    expect(await next.revocations.isRevoked(9)).to.equal(true);
+    await install(next, officeOf(next, 3n, 2n, ROOT_SECRET));
+    await revoke(from, [0], [1n << 10n]);
+    expect(await adoption.late.differences()).to.deep.equal({ isMoved: true, calls: [], unconfirmed: [], lost: [] });
+  });
+
+  it("are reported as lost if a revocation after the move has expired", async () => {
+    await adoptAll(adoption);
+    await takeOver();
+    await revoke(from, [0], [1n << 9n]);
+    await from.on.networkHelpers.time.increaseTo(FAR);
+    expect(String((await adoptLate(adoption)).lost)).to.contain("`revoke --device 9`");
+  });
+
+  it("continue the numbering of a shard map that was not copied", async () => {
+    await next.registry.adopt(1_000);
+    await next.fleets.adoptGrants(1_000);
+    await next.fleets.adoptBatches(await batchesOf(from));
+    await next.revocations.adopt(0, 1_000);
+    await takeOver();
+    const validFrom = BigInt(await from.on.networkHelpers.time.latest());
+    const terms = mapOf({ version: 4n, validFrom, validUntil: validFrom + DAY });
+    await from.shards.connect(from.registrar).rotate(1, terms, HOLDERS);
+    expect(await withLedger(moving.file, (moved) => newestVersion(moved, 1))).to.equal(3);
+  });
+});
+
+describe("the records of a mesh that moved to contracts of release 4", () => {
+  withMove(release1, release4);
+
   it("are copied after the move if they restrict, once, and as long as the group keys are the same", async () => {
     await adoptAll(adoption);
     await takeOver();
-    expect(await adoptLate(adoption)).to.deep.equal({ words: 0, lost: [] });
+    expect(await adoptLate(adoption)).to.deep.equal({ words: 0, lost: [], missing: [] });
     await revoke(from, [0], [1n << 9n]);
     await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [1], [1n]);
     await from.shards.connect(from.registrar).invalidate(1, 0, 3);
-    expect(await adoptLate(adoption)).to.deep.equal({ words: 2, lost: [] });
+    expect(await adoptLate(adoption)).to.deep.equal({ words: 2, lost: [], missing: [] });
     expect([await next.revocations.isRevoked(9), await next.revocations.isRevoked(256)]).to.deep.equal([true, true]);
     expect((await next.shards.mapOf(1, 0, 3)).invalidated).to.equal(true);
 
@@ -161,7 +241,10 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
 
     await next.revocations.connect(next.registrar).hold(FIRST_BATCH, [0], [0b11n << 5n]);
     await next.shards.connect(next.registrar).invalidate(1, 0, 3);
-    const again = adoptionOf(ledger, ledger.places.next?.addresses ?? ledger.addresses, adoption.sender, adoption.say);
+    const again = adoptionOf(ledger, ledger.places.next?.addresses ?? ledger.addresses, adoption.sender, {
+      ...adoption,
+      Shards: ShardMapState,
+    });
     expect((await adoptLate(again)).lost).to.deep.equal(lost.slice(0, 1));
   });
 
@@ -192,19 +275,19 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
 describe("mesh migrate", () => {
   withMove(release2);
 
-  it("moves a mesh of release 2 with members that exit, and copies late records when it is repeated", async () => {
+  it("moves a mesh of release 2 with members that exit, and repeats a late revocation when it is run again", async () => {
     for (const i of [0, 1]) await from.registry.connect(from.members[i]).exit();
     await adoptAll(adoption);
     for (const i of [0, 1, 2, 3]) await register(next, i);
     await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
     const moved = await migrate();
-    expect([moved.from.release, moved.to.release, moved.late, moved.unregistered]).to.deep.equal([2, 4, 0, []]);
+    expect([moved.from.release, moved.to.release, moved.late, moved.unregistered]).to.deep.equal([2, 5, 0, []]);
     const blockTag = (await next.groupKeys.move()).blockNumber;
     expect(await next.revocations.isRevoked(5, { blockTag })).to.equal(true);
 
-    await from.shards.connect(from.registrar).invalidate(1, 0, 3);
+    await revoke(from, [0], [1n << 9n]);
     expect(await migrate().catch((error: unknown) => error)).to.have.property("code", "nothing-to-migrate");
-    expect((await next.shards.mapOf(1, 0, 3)).invalidated).to.equal(true);
+    expect(await next.revocations.isRevoked(9)).to.equal(true);
   });
 
   it("revokes a large batch that was registered too late only after the move, so that it delays nothing", async () => {

@@ -29,6 +29,7 @@ import { p256HolderOf } from "../../../src/testing/keys.js";
 import { makeRoot, p256Holder } from "../../ca/core/fixtures.js";
 import { FAR, ROOT_SECRET, deployMesh, genesisOf, officeOf, submit, word } from "../../contracts/mesh.js";
 import { FIRST_BATCH, giveGrant, install, prepare } from "../../contracts/move-fixture.js";
+import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
 import { ALL_RELEASES } from "../../contracts/releases.js";
 import { codeOf } from "../../errors.js";
 import { REGISTRAR, walletOf } from "../../committee/client/mesh-ledger.js";
@@ -99,16 +100,14 @@ for (const [release, deployer] of ALL_RELEASES.slice(0, 2)) {
       await world.mesh.revocations.connect(world.mesh.registrar).hold(FIRST_BATCH, [0], [1n]);
       await world.mesh.shards.connect(world.mesh.registrar).invalidate(1, 0, 3);
       const { endpoint, places, addresses } = world.ledger;
+      const Shards = ShardMapState;
       const state = async () =>
-        (await readMeshState(world.ledger, { contracts: ["revocations", "shards"] })).projection;
-      const { calls } = await new LateRecords(
-        endpoint.provider,
-        places.first.addresses,
-        addresses,
-        0,
-        state,
-      ).differences();
-      expect(calls, "members copy nothing that the thief does at the old contracts").to.deep.equal([]);
+        (await readMeshState(world.ledger, { contracts: ["revocations", "shards"], parts: [Shards] })).projection;
+      const between = { provider: endpoint.provider, former: places.first.addresses, next: addresses };
+      const { calls, unconfirmed } = await new LateRecords({ ...between, from: 0, state, Shards }).differences();
+      expect([...calls, ...unconfirmed], "members copy nothing that the thief does at the old contracts").to.deep.equal(
+        [],
+      );
     });
   });
 }

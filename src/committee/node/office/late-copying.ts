@@ -1,12 +1,16 @@
 /**
  * A move copies the ledger's data to the successor, but the former contracts can still change afterwards, for example
  * by a revocation. This file copies those late changes, during the move and for some time after it
- * (docs/protocol/ledger.md, section 1.9). Members take turns, so that one pays.
+ * (docs/protocol/ledger.md, section 1.9). Members take turns, so that one pays, or f + 1 where a change needs as
+ * many confirmations.
  */
 import type { Provider } from "ethers";
 
-import { type LateCall, LateRecords } from "../../../ledger/late-records.js";
-import type { MeshAddresses } from "../../../ledger/contracts.js";
+import { quorumOf } from "../../../base/statements/quorum.js";
+import { LateRecords } from "../../../ledger/late-records.js";
+import type { LateCall, ShardRecords } from "../../../ledger/late/comparison.js";
+import { confirmationCalls } from "../../../ledger/late/confirmations.js";
+import { type MeshAddresses, contractsAt } from "../../../ledger/contracts.js";
 import { LedgerError } from "../../../ledger/errors.js";
 import type { Projection } from "../../../ledger/projection.js";
 import type { TransactionSender } from "../../../ledger/sender.js";
@@ -25,6 +29,8 @@ const GAS_LIMIT = 50_000_000n;
 const RECORDS: Readonly<Record<LateCall["kind"], string>> = {
   candidates: "copies of candidates",
   revocations: "copies of revocations and holds",
+  statements: "repeated revocations",
+  limits: "copies of limits of shards",
   uncopied: "revocations of devices that were registered too late",
   maps: "copies of shard maps",
 };
@@ -38,6 +44,8 @@ export interface LateCopyingOptions {
   readonly next: MeshAddresses;
   /** The first block in which records could be copied, or an earlier one. */
   readonly from: number;
+  /** The state of shard maps, which `projection` has. */
+  readonly Shards: new () => ShardRecords;
   readonly gasLimit?: bigint;
 }
 
@@ -45,45 +53,66 @@ export class LateCopying {
   readonly #options: LateCopyingOptions;
   readonly #records: LateRecords;
   readonly #turns = new Turns(COPY_TURN_SECONDS);
+  readonly #confirmingTurns = new Turns(COPY_TURN_SECONDS);
   readonly #spent = new Map<string, bigint>();
   readonly #warned = new Set<string>();
 
   constructor(options: LateCopyingOptions) {
     this.#options = options;
-    const { provider, former, next, from, projection } = options;
-    this.#records = new LateRecords(provider, former, next, from, async () => projection);
+    this.#records = new LateRecords({ ...options, state: async () => options.projection });
   }
 
   /** Copies the missing records if it is this member's turn. @throws LedgerError */
   async step(finalised: BlockPosition): Promise<void> {
-    const { projection, sender, log, gasLimit = GAS_LIMIT } = this.#options;
-    const turn = projection.office && turnOf(projection, projection.office, sender.address);
-    if (turn === undefined) return;
-    const { isMoved, calls, lost } = await this.#records.differences(finalised.number);
+    const { projection, provider, sender, next } = this.#options;
+    const { office } = projection;
+    const turn = office && turnOf(projection, office, sender.address);
+    if (office === undefined || turn === undefined) return;
+    const { isMoved, calls, unconfirmed, lost } = await this.#records.differences(finalised.number);
     for (const text of lost) this.#warnOnce(`lost by the move: ${text}`);
+    await this.#sendInTurn(calls, isMoved, this.#turns, turn, finalised);
+    const contracts = contractsAt(next, provider);
+    const seat = unconfirmed.length === 0 ? 0n : await contracts.groupKeys.seatOf(sender.address);
+    const confirmations = seat === 0n ? [] : await confirmationCalls(contracts, next, unconfirmed, seat);
+    // The first f + 1 members confirm at once.
+    const confirmingTurn = Math.max(0, turn - quorumOf(office.committee.length).f);
+    await this.#sendInTurn(confirmations, isMoved, this.#confirmingTurns, confirmingTurn, finalised);
+  }
+
+  async #sendInTurn(
+    calls: readonly LateCall[],
+    isMoved: boolean,
+    turns: Turns,
+    turn: number,
+    { timestamp }: BlockPosition,
+  ): Promise<void> {
+    const { sender, log, gasLimit = GAS_LIMIT } = this.#options;
     const budgetOf = ({ kind }: LateCall): string => `${RECORDS[kind]} ${isMoved ? "after" : "before"} the move`;
     const isAffordable = (call: LateCall): boolean => {
       if ((this.#spent.get(budgetOf(call)) ?? 0n) < gasLimit) return true;
       this.#warnOnce(
-        `the limit of ${gasLimit} gas for ${budgetOf(call)} is reached: \`swarmkeep mesh migrate\` copies the rest`,
+        `the limit of ${gasLimit} gas for ${budgetOf(call)} is reached: \`swarmkeep mesh migrate\` copies or reports the rest`,
       );
       return false;
     };
-    if (!calls.some(isAffordable)) return this.#turns.rest();
-    if (!this.#turns.hasCome("copy", turn, finalised.timestamp)) return;
+    if (!calls.some(isAffordable)) return turns.rest();
+    if (!turns.hasCome("copy", turn, timestamp)) return;
     for (const call of calls) {
       if (!isAffordable(call)) continue;
-      const { to, data, action } = call;
+      const { to, data, action, kind } = call;
       const receipt = await sender.send({ to, data, action }).catch((error: unknown) => {
+        if (!(error instanceof LedgerError)) throw error;
+        // A statement that the new list refuses must not hold up the other calls.
+        if (kind === "statements" && error.code === "reverted") this.#warnOnce(error.message);
         // The sender already reports an exhausted fee limit. Continue, since other kinds have their own rations.
-        if (!(error instanceof LedgerError) || error.code !== "spending-limit") throw error;
+        else if (error.code !== "spending-limit") throw error;
       });
       if (receipt === undefined) continue;
       const { transactionHash, gasUsed } = receipt;
       this.#spent.set(budgetOf(call), (this.#spent.get(budgetOf(call)) ?? 0n) + gasUsed);
       log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
     }
-    this.#turns.rest();
+    turns.rest();
   }
 
   #warnOnce(text: string): void {

@@ -11,7 +11,7 @@ import { LedgerError } from "../../../ledger/errors.js";
 import type { Move } from "../../../ledger/places.js";
 import { RELEASES, releaseOf } from "../../../ledger/compat/release.js";
 import type { BlockPosition } from "../chain/repeated-sender.js";
-import { LateCopying } from "./late-copying.js";
+import { LateCopying, type LateCopyingOptions } from "./late-copying.js";
 import { type MembershipOptions, register } from "./membership.js";
 
 /** Enum values of validator states in the registry contract. */
@@ -24,7 +24,7 @@ const RETRY_SECONDS = 30;
  */
 const STEP = { part: 1 / 20, mostSeconds: 300 } as const;
 
-export interface MoveWatchOptions extends Omit<MembershipOptions, "registry"> {
+export interface MoveWatchOptions extends Omit<MembershipOptions, "registry">, Pick<LateCopyingOptions, "Shards"> {
   readonly provider: Provider;
 }
 

@@ -7,8 +7,9 @@ import type { Endpoint } from "../../../../src/ledger/endpoint.js";
 import { MeshHistory } from "../../../../src/ledger/mesh-history.js";
 import { MeshReader } from "../../../../src/ledger/mesh-reader.js";
 import { Places, placesOf } from "../../../../src/ledger/places.js";
-import { Projection } from "../../../../src/ledger/projection.js";
+import { Projection, type SavedProjection } from "../../../../src/ledger/projection.js";
 import { TransactionSender } from "../../../../src/ledger/sender.js";
+import { decodeLedgerState, ledgerStatePieces } from "../../../../src/ledger/state-codec.js";
 import { LedgerSource } from "../../../../src/ledger/source.js";
 import { Allowance } from "../../../../src/ledger/spending/allowance.js";
 import { generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
@@ -37,7 +38,7 @@ import {
   reportTwoHeads,
   revoke,
 } from "../../../contracts/move-fixture.js";
-import { type Deployer, release1, release2, release3 } from "../../../contracts/releases.js";
+import { type Deployer, release1, release2, release3, release4 } from "../../../contracts/releases.js";
 import { HOLDERS, mapOf } from "../../../contracts/shard-map-fixture.js";
 import { endpointOf } from "../../../ledger/support/chain.js";
 import { type MovingMesh, movingMesh, walletOf } from "../../../ledger/support/moving-mesh.js";
@@ -108,7 +109,17 @@ async function optionsOf(i: number, ether?: string): Promise<MoveWatchOptions> {
   senders.push(sender);
   const keys = { blsSecret: secretOf(200n + BigInt(i)), tls: await tlsIdentity(await generateTlsKey()) };
   const log = { info: () => undefined, warn: (text: unknown) => warnings.push(text) } as unknown as Logger;
-  return { context, projection, provider, sender, keys, settings, bls: blstBls, log } as unknown as MoveWatchOptions;
+  return {
+    context,
+    projection,
+    provider,
+    sender,
+    keys,
+    settings,
+    bls: blstBls,
+    log,
+    Shards: ShardMapState,
+  } as unknown as MoveWatchOptions;
 }
 
 const watchOf = async (i: number): Promise<MoveWatch> => new MoveWatch(await optionsOf(i));
@@ -145,8 +156,77 @@ describe("a validator whose next contracts require a stake of 9,000 ether instea
   });
 });
 
-describe("a validator of a mesh that moves", () => {
-  withMove(release2);
+describe("a validator of a mesh that moves to contracts that ignore their predecessor", () => {
+  withMove(release4);
+  /** The members by their turns in epoch 2. */
+  const TURNS = [2, 3, 0, 1] as const;
+  const step = async (i: number): Promise<void> => (await watchOf(i)).step(await follow());
+  const barred = (...indexes: number[]) => Promise.all(indexes.map((index) => next.revocations.isRevoked(index)));
+
+  it("confirms what changed just before the move, and nothing that was sent to the old contracts after it", async () => {
+    const shards = from.shards.connect(from.registrar);
+    const { validUntil } = (await shards.mapOf(1, 0, 3)).terms;
+    await hold(5n);
+    await shards.shorten(1, 0, 3, validUntil - 9n, 0);
+    await takeOver();
+    await hold(6n);
+    await shards.invalidate(1, 0, 3);
+
+    await step(TURNS[0]);
+    const sent = await endpoint.provider.getTransactionCount(walletOf(TURNS[0]));
+    await step(TURNS[0]);
+    await step(TURNS[2]);
+    expect(await barred(5, 6)).to.deep.equal([false, false]);
+    expect(await endpoint.provider.getTransactionCount(walletOf(TURNS[0]))).to.equal(sent);
+    await step(TURNS[1]);
+    expect(await barred(5, 6)).to.deep.equal([true, false]);
+    const { terms, invalidated } = await next.shards.mapOf(1, 0, 3);
+    expect([terms.validUntil, invalidated]).to.deep.equal([validUntil - 9n, false]);
+
+    await follow();
+    expect(projection.missingWords.words.size).to.equal(0);
+    const versions = projection.stateOf(ShardMapState).versions(1n, 0n);
+    await proveShardMaps(new MeshReader(source, history.places), versions, await source.finalised());
+  });
+
+  it("confirms a revocation that only a snapshot shows, in the place of a silent member", async () => {
+    await revoke(from, [0], [1n << 4n]);
+    await takeOver();
+    await follow();
+    const saved = decodeLedgerState(Buffer.concat([...ledgerStatePieces(projection.save())])) as SavedProjection;
+    projection = new Projection().register(ShardMapState);
+    projection.restore(saved);
+    const { addresses: former } = context.places.first;
+    // The events with the revocation's statement are out of reach.
+    const options = { former, next: context.addresses, from: read + 1 };
+    const [first, third] = await Promise.all(
+      [TURNS[0], TURNS[2]].map(async (i) => new LateCopying({ ...(await optionsOf(i)), ...options })),
+    );
+    const block = await follow();
+    for (const copying of [first, third]) await copying?.step(block);
+    expect(await barred(4)).to.deep.equal([false]);
+    await third?.step({ ...block, timestamp: block.timestamp + COPY_TURN_SECONDS });
+    expect(await barred(4)).to.deep.equal([true]);
+  });
+
+  it("repeats a revocation that reached the old list after the move", async () => {
+    await takeOver();
+    await revoke(from, [1], [1n]);
+    await step(TURNS[0]);
+    expect(await barred(256)).to.deep.equal([true]);
+  });
+
+  it("does not restore a hold that its registrar has released at the new contracts", async () => {
+    await hold(5n);
+    await takeOver();
+    await next.revocations.connect(next.registrar).release(FIRST_BATCH, [0], [1n << 5n]);
+    for (const i of TURNS.slice(0, 2)) await step(i);
+    expect(await barred(5)).to.deep.equal([false]);
+  });
+});
+
+describe("a validator of a mesh that moves to contracts of release 4", () => {
+  withMove(release2, release4);
 
   it("copies what the move has cut off, also after a restart, so that the ledger's state matches its events", async () => {
     await revoke(from, [0], [1n << 4n]);
