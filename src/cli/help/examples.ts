@@ -54,6 +54,8 @@ export const EXAMPLES: readonly string[] = [
   "mesh cancel-root-replacement --out root-cancellation.json",
   "mesh recover --member a.json b.json c.json d.json",
   "mesh migrate --wait 2h",
+  'mesh dissolve --beneficiary "$ACCOUNT"',
+  "mesh claim",
 
   "fleet init --mesh mesh.json",
   "fleet init --scope grp:plant --indexes 10000",

@@ -21,6 +21,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[
       "cancel-root-replacement",
       "succeed",
     ],
+    "End the mesh:": ["dissolve", "claim"],
     "Act as the root CA:": ["root", "issuer", "names", "root-crl", "recover", "migrate"],
     "Add contracts:": ["directory", "attestation-log", "anonymous-credentials"],
   },

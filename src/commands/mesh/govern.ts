@@ -53,8 +53,9 @@ async function govern(context: CommandContext, options: GovernOptions, kind: Any
           return [description, ...(await kind.notes(ledger, statement))];
         });
       }
+      const signed = await kind.signedByRoot(ledger, operator.root, statement);
       const { receipt, outcome } = await withValidators(ledger, (validators) =>
-        withSender(ledger.endpoint, operator.wallet, (sender) => kind.submit(ledger, validators, sender, statement)),
+        withSender(ledger.endpoint, operator.wallet, (sender) => kind.submit(ledger, validators, sender, signed)),
       );
       const transaction = receipt.transactionHash;
       const { grantId } = outcome;

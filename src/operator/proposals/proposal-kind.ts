@@ -31,6 +31,8 @@ import {
   assertNotMoving,
   withLedger,
 } from "../../committee/client/ledger.js";
+import { expectGoverning } from "../../committee/client/key-standing.js";
+import type { RootAuthority } from "../mesh/root-ca.js";
 import { type Validators, gatherSwarmSignature } from "../../ca/client/swarm-signature.js";
 import { ProposalFields, type ProposalDomain, badStatement } from "./proposal-fields.js";
 
@@ -95,6 +97,13 @@ export interface ProposalDefinition<Name extends ContractStatement, Fields, Opti
    * Returns extra description lines based on the ledger's state. They are shown on proposal, approval and submission.
    */
   notes?(ledger: MeshLedger, proposal: Proposal<Name, Fields>): Promise<readonly string[]>;
+  /** Adds the root CA's signature over `digest` to an approved proposal, if the contract requires it too. */
+  signByRoot?(
+    ledger: MeshLedger,
+    root: RootAuthority,
+    proposal: Proposal<Name, Fields>,
+    digest: Uint8Array,
+  ): Promise<Proposal<Name, Fields>>;
   call(proposal: Proposal<Name, Fields>, ledger: MeshLedger): ProposalCall | Promise<ProposalCall>;
   /** Throws if the ledger would not accept the proposal: when it is made, approved with a mesh file, and submitted. */
   expectCurrent?(ledger: MeshLedger, proposal: Proposal<Name, Fields>): Promise<void>;
@@ -140,6 +149,7 @@ export interface AnyProposalKind {
   format(proposal: ProposalDomain): string;
   parse(text: string): ProposalDomain;
   proposed(proposal: ProposalDomain): Proposed;
+  signedByRoot(ledger: MeshLedger, root: RootAuthority, proposal: ProposalDomain): Promise<ProposalDomain>;
   submit(
     ledger: MeshLedger,
     validators: Validators,
@@ -246,11 +256,28 @@ export class ProposalKind<
   }
 
   /**
+   * Returns the proposal with the root CA's signature, if its kind needs one.
+   * @throws SwarmkeepError `root-signature-needed`, `root-not-in-force`, and those of `expectPossible`
+   */
+  async signedByRoot(
+    ledger: MeshLedger,
+    root: RootAuthority,
+    proposal: Proposal<Name, Fields>,
+  ): Promise<Proposal<Name, Fields>> {
+    const { signByRoot } = this.#definition;
+    if (signByRoot === undefined) return proposal;
+    await this.expectPossible(ledger, proposal);
+    return signByRoot(ledger, root, proposal, this.digest(proposal));
+  }
+
+  /**
    * Checks all that the ledger will check, except the signature. @returns the parts that are not on the ledger yet
-   * @throws SwarmkeepError `wrong-mesh`, `proposal-outdated`, `mesh-moving`, and those of its kind
+   * @throws SwarmkeepError `wrong-mesh`, `proposal-outdated`, `mesh-moving`, `keys-disabled`, `mesh-dissolved`, and
+   *   those of its kind
    */
   async expectPossible(ledger: MeshLedger, proposal: Proposal<Name, Fields>): Promise<Proposal<Name, Fields>[]> {
     const { expectCurrent, parts, whileMoving = false } = this.#definition;
+    await expectGoverning(ledger);
     const open: Proposal<Name, Fields>[] = [];
     for (const part of this.#partsOf(proposal)) {
       if (parts !== undefined && (await this.#isSubmitted(ledger, part))) continue;

@@ -5,6 +5,7 @@ import { toHex0x } from "../../base/encoding/hex.js";
 import { RELEASES } from "../../ledger/compat/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
+import { keyStanding } from "../../committee/client/key-standing.js";
 import { type MeshLedger, VALIDATOR_STATES } from "../../committee/client/ledger.js";
 
 /** Prefix of operators that the contracts assign (contracts/libraries/Operators.sol). */
@@ -36,8 +37,14 @@ export async function hasPermanentSeat({ contracts }: MeshLedger, account: strin
 export async function seatNotes(ledger: MeshLedger, account: string): Promise<readonly string[]> {
   const { contracts } = ledger;
   if ((await contracts.groupKeys.seatOf(account)) === 0n) return [];
+  const { canDissolve } = RELEASES[await ledger.release()];
+  if (canDissolve && !(await contracts.groupKeys.isBound(account))) {
+    const isDissolved = (await keyStanding(ledger)).beneficiary !== undefined;
+    return [`${isDissolved ? "The mesh was dissolved: its" : "Its"} seat no longer binds the stake.`];
+  }
   if (await hasPermanentSeat(ledger, account)) {
-    return ["This mesh has no epochs: the account keeps its seat, which binds its stake."];
+    const limit = canDissolve ? " until the mesh is dissolved, or has posted no head for 90 days" : "";
+    return [`This mesh has no epochs: the account keeps its seat, which binds its stake${limit}.`];
   }
   const seats = Number(await contracts.rotation.seats());
   const others = await weightedCandidates(contracts, seats, account);

@@ -17,6 +17,7 @@ import { meshNames } from "../../names/mesh-names.js";
 import { MAXIMUM_NUMBERS, grantsAndFleets, noGrant, numbersOf } from "../../../fleet/grants.js";
 import { expectGrantable, nameSpaceOfScope } from "../../../ca/core/names/name-grants.js";
 import { ANY_GRANT } from "../../../committee/core/open-transfer.js";
+import { expectGoverning } from "../../../committee/client/key-standing.js";
 import { type MeshLedger, blockTime, assertNotMoving, withLedger } from "../../../committee/client/ledger.js";
 import { ProposalFields, type ProposalDomain, badStatement } from "../proposal-fields.js";
 import { type AnyProposalKind, LIFETIME, type Submitted, expiryOf, optionMissing, outdated } from "../proposal-kind.js";
@@ -169,6 +170,7 @@ function parse(text: string): Replacement {
 async function expectPossible(ledger: MeshLedger, proposal: Replacement): Promise<readonly bigint[]> {
   await expectRelease(ledger);
   assertNotMoving(ledger);
+  await expectGoverning(ledger);
   const { grants } = await grantsAndFleets(ledger);
   const { registrar, decisions, expiry } = proposal;
   if (registrar === ZeroAddress || proposal.grants.some((grantId) => grants.get(grantId)?.registrar === registrar)) {
@@ -246,6 +248,7 @@ async function whenFinal(transfer: () => Promise<Submitted>): Promise<Submitted>
 export const REGISTRAR_REPLACEMENT: AnyProposalKind = {
   fileName: "registrar-replacement.json",
   isPermanent: true,
+  signedByRoot: async (_ledger, _root, proposal) => proposal,
   command: {
     name: "replace-registrar",
     description:

@@ -1,0 +1,79 @@
+/** Dissolutions: the root CA and the committee together end a mesh, which frees all stakes. */
+import { ZeroAddress } from "ethers";
+
+import { formatEther } from "../../../base/statements/ether.js";
+import { when } from "../../../base/statements/time.js";
+import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
+import { parseAddress } from "../../../ledger/address.js";
+import { expectInForce, halvesOf, readRoots } from "../../mesh/root-state.js";
+import { badStatement } from "../proposal-fields.js";
+import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
+
+interface DissolutionFields {
+  /** The account that may claim the rest of the reward pool. */
+  readonly beneficiary: string;
+  readonly expiry: bigint;
+  /**
+   * The root key's signature, added only on submission. If the file contained it, a thief of the committee's shares
+   * could dissolve the mesh without approval.
+   */
+  readonly rootSignature?: Uint8Array;
+}
+
+interface DissolveOptions {
+  readonly beneficiary?: string;
+  readonly lifetime: string;
+}
+
+export type DissolutionProposal = Proposal<"Dissolution", DissolutionFields>;
+
+export const DISSOLUTION = new ProposalKind<"Dissolution", DissolutionFields, DissolveOptions>({
+  name: "dissolution",
+  statements: ["Dissolution"],
+  whileMoving: true,
+  isPermanent: true,
+  command: {
+    name: "dissolve",
+    description:
+      "propose to end the mesh permanently; with --statement, add the root CA's and the committee's signatures and submit it",
+    options: [["--beneficiary <address>", "the account that gets the rest of the reward pool"], LIFETIME],
+  },
+  propose(_, options) {
+    const beneficiary = options.beneficiary && parseAddress(options.beneficiary, "--beneficiary");
+    if (!beneficiary || beneficiary === ZeroAddress) throw optionMissing("dissolve", "a --beneficiary other than zero");
+    return { beneficiary, expiry: expiryOf(options) };
+  },
+  read(file) {
+    const beneficiary = file.address("beneficiary");
+    if (beneficiary === ZeroAddress) throw badStatement("beneficiary", beneficiary);
+    return { beneficiary, expiry: file.time("expiry") };
+  },
+  describe: ({ meshId, chainId, anchor, beneficiary, expiry }) => [
+    `The mesh ${meshId}`,
+    `  of        chain ${chainId}, anchor at ${anchor}`,
+    "  ends      permanently: no certificate, revocation head, recovery or move follows, and its devices need another mesh",
+    "  frees     all stakes: each validator runs `swarmkeep validator exit`, and `withdraw` after the unbonding time",
+    `  leaves    the rest of its reward pool to ${beneficiary}`,
+    `  submitted until ${when(Number(expiry))}`,
+  ],
+  async notes({ contracts }, { beneficiary }) {
+    if ((await contracts.anchor.beneficiary()) === ZeroAddress) {
+      return [`The reward pool has ${formatEther(await contracts.rewards.unallotted())}.`];
+    }
+    const owed = formatEther(await contracts.rewards.owed(beneficiary));
+    return [`The beneficiary can claim ${owed}: with \`swarmkeep mesh claim\` if it is the founder's account.`];
+  },
+  async signByRoot(ledger, root, proposal, digest) {
+    expectInForce(root, await readRoots(ledger));
+    return { ...proposal, rootSignature: await root.sign(`dissolution-${proposal.expiry}`, digest) };
+  },
+  call({ beneficiary, expiry, rootSignature }) {
+    if (rootSignature === undefined) throw new TypeError("the root key signs a dissolution before it is submitted");
+    return {
+      method: "dissolve",
+      values: [beneficiary, expiry, ...halvesOf(rootSignature)],
+      action: "dissolve the mesh",
+    };
+  },
+  expectCurrent: (ledger) => expectRemedies(ledger, "dissolve it", "Then propose the dissolution.", "canDissolve"),
+});
