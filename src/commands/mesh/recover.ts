@@ -4,9 +4,11 @@
 import type { Command } from "commander";
 
 import { namingNotes } from "../../committee/client/compat/older-contracts.js";
+import { keyStanding } from "../../committee/client/key-standing.js";
 import { parseMember } from "../../operator/mesh/genesis.js";
 import { withSender, withLedger } from "../../committee/client/ledger.js";
-import { continueRecovery, requestRecovery } from "../../operator/mesh/recovery.js";
+import { when } from "../../base/statements/time.js";
+import { type RecoveryStep, continueRecovery, requestRecovery } from "../../operator/mesh/recovery.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { text, withOperator } from "../shared/sessions.js";
 
@@ -29,6 +31,18 @@ export function registerRecover(group: Command): void {
     .action(action<RecoverOptions>(recover));
 }
 
+function describeSuspects({ removed = [], recent }: RecoveryStep): readonly string[] {
+  if (recent === undefined) return [];
+  const since = when(recent.since);
+  return [
+    ...removed.map((account) => `removed      ${account}: if it is honest, admit a new account of its operator`),
+    ...recent.grants.map(({ grantId, registrar }) => `grant        ${grantId} of ${registrar}`),
+    recent.grants.length === 0
+      ? `grants       none was given since ${since}`
+      : `grants       these may have been given since ${since}: after the recovery, end those that you do not know with swarmkeep mesh cancel-grant`,
+  ];
+}
+
 async function recover(context: CommandContext, { member: paths, compromised }: RecoverOptions): Promise<void> {
   const read = async (path: string): Promise<string> => text(await readInput(path, 65_536));
   const members = await Promise.all((paths ?? []).map(async (path) => parseMember(await read(path), path)));
@@ -42,12 +56,16 @@ async function recover(context: CommandContext, { member: paths, compromised }: 
             step.step === "begun"
               ? "next         the members register; then swarmkeep mesh recover again, which starts the ceremony"
               : "next         wait until `swarmkeep mesh status` shows the next generation, then swarmkeep mesh certify";
-          return context.print({ ...step }, [`request      ${step.number}: ${step.step}`, next].join("\n"));
+          const lines = [`request      ${step.number}: ${step.step}`, ...describeSuspects(step), next];
+          return context.print({ ...step }, lines.join("\n"));
         }
         const isCompromised = compromised === true;
         const { request, receipt } = await requestRecovery(ledger, operator.root, sender, { members, isCompromised });
+        const declarations = (await keyStanding(ledger)).areStolen
+          ? "nothing: the keys are declared stolen already"
+          : "more than a third of the committee to declare: swarmkeep validator declare-compromise";
         const waits = isCompromised
-          ? "more than a third of the committee to declare: swarmkeep validator declare-compromise"
+          ? declarations
           : "the end of the window in which the committee can cancel it with swarmkeep mesh cancel-recovery";
         context.print(
           { number: request.number, generation: request.generation, transaction: receipt.transactionHash },

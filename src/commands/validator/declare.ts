@@ -1,6 +1,7 @@
-/** `swarmkeep validator declare-compromise`: a member in office confirms that the group keys are compromised. */
+/** `swarmkeep validator declare-compromise`: a member confirms that the group keys are compromised. */
 import type { Command } from "commander";
 
+import { keyStanding } from "../../committee/client/key-standing.js";
 import { declareCompromise } from "../../operator/mesh/recovery.js";
 import { action } from "../../terminal/command.js";
 import { asValidator } from "../shared/sessions.js";
@@ -9,13 +10,18 @@ export function registerDeclare(group: Command): void {
   group
     .command("declare-compromise")
     .description(
-      "confirm on the ledger, as a member in office, that the group keys are compromised, as the root CA declared",
+      "confirm on the ledger, as a member of the committee or of a recent one, that the group keys are compromised, as the root CA declared",
     )
     .requiredOption("--mesh <file>", "the mesh file (mesh.json)")
     .action(
       action<{ readonly mesh: string }>(async (context, options) => {
-        const { transactionHash: transaction } = await asValidator(context, options, declareCompromise);
-        context.print({ transaction }, `declared     transaction ${transaction}`);
+        await asValidator(context, options, async (ledger, sender) => {
+          const { transactionHash: transaction } = await declareCompromise(ledger, sender);
+          const { areStolen } = await keyStanding(ledger);
+          const disabled = "keys         disabled on the ledger: the founder continues with swarmkeep mesh recover";
+          const lines = [`declared     transaction ${transaction}`, ...(areStolen ? [disabled] : [])];
+          context.print({ transaction, ...(areStolen && { keysStolen: true }) }, lines.join("\n"));
+        });
       }),
     );
 }

@@ -6,10 +6,16 @@ import { AbiCoder, keccak256 } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { INTERFACES } from "../../ledger/contracts.js";
+import { LedgerError } from "../../ledger/errors.js";
+import { type LedgerEvent, eventDecoder } from "../../ledger/events.js";
 import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { when } from "../../base/statements/time.js";
+import { keyStanding } from "../../committee/client/key-standing.js";
+import { meshDissolved } from "../../committee/core/disabled-keys.js";
+import { RELEASES } from "../../ledger/compat/release.js";
+import { type RecentGrants, recentGrants } from "./recent-grants.js";
 import type { GenesisMember } from "./genesis.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import type { RootAuthority } from "./root-ca.js";
@@ -56,6 +62,7 @@ export async function requestRecovery(
   { members, isCompromised }: Pick<RecoveryRequest, "members" | "isCompromised">,
 ): Promise<{ readonly request: RecoveryRequest; readonly receipt: Receipt }> {
   const { contracts, addresses } = ledger;
+  await expectUndissolved(ledger);
   const { number } = await contracts.recovery.standing();
   const request: RecoveryRequest = {
     number: number + 1n,
@@ -77,24 +84,37 @@ export async function requestRecovery(
 }
 
 /** Stages of a request, as numbered by the contract. */
-export const RECOVERY_STAGE = { none: 0n, requested: 1n, cancelled: 2n, begun: 3n } as const;
+export const RECOVERY_STAGE = { none: 0n, requested: 1n, cancelled: 2n, begun: 3n, expired: 4n } as const;
 
 /** One step of a recovery. */
 export interface RecoveryStep {
   readonly number: bigint;
   readonly step: "begun" | "started";
   readonly transaction: string;
+  /** Candidates that this step has removed, because the stolen keys may have admitted them. */
+  readonly removed?: readonly string[];
+  /** Grants that the stolen keys may have given. */
+  readonly recent?: RecentGrants;
 }
 
 /**
  * Executes the next step for the newest request: begins the recovery once the committee's time to cancel it is over, or
  * once enough members have declared the keys compromised. The step after that starts its key ceremony.
- * @throws SwarmkeepError `no-recovery`, `window-lasts`; ledger errors, with the missing requirement
+ * @throws SwarmkeepError `no-recovery`, `window-lasts`, `mesh-dissolved`; ledger errors, with the missing requirement
  */
 export async function continueRecovery(ledger: MeshLedger, sender: TransactionSender): Promise<RecoveryStep> {
   const { contracts, addresses, endpoint } = ledger;
   const { number, generation, until, isCompromised, stage } = await contracts.recovery.standing();
   const current = await contracts.groupKeys.generation();
+  await expectUndissolved(ledger);
+  if (stage === RECOVERY_STAGE.expired) {
+    throw new SwarmkeepError(`request ${number} expired at ${when(Number(await contracts.recovery.expiry()))}`, {
+      kind: "usage",
+      code: "no-recovery",
+      advice: "If the keys still have to be replaced, request a recovery again with --member <file...>.",
+      details: { number, generation, current },
+    });
+  }
   if (stage === RECOVERY_STAGE.none || stage === RECOVERY_STAGE.cancelled || generation !== current) {
     const cancelled = stage === RECOVERY_STAGE.cancelled;
     const why = cancelled
@@ -119,24 +139,42 @@ export async function continueRecovery(ledger: MeshLedger, sender: TransactionSe
     });
   }
   const abi = contracts.recovery.interface;
-  const due =
-    stage === RECOVERY_STAGE.requested
-      ? ({
-          step: "begun",
-          action: "begin the recovery",
-          data: abi.encodeFunctionData("beginRecovery", [number]),
-        } as const)
-      : ({
-          step: "started",
-          action: "start the ceremony for new group keys",
-          data: abi.encodeFunctionData("startRecovery", [number]),
-        } as const);
-  const { step, ...call } = due;
-  const { transactionHash } = await sender.send({ to: addresses.recovery, ...call });
-  return { number, step, transaction: transactionHash };
+  const send = async (data: string, action: string): Promise<string> =>
+    (await sender.send({ to: addresses.recovery, data, action })).transactionHash;
+  if (stage !== RECOVERY_STAGE.requested) {
+    const start = abi.encodeFunctionData("startRecovery", [number]);
+    return { number, step: "started", transaction: await send(start, "start the ceremony for new group keys") };
+  }
+  const begin = () => send(abi.encodeFunctionData("beginRecovery", [number]), "begin the recovery");
+  if (!isCompromised || !RELEASES[await ledger.release()].disablesKeys) {
+    return { number, step: "begun", transaction: await begin() };
+  }
+  const removed = new Set<string>();
+  for (;;) {
+    // Each call removes a limited number of candidates, and the last one begins the recovery.
+    const transaction = await begin();
+    const events = await eventsOf(ledger, transaction);
+    for (const { name, args } of events) {
+      if (name === "ValidatorRemoved") removed.add(args.account);
+      else if (name === "ValidatorReinstated") removed.delete(args.account);
+    }
+    if (!events.some(({ name }) => name === "RecoveryBegun")) continue;
+    return { number, step: "begun", transaction, removed: [...removed], recent: await recentGrants(ledger, now) };
+  }
 }
 
-/** Declares, as a member in office, that the keys are compromised, as the newest request states. */
+async function eventsOf({ endpoint, addresses }: MeshLedger, hash: string): Promise<readonly LedgerEvent[]> {
+  const receipt = await endpoint.provider.getTransactionReceipt(hash);
+  if (receipt === null) throw new LedgerError("behind", `the node has no receipt of the transaction ${hash}`, { hash });
+  const decode = eventDecoder(addresses);
+  return receipt.logs.map((log) => decode({ ...log, address: log.address.toLowerCase(), logIndex: log.index }));
+}
+
+async function expectUndissolved(ledger: MeshLedger): Promise<void> {
+  if ((await keyStanding(ledger)).beneficiary !== undefined) throw meshDissolved();
+}
+
+/** Declares, as a member in office or a witness, that the keys are compromised, as the newest request states. */
 export async function declareCompromise(ledger: MeshLedger, sender: TransactionSender): Promise<Receipt> {
   const { number } = await ledger.contracts.recovery.standing();
   const data = ledger.contracts.recovery.interface.encodeFunctionData("declareCompromise", [number]);

@@ -2,6 +2,7 @@
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { when } from "../../../base/statements/time.js";
 import { type MeshLedger, blockTime } from "../../../committee/client/ledger.js";
+import { RELEASES } from "../../../ledger/compat/release.js";
 import { RECOVERY_STAGE } from "../../mesh/recovery.js";
 import { type Proposal, ProposalKind } from "../proposal-kind.js";
 
@@ -40,7 +41,9 @@ export const CANCELLATION = new ProposalKind<"RecoveryCancellation", Cancellatio
  * Returns the number of the request that the committee may cancel now. @throws SwarmkeepError `no-recovery`, with the
  * reason
  */
-async function cancellableRequest({ contracts, endpoint }: MeshLedger): Promise<bigint> {
+async function cancellableRequest(ledger: MeshLedger): Promise<bigint> {
+  const { contracts, endpoint } = ledger;
+  const { cancelsLate } = RELEASES[await ledger.release()];
   const { number, generation, until, isCompromised, stage } = await contracts.recovery.standing();
   const refused = (what: string, advice: string): SwarmkeepError =>
     new SwarmkeepError(what, { kind: "usage", code: "no-recovery", advice, details: { number } });
@@ -51,6 +54,8 @@ async function cancellableRequest({ contracts, endpoint }: MeshLedger): Promise<
   }
   if (stage === RECOVERY_STAGE.cancelled)
     throw refused(`the committee has already cancelled request ${number}`, nothing);
+  if (stage === RECOVERY_STAGE.expired) throw refused(`request ${number} has expired`, nothing);
+  if (cancelsLate && !isCompromised) return number;
   const tooLate = "Its members generate new keys: `swarmkeep mesh status` shows when they are in office.";
   if (stage === RECOVERY_STAGE.begun) throw refused(`request ${number} has begun`, tooLate);
   if (isCompromised) {
