@@ -7,6 +7,8 @@ import { EventFragment, FunctionFragment, type Interface, type ParamType, type R
 
 import { type AnyContractName, INTERFACES, type MeshAddresses } from "../ledger/contracts.js";
 import { FIRST_RELEASE, type Release } from "../ledger/compat/release.js";
+import { ADOPTION_CLOSED } from "../ledger/mesh-history.js";
+import type { LedgerLog } from "../ledger/source.js";
 import { type CallReader, type LogReader, type Shown, callReader, logReader, argumentName } from "./abi.js";
 import type { Args, Json } from "./json.js";
 
@@ -18,6 +20,13 @@ export interface Mention {
 
 /** The addresses of a mesh's core contracts, and of its optional key directory and attestation log. */
 export type MeshContracts = MeshAddresses & { readonly directory?: string; readonly attestations?: string };
+
+/** A move to other contracts; without a block while it is pending. */
+export interface KnownMove {
+  readonly from: MeshAddresses;
+  readonly to: MeshAddresses;
+  readonly block?: number | undefined;
+}
 
 export interface Decoded {
   readonly contract: AnyContractName | undefined;
@@ -64,6 +73,8 @@ export class Decoder {
   readonly addresses: MeshContracts;
   readonly #names: ReadonlyMap<string, AnyContractName>;
   readonly #releases: ReadonlyMap<string, Release>;
+  /** For each contract that a move replaces, the move's block if it is known, and the contract that reports the move. */
+  readonly #ends = new Map<string, { readonly block: number; readonly reporter: string }>();
 
   /**
    * Creates a decoder for the mesh's current, former and successor contracts.
@@ -74,8 +85,13 @@ export class Decoder {
     addresses: MeshContracts,
     others: readonly MeshAddresses[] = [],
     releases: Readonly<Record<string, Release>> = {},
+    moves: readonly KnownMove[] = [],
   ) {
     this.addresses = addresses;
+    for (const { from, to, block = Infinity } of moves) {
+      const end = { block, reporter: to.fleets.toLowerCase() };
+      for (const address of Object.values(from)) this.#ends.set(address.toLowerCase(), end);
+    }
     const all = [...others, addresses].flatMap((at) =>
       Object.entries(at).map(([name, address]) => ({
         key: address.toLowerCase(),
@@ -89,6 +105,20 @@ export class Decoder {
 
   releaseAt(address: string): Release {
     return this.#releases.get(address.toLowerCase()) ?? FIRST_RELEASE;
+  }
+
+  /**
+   * Removes the logs that former contracts emitted after their move. These contracts stay writable, but no longer
+   * describe the mesh.
+   * @param logs of whole blocks, in order
+   */
+  withoutRetired(logs: readonly LedgerLog[]): readonly LedgerLog[] {
+    const reporters = new Set<string>();
+    return logs.filter(({ address, topics, blockNumber }) => {
+      if (topics[0] === ADOPTION_CLOSED) reporters.add(address);
+      const end = this.#ends.get(address);
+      return end === undefined || (blockNumber <= end.block && !reporters.has(end.reporter));
+    });
   }
 
   /** Addresses of all current and former contracts of the mesh. */

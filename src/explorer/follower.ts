@@ -17,7 +17,7 @@ import { pause } from "../base/runtime/clock.js";
 import { Chain } from "./chain.js";
 import type { CompanionAddresses } from "../base/runtime/mesh-file.js";
 import type { Database } from "./database.js";
-import { Decoder, type MeshContracts } from "./decoding.js";
+import { Decoder, type KnownMove, type MeshContracts } from "./decoding.js";
 import { Indexer } from "./indexer.js";
 import { keepCopy } from "./kept-index.js";
 import { ROOT_KEY, readRootKey } from "./root-key.js";
@@ -52,6 +52,8 @@ interface KnownContracts {
   readonly others: readonly MeshAddresses[];
   /** The contract release of each deployment, keyed by anchor address. */
   readonly releases: Readonly<Record<string, Release>>;
+  /** Missing in an index of an older version, until the node has answered. */
+  readonly moves?: readonly KnownMove[] | undefined;
 }
 
 /** The contracts and views of the mesh, once they have been found on the chain. */
@@ -243,6 +245,7 @@ const KNOWN = v.object({
   first: MESH_ADDRESSES,
   others: v.array(MESH_ADDRESSES),
   releases: v.record(v.custom<Release>(Number.isInteger, "the number of a release")),
+  moves: v.optional(v.array(v.object({ from: MESH_ADDRESSES, to: MESH_ADDRESSES, block: v.optional(v.integer()) }))),
 });
 
 /** The contracts from which an index was built. */
@@ -273,14 +276,21 @@ async function contractsOf(
   const releases = await Promise.all(
     anchors.map(async (anchor) => [anchor, await releaseOf(anchor, provider)] as const),
   );
-  return { addresses, first: first.addresses, others, releases: Object.fromEntries(releases) };
+  const moves = all.flatMap(({ addresses: from }, i) => {
+    const to = all[i + 1]?.addresses ?? next?.addresses;
+    return to === undefined ? [] : [{ from, to, block: all[i + 1]?.move?.blockNumber }];
+  });
+  return { addresses, first: first.addresses, others, releases: Object.fromEntries(releases), moves };
 }
 
-function meshOf({ addresses, first, others, releases }: KnownContracts, views: readonly ViewServer[]): FoundMesh {
+function meshOf(
+  { addresses, first, others, releases, moves }: KnownContracts,
+  views: readonly ViewServer[],
+): FoundMesh {
   return {
     addresses,
     first,
-    decoder: new Decoder(addresses, others, releases),
+    decoder: new Decoder(addresses, others, releases, moves),
     views: views.filter(({ present }) => present?.(addresses) ?? true),
   };
 }

@@ -199,7 +199,7 @@ export class Indexer {
     const { chain, decoder } = this.#options;
     const fetched = await chain.blocks(from, to);
     const ask = async (first: number, last: number): Promise<readonly LedgerLog[]> =>
-      chain.logs(decoder.contracts, first, last);
+      decoder.withoutRetired(await chain.logs(decoder.contracts, first, last));
     let part: Part<readonly LedgerLog[]> | undefined;
     while (part === undefined) part = await this.#ranges.attempt(from, to, ask);
     const { to: last, result: logs } = part;

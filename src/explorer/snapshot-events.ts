@@ -6,6 +6,7 @@
 import { type ParamType, ZeroAddress, ZeroHash, toBeHex } from "ethers";
 
 import { AttestationLogState } from "../attestation/ledger/attestation-log-state.js";
+import { WEIGHT } from "../base/statements/sortition.js";
 import { INTERFACES } from "../ledger/contracts.js";
 import type { LedgerEvent } from "../ledger/events.js";
 import { MeshRecords } from "../ledger/mesh-records.js";
@@ -106,6 +107,9 @@ function* keys(projection: Projection): Generator<Fact> {
   for (const change of projection.rootChanges)
     yield ["anchor", "isSpare" in change ? "RootReplaced" : "RootRenewed", change, 0];
   if (successor !== undefined) yield ["anchor", "SuccessorNamed", successor, successorNamedIn ?? 0];
+  const { disabledKeys, dissolution } = projection;
+  if (disabledKeys !== undefined) yield ["groupKeys", "KeysDisabled", { generation: disabledKeys }];
+  if (dissolution !== undefined) yield ["anchor", "Dissolved", dissolution, dissolution.blockNumber];
 }
 
 function* listings(projection: Projection, last: number): Generator<Fact> {
@@ -168,6 +172,10 @@ function* service(projection: Projection, last: number): Generator<Fact> {
   for (const { account } of projection.members()) {
     for (const credit of measurement.creditsOf(account)) {
       yield ["reputation", "Credited", { ...credit, account }, credit.blockNumber];
+    }
+    const score = measurement.scoreOf(account);
+    if (score !== (measurement.creditsOf(account).at(-1)?.score ?? WEIGHT.neutral)) {
+      yield ["reputation", "ScoreAdopted", { account, score }, last];
     }
     const { earned, owed } = rewards.earningsOf(account);
     if (earned > 0n) yield ["rewards", "Earned", { account, epoch: rewards.lastEpoch, amount: earned }, last];

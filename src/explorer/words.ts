@@ -184,6 +184,12 @@ const EVENTS: Readonly<Record<string, Tell>> = {
     say`The committee refused the root CA's request ${text(args["number"])} for new group keys`,
   CompromiseDeclared: (args) => say`${validator(args)} declared that the group keys are compromised`,
   RecoveryBegun: (args) => say`The members of the root CA's request ${text(args["number"])} were admitted`,
+  KeysDisabled: (args) =>
+    say`The group keys of generation ${text(args["generation"])} are disabled: the contracts accept none of their decisions`,
+  WitnessRecorded: (args) =>
+    say`The committee of ${epoch(args)} may declare the group keys compromised until ${utc(args["until"])}, even after its term`,
+  Dissolved: (args) =>
+    say`The root CA and the committee dissolved the mesh, with ${link("address", text(args["beneficiary"]))} as its beneficiary`,
   KeysSucceeded: (args) =>
     say`The group keys of generation ${text(args["generation"])} replaced the previous ones, which signed them`,
   SuccessorNamed: (args) =>
@@ -193,7 +199,8 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   ProbationBegan: (args) =>
     say`The committee of ${epoch(args)} is on probation until it has made head ${text(args["head"])}; office may return to the previous committee from ${utc(args["until"])} on`,
   ValidatorAdmitted: (args) => say`${validator(args)} was admitted as a validator`,
-  ValidatorRemoved: (args) => say`The committee removed ${validator(args)}: its operator may have another validator`,
+  ValidatorRemoved: (args) => say`${validator(args)} was removed: its operator may have another validator`,
+  ValidatorReinstated: (args) => say`${validator(args)} is a candidate again, because a recovery names it`,
   ValidatorRegistered: (args) =>
     say`${validator(args)} registered as a validator at ${text(args["endpoint"])} with a stake of ${ether(args["stake"])}`,
   ValidatorUpdated: (args) =>
@@ -269,6 +276,10 @@ const EVENTS: Readonly<Record<string, Tell>> = {
       : say`The measurement of ${epoch(args)} failed: there are reports only from seats ${seats(args["reports"])}`,
   Credited: (args) =>
     say`${validator(args)} was credited with a participation of ${text(args["participated"])} of 15 in ${epoch(args)}; its reputation is ${text(args["score"])}`,
+  ScoresReset: () => say`After the move of the mesh, every reputation that is not copied is neutral`,
+  ScoreAdopted: (args) => say`${validator(args)} keeps its reputation of ${text(args["score"])} after the move`,
+  PoolClosed: (args) =>
+    say`${link("address", text(args["heir"]))} may claim the rest of the reward pool, ${ether(args["amount"])}`,
   PaidIn: (args) =>
     say`${link("address", text(args["payer"]))} paid ${ether(args["amount"])} into the reward pool for ${grant(args)}`,
   Earned: (args) => say`${validator(args)} earned ${ether(args["amount"])} in ${epoch(args)}`,
@@ -307,7 +318,10 @@ const EVENTS: Readonly<Record<string, Tell>> = {
       ? say`Validators need not be attested any longer`
       : say`Validators have to be attested gateways of ${fleet(args)}`,
   CandidateConfirmed: (args) => say`${deviceIn(args)} was confirmed as an attested candidate`,
-  AttestationsFollowed: () => say`Draws follow the decision whether validators have to be attested`,
+  AttestationsFollowed: (args) =>
+    isNobody(text(args["log"]))
+      ? say`Draws no longer follow an attestation log`
+      : say`Draws follow the decision whether validators have to be attested`,
   HolderRemoved: (args) => say`${deviceIn(args)} no longer offers to keep shards of ${fleet(args)}`,
 };
 
@@ -322,6 +336,8 @@ const CALLS: Readonly<Record<string, Tell>> = {
   cancelRootReplacement: () => say`submitted the committee's statement that cancels the replacement of the root`,
   renewNaming: () => say`submitted the committee's statement that renews the naming of the successor`,
   nameSuccessor: () => say`submitted the committee's statement with the successor of the mesh`,
+  dissolve: () => say`submitted the signatures that dissolve the mesh`,
+  adoptLate: () => say`confirmed changes that reached the former contracts just before the move`,
   admitDevice: (args) =>
     say`submitted the committee's admission of ${link("device", text(args["index"]))} as a candidate`,
   admit: (args) => say`submitted the committee's admission of ${validator(args)}`,

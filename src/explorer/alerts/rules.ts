@@ -3,6 +3,7 @@
  * explorer's SQLite database of the mesh's blocks, transactions and events.
  */
 import * as v from "../../base/encoding/schema.js";
+import { RELEASES, REQUEST_LIFETIME } from "../../ledger/compat/release.js";
 import { storedJson } from "../stored-json.js";
 import { endingFindings } from "../views/overview/endings.js";
 import { ceremonyFinding } from "../views/overview/handover.js";
@@ -149,15 +150,22 @@ const LEDGER_RULES = {
     // Alert at once: if an attacker requested a recovery with a stolen root key, it takes effect unless somebody
     // cancels it in time.
     patience: 0,
-    check({ now }, { database }) {
-      const last = database.get<{ name: string; args: string }>(
-        `SELECT name, args FROM events INDEXED BY eventsByName
+    check({ now }, { database, decoder, addresses }) {
+      const last = database.get<{ name: string; args: string; time: number }>(
+        `SELECT name, args, time FROM events INDEXED BY eventsByName
          WHERE name IN ('RecoveryRequested', 'RecoveryCancelled', 'RecoveryBegun', 'RootReplaced') ORDER BY id DESC LIMIT 1`,
       );
       if (last?.name !== "RecoveryRequested") return [];
-      const left = storedJson(v.object({ until: v.integer() }), last.args).until - now;
+      const { until } = storedJson(v.object({ until: v.integer() }), last.args);
+      const { cancelsLate } = RELEASES[decoder.releaseAt(addresses.anchor)];
+      // An expiry has no event.
+      if (cancelsLate && now > Math.max(until, last.time) + REQUEST_LIFETIME) return [];
+      const left = until - now;
+      const late = cancelsLate && until !== 0 ? ": cancel the request with swarmkeep mesh cancel-recovery" : "";
       const step =
-        left > 0 ? `cancel it within ${span(left)} with swarmkeep mesh cancel-recovery` : "the root's key is stolen";
+        left > 0
+          ? `cancel it within ${span(left)} with swarmkeep mesh cancel-recovery`
+          : `the root's key is stolen${late}`;
       const summary = `The root CA has requested new group keys. If the founder did not, ${step}.`;
       return [{ summary, path: "/events?name=RecoveryRequested" }];
     },

@@ -102,6 +102,9 @@ export interface Facts {
   /** Deadlines of the root and of grants. */
   readonly endings?: readonly Deadline[];
   readonly successor: string | undefined;
+  /** Whether the contracts accept no decision of the keys in office. */
+  readonly areKeysDisabled?: boolean;
+  readonly isDissolved?: boolean;
   readonly successorObstacle?: NamedSuccessor["obstacle"];
   /** Status of the fleets' shard maps; empty if there are none. */
   readonly shards: readonly Schedule[];
@@ -135,6 +138,7 @@ export function factsOf(context: ViewContext): Facts {
   const certification = office === undefined ? undefined : certificationOf(database, office.generation);
   const signed = database.get<TransactionRow>(NEWEST_SIGNED);
   const successor = newest(database, "SuccessorNamed");
+  const disabled = newest(database, "KeysDisabled");
   const isWithdrawn = successor === undefined || /^0x0+$/.test(textOf(successor.args, "meshId"));
   const mesh: RunningMesh = {
     chainId: BigInt(status().chainId),
@@ -169,6 +173,8 @@ export function factsOf(context: ViewContext): Facts {
     certified: certification !== undefined,
     endings: endingsOf(context, certification && certificateEnd(argsOf(certification)), now),
     successor: isWithdrawn ? undefined : textOf(successor.args, "anchor"),
+    areKeysDisabled: disabled !== undefined && textOf(disabled.args, "generation") === String(office?.generation),
+    isDissolved: newest(database, "Dissolved") !== undefined,
     successorObstacle: storedJson(SUCCESSOR, readMeta(database, NAMED_SUCCESSOR) ?? "{}").obstacle,
     shards: views.has("shards") ? schedulesOfFleets(database, now) : [],
     issuer: context.health?.issuer(),

@@ -43,11 +43,31 @@ export function isAtStandstill({ now, status }: Facts): boolean {
 export const LEDGER = "Ledger";
 export const SIGNATURES = "Signatures";
 
+const DISSOLVED: Finding = {
+  level: "bad",
+  title: SIGNATURES,
+  detail:
+    "The mesh was dissolved, which is final: it signs nothing any more. Validators get their stakes back with swarmkeep validator exit and withdraw.",
+  brief: "dissolved",
+  path: "/events?name=Dissolved",
+};
+
+const STOLEN: Finding = {
+  level: "bad",
+  title: "Stolen keys",
+  detail:
+    "The group keys are declared stolen. The ledger accepts no revocation or other decision of theirs until the founder has completed swarmkeep mesh recover.",
+  brief: "keys declared stolen",
+  path: "/events?name=KeysDisabled",
+};
+
 /** Returns the findings, sorted by severity and then by importance. */
 export function findingsOf(facts: Facts): Finding[] {
+  if (facts.isDissolved === true) return [DISSOLVED, chain(facts)];
   const signed = signing(facts);
   const all = [
     chain(facts),
+    facts.areKeysDisabled === true ? STOLEN : undefined,
     signed,
     committee(facts, signed?.level !== "bad"),
     ceremonyFinding(facts),

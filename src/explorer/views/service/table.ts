@@ -82,10 +82,14 @@ export function applyToService(database: Database, event: IndexedEvent): void {
       if (event.name === "RoundSettled" && event.args["isMeasured"] === true) takeQualities(database, event);
       return;
     case "reputation":
-      if (event.name !== "Credited") return;
+      if (event.name === "ScoresReset") resetScores(database, event);
+      if (event.name !== "Credited" && event.name !== "ScoreAdopted") return;
       changeRating(database, event, textOf(event.args, "account").toLowerCase(), {
         reputation: numberOf(event.args, "score"),
       });
+      return;
+    case "fleets":
+      if (event.name === "AdoptionClosed") takeAmount(database, event);
       return;
     case "rewards":
       takeAmount(database, event);
@@ -106,6 +110,12 @@ function takeQualities(database: Database, event: IndexedEvent): void {
   const qualities = BigInt(textOf(event.args, "qualities") || 0);
   for (const [i, account] of candidatesFrom(database, numberOf(sample, "first"), count).entries()) {
     changeRating(database, event, account, { quality: classAt(qualities, i) });
+  }
+}
+
+function resetScores(database: Database, event: IndexedEvent): void {
+  for (const { account } of database.all<{ account: string }>("SELECT DISTINCT account FROM ratings")) {
+    changeRating(database, event, account, { reputation: NEWCOMER.reputation });
   }
 }
 
@@ -146,9 +156,11 @@ function takeAmount(database: Database, { id, block, name, args }: IndexedEvent)
     put({ paidIn: paidIn + amount, owed, claimed });
     return;
   }
-  if (name !== "Earned" && name !== "Claimed") return;
-  const isEarned = name === "Earned";
-  const account = textOf(args, "account").toLowerCase();
+  // A move leaves the unallotted funds behind. If the new pool takes them over, it reports them as a payment.
+  if (name === "AdoptionClosed") return put({ paidIn: owed + claimed, owed, claimed });
+  if (name !== "Earned" && name !== "PoolClosed" && name !== "Claimed") return;
+  const isEarned = name !== "Claimed";
+  const account = textOf(args, name === "PoolClosed" ? "heir" : "account").toLowerCase();
   const before = earningsOf(database, account);
   const earned = isEarned ? before.earned + amount : before.earned;
   const left = isEarned ? before.owed + amount : before.owed - amount;

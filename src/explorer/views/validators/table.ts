@@ -121,6 +121,12 @@ function changeBy({ name, args }: IndexedEvent, state: string | undefined): Chan
     case "ValidatorRemoved":
       // Only a validator that never registered exits at once. An active validator has just begun to exit.
       return state === "admitted" ? { state: "exited" } : undefined;
+    case "ValidatorReinstated":
+      return {
+        state: state === "exiting" ? "active" : "admitted",
+        operator: textOf(args, "operator"),
+        withdrawable: 0,
+      };
     case "ValidatorRegistered":
       return { state: "active", stake: textOf(args, "stake"), ...contact };
     case "ValidatorUpdated":
