@@ -18,8 +18,9 @@ export async function checkUpgrades(ledger: MeshLedger): Promise<Finding[]> {
 export function contractsFinding(release: Release): Finding {
   const has = `the mesh has contracts of release ${release}`;
   if (release === NEWEST_RELEASE) return ok("upgrade", `${has}, the newest`);
-  const lack = RELEASES[release].changesRoot ? "" : ", which cannot renew or replace the root";
-  return warning("upgrade", `${has}${lack}; the newest is release ${NEWEST_RELEASE}`, remedy("mesh migrate"));
+  const lack = RELEASES[release].changesRoot ? "" : " and cannot renew or replace the root";
+  const faults = `which have known weaknesses (see SECURITY.md)${lack}`;
+  return warning("upgrade", `${has}, ${faults}; the newest is release ${NEWEST_RELEASE}`, remedy("mesh migrate"));
 }
 
 export function profileFinding(isCurrent: boolean): Finding {

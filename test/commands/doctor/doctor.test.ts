@@ -37,11 +37,14 @@ const told = (findings: readonly Finding[], check: Finding["check"]): string =>
     .join("\n");
 
 describe("the upgrades that swarmkeep doctor advises", () => {
-  it("warns that old contracts cannot replace the root", () => {
-    for (const release of [1, 2, 3] as const) {
+  it("advises the move from contracts with known weaknesses", () => {
+    for (const release of [1, 2, 3, 4] as const) {
       expect(told([contractsFinding(release)], "upgrade")).to.match(
-        new RegExp(`^warning: .* release ${release}, which cannot renew or replace the root.*swarmkeep mesh migrate`),
+        new RegExp(
+          `^warning: .* release ${release}, which have known weaknesses .see SECURITY.md.*swarmkeep mesh migrate`,
+        ),
       );
+      expect(contractsFinding(release).message.includes("cannot renew or replace the root")).to.equal(release < 4);
     }
   });
 
