@@ -15,7 +15,7 @@ const READERS: Readonly<Record<string, string>> = {
   "ledger/chain-trial.ts": "one recent block",
   "ledger/checked-history.ts": "those of its caller, and on to the final block",
   "ledger/endpoint.ts": "those of its caller",
-  "ledger/late-records.ts": "the newest 8,192",
+  "ledger/late/changes.ts": "the newest 8,192",
   "ledger/mesh-history.ts": "those of its caller",
   "ledger/compat/submitted-genesis.ts": "the genesis of a successor before release 4; else `confirmedAnchors`",
   "ledger/node-history.ts": "samples",

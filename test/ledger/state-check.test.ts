@@ -71,6 +71,8 @@ const PROVEN: Partial<Record<keyof SavedProjection, Record<string, Forgery>>> = 
     blsKey: (state) => set(office(state)?.blsKey, { xLo: 1n }),
     verificationRoot: (state) => set(office(state), { verificationRoot: word(1) }),
     "a seat": (state) => set(office(state), { committee: office(state)?.committee.with(3, OTHER) }),
+    "its keys are disabled": (state) => set(state, { disabledKeys: 1n }),
+    "the mesh is dissolved": (state) => set(state, { dissolution: { beneficiary: OTHER, blockNumber: 1 } }),
     "a seat is hidden": (state) => set(office(state), { committee: office(state)?.committee.slice(0, 3) }),
   },
   generations: {
