@@ -46,8 +46,8 @@ describe("the transactions that daemons send automatically", () => {
     const encoded = new Set<string>();
     for (const contract of Object.values(CALLED_CONTRACTS)) {
       contract.forEachFunction(({ name, constant }) => {
-        // A function that is only looked up is not sent.
-        const named = new RegExp(`(?<!getFunction\\()"${name}"`);
+        // A function that is only looked up is not sent, and a name in a type argument is not a call.
+        const named = new RegExp(`(?<!getFunction\\()"${name}"(?!>)`);
         if (!constant && encoders.some(({ text }) => named.test(text))) encoded.add(name);
       });
     }
