@@ -12,8 +12,8 @@ import { RELEASES } from "../../../ledger/compat/release.js";
 export async function newestVersion(ledger: MeshLedger, fleetId: number): Promise<number> {
   const { shards } = ledger.contracts;
   const reported = Number(await shards.latestVersion(fleetId, 0));
-  if (ledger.places.all.length === 1 || (await shards.mapOf(fleetId, 0, reported)).terms.version !== 0n)
-    return reported;
+  if (reported === 0 && ledger.places.all.length === 1) return 0;
+  if ((await shards.mapOf(fleetId, 0, reported)).terms.version !== 0n) return reported;
   const { records } = await readMeshState(ledger, { contracts: ["shards"] });
   const posted = Number(records.postings.get(BigInt(fleetId))?.at(-1)?.terms.version ?? 0n);
   return RELEASES[await ledger.release()].ignoresPredecessor ? posted : Math.min(reported, posted);
