@@ -67,8 +67,11 @@ contract GroupKeys is IGroupKeys, MeshContract {
         uint64 current = _generation;
         bool isHandover = next.generation == current && current != 0;
         bytes32 keysHash = keccak256(abi.encode(next.blsKey, next.edKey));
+        ITrustAnchor.Parameters memory parameters = anchor.parameters();
         if (isHandover) {
             if (keysHash != _keysHash) revert KeysOfGenerationChanged(next.generation);
+            // With open admission a thief of the keys needs no statement: it foresees the beacon, and stakes to suit.
+            if (parameters.admission == Quorum.OPEN_ADMISSION) _recordWitness();
         } else {
             // A successor deployment must first take over the predecessor's keys; it cannot generate keys before the
             // move.
@@ -98,7 +101,7 @@ contract GroupKeys is IGroupKeys, MeshContract {
             next.verificationRoot,
             next.committee
         );
-        if (isHandover) _beginProbation(next.epoch);
+        if (isHandover) _beginProbation(next.epoch, parameters);
         else _endProbation();
     }
 
@@ -163,7 +166,7 @@ contract GroupKeys is IGroupKeys, MeshContract {
     function recordWitness() external {
         if (msg.sender != anchor.rotation()) _requireCaller(anchor.registry());
 
-        if (_witnesses.isDue(_witnessPeriod())) _addWitness(currentWitness());
+        _recordWitness();
     }
 
     /// @inheritdoc IGroupKeys
@@ -304,6 +307,10 @@ contract GroupKeys is IGroupKeys, MeshContract {
         return anchor.parameters().recoverySeconds;
     }
 
+    function _recordWitness() private {
+        if (_witnesses.isDue(_witnessPeriod())) _addWitness(currentWitness());
+    }
+
     function _addWitness(Witness memory witness) private {
         _witnesses.add(witness);
         emit WitnessRecorded(witness.epoch, Witnesses.endOf(witness.time, _witnessPeriod()));
@@ -379,8 +386,7 @@ contract GroupKeys is IGroupKeys, MeshContract {
     /// @dev Sets the head that the new committee must post, and the deadline. The previous committee has shares of the
     /// same keys but cannot produce that head: its honest members do not sign for ticks after their epoch, and f faulty
     /// members are below the threshold.
-    function _beginProbation(uint64 epoch_) private {
-        ITrustAnchor.Parameters memory parameters = anchor.parameters();
+    function _beginProbation(uint64 epoch_, ITrustAnchor.Parameters memory parameters) private {
         if (parameters.probationHeads == 0) return _endProbation();
         // Compute the required head from the clock, not from the newest posted head: earlier heads may be signed but
         // not posted yet.

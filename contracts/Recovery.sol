@@ -107,6 +107,9 @@ contract Recovery is IRecovery, SwarmGoverned {
     function declareCompromise(uint64 number) external {
         _requireStage(number, Stage.Requested);
         if (!_standing.isCompromised) revert NotCompromised(number);
+        // After a move, a former root key can seat its own committee here. By declarations it could have exiting
+        // validators reinstated again and again, which restarts their unbonding.
+        if (anchor.hasMovedOn()) revert MeshClosed();
         IGroupKeys.Witness[] memory committees = _declaringCommittees();
 
         uint256 lastSeat = 0;
@@ -186,6 +189,8 @@ contract Recovery is IRecovery, SwarmGoverned {
         bool isOpen = anchor.parameters().admission == Quorum.OPEN_ADMISSION;
         (_nextSuspect, _suspectsEnd) = (isChanged && isOpen ? 0 : oldest.candidates, uint64(registry.candidateCount()));
         (_formerSeats, _formerAttestations) = (oldest.seats, oldest.attestations);
+        // The ceremony of an earlier request would end the recovery before the thief's changes are undone.
+        activationDeadline = 0;
         groupKeys.disableKeys();
     }
 

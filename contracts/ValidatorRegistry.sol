@@ -102,8 +102,12 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
         for (uint256 i = 0; i < members.length; i++) {
             (address account, bytes32 operator) = (members[i].account, members[i].operator);
             Validator storage member = _validators[account];
-            if (_isRevokedDevice(member)) _remove(account);
-            if (member.operator != 0) continue;
+            if (member.state != State.None) {
+                if (!groupKeys.areKeysDisabled()) continue;
+                // The thief may have made itself the registrar of a device, and could then hold it at any time.
+                if (member.isDevice) _remove(account);
+                if (member.operator != 0) continue;
+            }
             if (operator == 0 || candidateOf[operator] != address(0) || Operators.isReserved(operator)) {
                 operator = Operators.ofAccount(account);
             }
@@ -370,7 +374,7 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
 
     /// @dev Whether `account` is in the committee that moves here.
     function _isInFormerOffice(address account) private view returns (bool) {
-        return IGroupKeys(anchor.predecessor().groupKeys()).seatOf(account) != 0;
+        return SwarmGoverned(_predecessor).groupKeys().seatOf(account) != 0;
     }
 
     function _requireRecovery() private view {
@@ -470,13 +474,12 @@ contract ValidatorRegistry is IValidatorRegistry, Equivocations, Adoption, Reent
     function _isEligible(address account, uint256 minimumStake) private view returns (bool) {
         Validator storage candidate = _validators[account];
         if (candidate.state != State.Active || candidate.jailedUntil != 0) return false;
-        if (_isRevokedDevice(candidate)) return false;
+        if (candidate.isDevice && _isRevoked(Operators.deviceOf(candidate.operator))) return false;
         return 2 * uint256(candidate.stake) >= minimumStake;
     }
 
-    function _isRevokedDevice(Validator storage candidate) private view returns (bool) {
-        if (!candidate.isDevice) return false;
-        return IRevocationList(anchor.revocations()).isRevoked(Operators.deviceOf(candidate.operator));
+    function _isRevoked(uint64 index) private view returns (bool) {
+        return IRevocationList(anchor.revocations()).isRevoked(index);
     }
 
     function _requireState(State expected) private view returns (Validator storage self) {

@@ -48,8 +48,9 @@ interface IGroupKeys {
         uint64 time;
     }
 
-    /// @notice A committee that was in office when a statement changed who may be drawn. For a limited time it may
-    /// declare the keys compromised ({IRecovery-declareCompromise}), as the committee in office may.
+    /// @notice A committee that was in office when a statement changed who may be drawn or, with open admission,
+    /// before a handover. For a limited time it may declare the keys compromised ({IRecovery-declareCompromise}), as
+    /// the committee in office may.
     /// @param time Unix time of the record, which ends after twice `recoverySeconds`.
     /// @param candidates Number of accounts that had been admitted at that time.
     /// @param seats {IRotation-seats} at that time.

@@ -142,7 +142,8 @@ interface IRecovery is ISwarmGoverned {
     /// @notice Last second in which the newest request can be carried out: 30 days after its window. A declared request
     /// does not expire.
     function expiry() external view returns (uint64);
-    /// @notice Last second in which the newest ceremony of a recovery can be activated; 0 after a cancellation.
+    /// @notice Last second in which the newest ceremony of a recovery can be activated; 0 after a cancellation or
+    /// a declaration.
     function activationDeadline() external view returns (uint64);
     /// @notice Whether enough members have declared the keys of the newest request compromised.
     function isDeclared() external view returns (bool);

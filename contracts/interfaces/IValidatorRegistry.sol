@@ -152,10 +152,10 @@ interface IValidatorRegistry is IEquivocations, IAdoption {
     /// candidates; afterwards the call has no effect.
     function adoptAgain(address[] calldata accounts) external;
 
-    /// @notice Admits the members of a recovery that are not known yet, and reinstates those that were removed, or
-    /// whose device is revoked or held. Only the {IRecovery} may call it. If the given operator already has a
-    /// candidate, or is not one that {admit} accepts, the member's operator is `swarmkeep of` in ASCII (12 bytes) and
-    /// the account. So no earlier admission, removal or revocation by a thief of the old keys bars a member.
+    /// @notice Admits the members of a recovery that are not known yet. If the keys are disabled, it also reinstates
+    /// removed members, and makes devices ordinary candidates. Only the {IRecovery} may call it. If the given operator
+    /// already has a candidate, or is not one that {admit} accepts, the member's operator is `swarmkeep of` in ASCII
+    /// (12 bytes) and the account. So no admission, removal, revocation or hold by a thief of the keys bars a member.
     function acceptRecovery(ITrustAnchor.Member[] calldata members) external;
 
     /// @notice Undoes what stolen keys may have done with the candidates at positions [first, end) of {candidates}: it

@@ -12,6 +12,7 @@ import { withLog } from "./attestation-log-fixture.js";
 import { type CeremonyMesh, STAKE, deployMesh, present, register } from "./ceremony-fixture.js";
 import { FAR, SCOPES, connection, openMesh, word } from "./mesh.js";
 import { move, use } from "./move-fixture.js";
+import { contractsOf, signed } from "./recovery-fixture.js";
 import { release1 } from "./releases.js";
 import {
   refreshAll,
@@ -196,5 +197,20 @@ describe("the requirement of attested validators", () => {
     expect(await hasWeight(second)).to.equal(false);
     const third = await move(second);
     expect([await third.rotation.attestations(), await hasWeight(third)]).to.deep.equal([log.target, false]);
+  });
+});
+
+describe("gateways that the root CA names in a recovery of stolen keys", () => {
+  it("stay eligible if a registrar of the thief holds them", async () => {
+    const mesh = await deployMesh(SEATS);
+    await takeOffice(mesh, await mesh.runToAcknowledge());
+    await addGateways(mesh);
+    const { recovery } = await contractsOf(mesh);
+    await recovery.requestRecovery(...(await signed(mesh, { isCompromised: true })));
+    for (const { wallet } of mesh.seated) await recovery.connect(wallet).declareCompromise(1);
+    await recovery.beginRecovery(1);
+    await mesh.revocations.hold(BATCH, [0], [2 ** GATEWAYS - 1]);
+    const gateways = mesh.members.slice(SEATS).map(({ wallet }) => wallet.address);
+    expect(await mesh.registry.eligibleAmong(gateways)).to.equal(0b1111000n);
   });
 });

@@ -4,7 +4,7 @@ import { ZeroAddress, getBytes, id, toBeHex } from "ethers";
 
 import { type CeremonyMesh, type Member, STAKE, deployMesh, register } from "./ceremony-fixture.js";
 import { FAR, signaturesOf, startRekey } from "./generations-fixture.js";
-import { Stage, WINDOW, contractsOf, named, signed, takeOfficeByRecovery } from "./recovery-fixture.js";
+import { Stage, WINDOW, contractsOf, named, passWindow, signed, takeOfficeByRecovery } from "./recovery-fixture.js";
 import {
   deployInOffice,
   handOver,
@@ -48,6 +48,14 @@ async function request(mesh: CeremonyMesh, members: readonly Member[]) {
 async function declare(mesh: CeremonyMesh, members: readonly Member[]): Promise<void> {
   const { recovery } = await contractsOf(mesh);
   for (const { wallet } of members) await recovery.connect(wallet).declareCompromise(1);
+}
+
+/** Sets the parameter `admission` in the anchor's storage, since a genesis with it needs 31 members. */
+async function openAdmission({ chain: { networkHelpers }, anchor }: CeremonyMesh): Promise<void> {
+  const address = await anchor.getAddress();
+  const word = BigInt(await networkHelpers.getStorageAt(address, 9));
+  await networkHelpers.setStorageAt(address, 9, toBeHex(word | (1n << 8n), 32));
+  expect((await anchor.parameters()).admission).to.equal(1n);
 }
 
 /** The thief replaces all candidates by its own, which get every seat at the next handover. */
@@ -154,20 +162,36 @@ describe("a thief of the group keys", () => {
 
   it("does not keep the candidates that it removed out of the draw, with open admission", async () => {
     const mesh = await deployInOffice(4, 6);
-    // Sets the parameter `admission` in the anchor's storage, since a genesis with it needs 31 members.
-    const { networkHelpers } = mesh.chain;
-    const anchor = await mesh.anchor.getAddress();
-    await networkHelpers.setStorageAt(
-      anchor,
-      9,
-      toBeHex(BigInt(await networkHelpers.getStorageAt(anchor, 9)) | (1n << 8n), 32),
-    );
-    expect((await mesh.anchor.parameters()).admission).to.equal(1n);
+    await openAdmission(mesh);
     for (const account of accountsOf(mesh.members)) await remove(mesh, account);
     const recovery = await request(mesh, mesh.seated);
     await declare(mesh, mesh.seated);
     await recovery.beginRecovery(1);
     expect(await mesh.registry.eligibleAmong(accountsOf(mesh.members))).to.equal(0b111111n);
+  });
+
+  it("finds a witness of the committee before a handover, with open admission", async () => {
+    const mesh = await deployInOffice(4, 8);
+    await openAdmission(mesh);
+    const before = accountsOf(mesh.seated);
+    await refreshAll(mesh);
+    await handOver(mesh);
+    expect((await mesh.groupKeys.witnesses()).map(({ committee }) => [...committee])).to.deep.equal([before]);
+  });
+
+  it("cannot keep its candidates by activating the ceremony of an earlier recovery", async () => {
+    const mesh = await deployInOffice(4);
+    const { recovery } = await contractsOf(mesh);
+    await recovery.requestRecovery(...(await signed(mesh)));
+    await passWindow(mesh);
+    await recovery.beginRecovery(1);
+    await recovery.startRecovery(1);
+    await recovery.requestRecovery(...(await signed(mesh, { number: 2n, isCompromised: true })));
+    for (const { wallet } of mesh.seated) await recovery.connect(wallet).declareCompromise(2);
+    await expect(takeOfficeByRecovery(mesh)).to.be.revertedWithCustomError(
+      (await contractsOf(mesh)).generations,
+      "RecoveryLapsed",
+    );
   });
 
   it("gains nothing if the root CA names other members after the declaration", async () => {
@@ -250,6 +274,35 @@ describe("a thief of the group keys", () => {
 });
 
 describe("a thief of the root key", () => {
+  it("cannot lock the stakes that are left at the contracts from which the mesh has moved", async () => {
+    const mesh = await deployInOffice(4);
+    const honest = mesh.seated;
+    await (await prepareMove(mesh)).groupKeys.takeOver();
+    const { recovery } = await contractsOf(mesh);
+    const own = await newAccounts(mesh);
+    await recovery.requestRecovery(...(await signed(mesh, { members: named(mesh, own) })));
+    await passWindow(mesh);
+    await recovery.beginRecovery(1);
+    for (const member of own) await register(mesh, member);
+    await recovery.startRecovery(1);
+    await takeOfficeByRecovery(mesh);
+
+    for (const account of accountsOf(honest)) await remove(mesh, account);
+    const asked = { number: 2n, generation: 2n, isCompromised: true, members: named(mesh, honest) };
+    await recovery.requestRecovery(...(await signed(mesh, asked)));
+    await expect(recovery.connect((own[0] as Member).wallet).declareCompromise(2)).to.be.revertedWithCustomError(
+      recovery,
+      "MeshClosed",
+    );
+    await recovery.requestRecovery(...(await signed(mesh, { ...asked, number: 3n, isCompromised: false })));
+    await passWindow(mesh);
+    await recovery.beginRecovery(3);
+    await mesh.chain.networkHelpers.time.increase((await mesh.anchor.parameters()).unbondingSeconds);
+    for (const { wallet } of honest) {
+      await expect(mesh.registry.connect(wallet).withdraw()).to.emit(mesh.registry, "StakeWithdrawn");
+    }
+  });
+
   it("cannot have the group keys disabled with a former committee whose record has ended", async () => {
     const mesh = await deployInOffice(4);
     const { honest: former } = await captureSeats(mesh);

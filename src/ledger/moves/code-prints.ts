@@ -772,49 +772,49 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
     creation: {
       anchor: {
         bytes: 24863,
-        hash: "0xf6d5db62c4877a0dcc76da7a88f95ba9837fa26835ee7897a3124862e699acaa",
+        hash: "0x36871d0dc75c883e142137c02126fcaaa65f6fead8a49c697319781dd1798a9f",
         immutables: [],
         links: [],
       },
       groupKeys: {
-        bytes: 19489,
-        hash: "0xf53c6e10af7aa098373c7529d51ccdfc1c48fbb60f3f5d956c0b3cf37d8e6837",
+        bytes: 19531,
+        hash: "0x96e2d6486ef3a719938861482e051a0ecfcc45da15b43bfd7e1ebf5c8c0a6fb0",
         immutables: [],
         links: [],
       },
       registry: {
-        bytes: 26015,
-        hash: "0xdf240e105d989b62441f2565439b1670d6501f4dca49037978849fc35a65ffb0",
+        bytes: 25895,
+        hash: "0xad206687cae3d59be0ba0ac1e715b96c1ef06290c3113155753baecb746bec0f",
         immutables: [],
         links: [],
       },
       fleets: {
         bytes: 37987,
-        hash: "0x8983f256ca423fdab8f9594e7e5cb43ad6794dfda6c9ad430ef5eaecd5929486",
+        hash: "0xa57e675d9140a5c077b168c017dc3c4d60605bf9977ec17f6b95c6173a2d4e1d",
         immutables: [],
         links: [],
       },
       revocations: {
         bytes: 14392,
-        hash: "0xcf11bdd6a80bb670b84d356bea857d5dc378b38d4b48a8fb12d01203d8fe6ccf",
+        hash: "0x90c83fe3082e8cd17f9b3ef9019d9a796be9055ee4c6cc06bb9eb3487e1dcb7d",
         immutables: [],
         links: [],
       },
       rotation: {
         bytes: 34528,
-        hash: "0xe1fbd994ca3032cca47e657116be65c16246bdfacff01b6af2f204ab2c1910cd",
+        hash: "0x9f596091101de762a49ef6b430529897ff6ffa959f8325736fd7b940a5b4d6dd",
         immutables: [],
         links: [],
       },
       ceremony: {
-        bytes: 47277,
-        hash: "0xb213e0467b749e77bc818ad342c24329ffd0dbcf7cf10be9ff804765d869f779",
+        bytes: 47411,
+        hash: "0xa08e053bc5feab6a5fbb05fae6710e9744d96f41bf97007ae30d29d16db852a5",
         immutables: [],
         links: [3142, 6668, 8354],
       },
       judge: {
         bytes: 8980,
-        hash: "0x9ebaab572cd8eaa7e76731e5bc19717ce650a34f8f98f9ce541e9be40ffbaf31",
+        hash: "0xaf9ac96593ccaa6180dd9d3d1efe8c08069ecead23ccb475a478e3af292af04f",
         immutables: [],
         links: [712, 2644],
       },
@@ -826,13 +826,13 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       directory: {
         bytes: 5412,
-        hash: "0x1776763183c50995631027205efe9e216e333b43ddd96a96012cd4824704c8df",
+        hash: "0x63bf534fe9fc767a2e620ae64376f571555d33e3b4f9631eee3cc1cdd06969d9",
         immutables: [],
         links: [],
       },
       attestations: {
         bytes: 10934,
-        hash: "0x6fb0226f17337ec248effe30fbf0f342a93aad2f1b97a9fbc8e07909da233fa1",
+        hash: "0x454cf1305d675f55e63999116c481f9bb112ba323eae096ac0f9855b7f8abe5f",
         immutables: [],
         links: [],
       },
@@ -840,7 +840,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
     deployed: {
       anchor: {
         bytes: 22133,
-        hash: "0x97e0a4119263dfebc5ed8e97733865afc23dd4a1fa2a746f964fa91db62091f9",
+        hash: "0xe62ae466b5c8baf1e5eb7149225597cf32c370583ab68c36aaefb0e1a8bffcdb",
         immutables: [
           869, 1509, 1760, 1819, 2059, 2141, 3415, 3462, 4383, 4418, 5012, 6810, 6892, 8114, 8148, 8195, 8243, 9148,
           9443, 9949, 10567, 12693, 14017, 14145, 15049, 15250, 15451, 15517, 16046, 16084, 16131, 16165, 16267, 16311,
@@ -849,27 +849,27 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
         links: [],
       },
       groupKeys: {
-        bytes: 18475,
-        hash: "0x9b4a6650f40f1fc312ba8da96c3ae2a3d9f720a7910c1b9159c9d953f061e418",
+        bytes: 18517,
+        hash: "0x91277a45a0f4a70c5332dd915ba0855d13a9bdc8d294e6f9ea698c7f2e8843c0",
         immutables: [
-          364, 405, 716, 781, 1023, 1182, 1248, 2107, 4825, 4985, 6247, 7371, 7513, 7691, 9282, 10305, 11152, 11750,
-          12438, 13402, 13956, 15581, 16430,
+          364, 405, 716, 781, 1023, 1182, 1248, 2107, 4825, 4985, 6158, 7282, 7424, 7602, 9265, 10728, 11575, 12159,
+          12847, 13549, 13998, 15623, 16098,
         ],
         links: [],
       },
       registry: {
-        bytes: 24413,
-        hash: "0xe25dd9662ece67d8aa086657abaa89cdce31065f93b3b8c1da4c512c74006860",
+        bytes: 24300,
+        hash: "0xc5c19abf805a188af627d613d885036e7602d351a725eadba07f7b471447fb37",
         immutables: [
-          955, 1669, 2299, 2649, 2813, 3182, 4626, 5010, 5447, 5707, 6459, 7191, 7238, 7617, 9250, 9520, 9988, 10492,
-          11812, 12100, 13561, 13599, 13638, 13671, 13816, 14201, 14526, 14747, 14913, 15011, 15815, 16090, 16844,
-          16962, 17672, 19064, 19222, 19327, 19838, 20008, 20046, 20085, 20808, 20940, 21021, 21901, 21968,
+          955, 1669, 2299, 2649, 2813, 3182, 4626, 4985, 5211, 5648, 5908, 6660, 7392, 7439, 7818, 9451, 9721, 10189,
+          10693, 12013, 12301, 13762, 13800, 13839, 13872, 14017, 14402, 14727, 14948, 15114, 15212, 15914, 16289,
+          17168, 17854, 19246, 19404, 19725, 19895, 19933, 19972, 20695, 20827, 20908, 21788, 21855,
         ],
         links: [],
       },
       fleets: {
         bytes: 16765,
-        hash: "0xefa0bdc28cab7737840b269473eaa3cb958c0ce13231bbe8d4060f8608f567df",
+        hash: "0xbee332ceaec875205f7da496468baa85f449a2a88d77fd247d13224f6e336d00",
         immutables: [
           466, 1477, 1648, 1922, 3371, 3518, 4199, 4267, 4327, 7427, 10511, 10590, 10979, 13806, 13980, 14114, 14472,
           14822, 15075, 15637, 15675, 15936,
@@ -878,7 +878,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       shards: {
         bytes: 18964,
-        hash: "0x9d3ec67f0c4c1d095d421b05edc56f76e904fbaaa9c939f0c62d46dc59c86ad7",
+        hash: "0xaf9437d3ae6bebf84886ce039ceee7935c1139dac89c024d184f4f2f97469c31",
         immutables: [
           371, 456, 2619, 2689, 3069, 3700, 5217, 7286, 7356, 7759, 10305, 10375, 10644, 11135, 13812, 13948, 14240,
           14840, 15276, 16326, 17332, 17370, 17631, 17818, 18020,
@@ -887,7 +887,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       revocations: {
         bytes: 12903,
-        hash: "0xd545c2af56d29342f4b21ff16c9ed68e8014aef4c3cb942ffd1ff386e311946e",
+        hash: "0x2090a692788bd28f49f4352ac1604e9c4c5aab01c3ee6f9754da1d02c59583e0",
         immutables: [
           493, 1826, 2183, 3088, 3720, 3805, 4342, 4941, 4988, 5306, 5695, 5782, 7012, 8482, 8808, 9484, 9522, 9777,
           9815, 9877, 10062, 10571, 11411, 11619, 11750, 11969,
@@ -896,7 +896,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       rotation: {
         bytes: 13145,
-        hash: "0x77149fe3490304817185bd50fcfa673b9d8f1a1c86e5cec67bd1d8f91e5b4dca",
+        hash: "0xeea9a9577518e0f143a19637ea23ce268cbab5dd27cdef0b5c7f53c02dcbb27e",
         immutables: [
           373, 608, 1102, 1429, 1997, 2112, 2229, 2510, 3023, 3092, 3279, 3535, 4158, 4511, 4652, 4753, 5030, 5307,
           5928, 6019, 7200, 7287, 7365, 7511, 7719, 9067, 9634, 10422, 10702, 10960, 11412, 11518, 11619, 12420, 12458,
@@ -906,25 +906,25 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       measurement: {
         bytes: 7608,
-        hash: "0xedc9b05eae72270c55cce3fea89da593338b34db6e3d04f8f39d0e88b4244433",
+        hash: "0x8058588235dff55ca6a406df55118618345bd84aa71a2c36be90b19d817498cc",
         immutables: [198, 238, 548, 615, 1157, 1850, 1984, 2352, 2423, 4314, 5407, 6015, 6477, 6584, 6888],
         links: [],
       },
       reputation: {
         bytes: 3443,
-        hash: "0xe1a3e3b44cf9da1032a1d57582273c23b568ed22595bfbca4fc81672ff4d7dbf",
+        hash: "0x41494d384ba01684fa942c609e21dae714c09b8de3371705a7e0360a25026ddb",
         immutables: [148, 189, 500, 653, 919, 1184, 1331, 2477, 3063],
         links: [],
       },
       rewards: {
         bytes: 5887,
-        hash: "0x76dd367b77ed1f43bfce80c9f85b23d2ef5d2cbfca781f2776fbac64750849e2",
+        hash: "0xf64b870b733529599144baeb0237b5dc70fc9ade994cff179b60d9aec03e8557",
         immutables: [31, 310, 350, 616, 772, 840, 1014, 1582, 1645, 1834, 2509, 3678, 4480, 4663, 5249],
         links: [],
       },
       ceremony: {
         bytes: 24139,
-        hash: "0xd7aa642a138178c7d700448fb7f3fe9b9ec89060b8a27eef9a911339c807a8d9",
+        hash: "0xde001c45841d348cad7e476e23522c7713d4807f96b6b014a54904287b363f03",
         immutables: [
           331, 400, 785, 1911, 2221, 2430, 2749, 2932, 3033, 4812, 6266, 6380, 9250, 9651, 11420, 13507, 13545, 13806,
           14073, 14821, 15079, 15829, 17535, 17810, 17962, 18247, 18965, 19179, 21881, 22420, 23347, 23571, 23879,
@@ -933,7 +933,7 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       generations: {
         bytes: 7430,
-        hash: "0xa4688040cda5ee7622d138860d555db2f0e033314a8df5dd556eab1cc073883f",
+        hash: "0xba7d893ba30d055719f852f240f8f2a8d4d87dd34215ae6e49ede8845d7c380c",
         immutables: [
           222, 291, 360, 717, 843, 1042, 1597, 1673, 1822, 3866, 4051, 4129, 4528, 4684, 4959, 5590, 6757, 6961, 6999,
           7304,
@@ -941,17 +941,17 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
         links: [],
       },
       recovery: {
-        bytes: 12234,
-        hash: "0xd2a4ac0253514fedd65fad67d333733b869d5d313e52342a92e1cd7fe170d237",
+        bytes: 12368,
+        hash: "0xb93482eefae49fe48be9fa44e1d124f75e5921a07b0d965c8d37cd38845ab1bb",
         immutables: [
-          341, 1066, 1169, 2178, 2645, 2978, 3211, 4024, 4162, 4504, 4642, 4819, 5325, 5868, 7433, 8642, 8941, 9312,
-          9457, 9857, 9895, 10200, 10281, 10496, 10754, 10897, 11202,
+          341, 427, 1220, 2340, 2807, 3140, 3373, 4170, 4308, 4638, 4776, 4953, 5459, 6002, 7567, 8776, 9071, 9442,
+          9587, 9991, 10029, 10334, 10415, 10630, 10888, 11031, 11336,
         ],
         links: [],
       },
       judge: {
         bytes: 8950,
-        hash: "0x6c21bc6b2f0a2b565a0fec1731d01c2bc634e43b5bbcd225cfba627a04128672",
+        hash: "0x58e235074bae1aa8937a33d5a05fce8f89a7ade6ac37196d39bb1a73c56a4169",
         immutables: [],
         links: [682, 2614],
       },
@@ -963,13 +963,13 @@ export const CODE_PRINTS: Readonly<Record<Release, ReleasePrints>> = {
       },
       directory: {
         bytes: 4235,
-        hash: "0xf3bb284195af3144ea04265e58d11f178f2c0ff964c81e0c922eac11a69c686f",
+        hash: "0x68dc9aedd97665bcecfe11a327ef054bd0135eb3a2e69aaac6c4c10a03610e8a",
         immutables: [153, 527, 1097, 1867, 1909, 2412, 2450, 2497],
         links: [],
       },
       attestations: {
         bytes: 9756,
-        hash: "0x9d2eda25fffcfd4c994d2953df8944e44f9508271c9af9434f070e6447a3f05c",
+        hash: "0x39cc1ced4200c0963e6f204e6d0535afed3b2e1866cde1bc8fb403d7af7e99a2",
         immutables: [2464, 3796, 7320, 7547, 7589, 7849, 7887, 7934],
         links: [],
       },
