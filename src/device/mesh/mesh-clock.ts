@@ -148,9 +148,9 @@ export class MeshClock implements Clock {
   #correct(error: number): void {
     const own = this.now();
     const [time, machine] = [own - error, own - this.#offset];
-    this.#offset = Math.abs(time - machine) <= TIME_TOLERANCE ? 0 : Math.round(time - machine);
+    this.#offset = Math.round(time - machine);
     this.#corrections++;
-    if (this.#offset === 0) return;
+    if (Math.abs(this.#offset) <= TIME_TOLERANCE) return;
     const details = { machine: Math.floor(machine / 1000), validators: Math.floor(time / 1000) };
     this.#options.onWarning?.(
       new SwarmkeepError(

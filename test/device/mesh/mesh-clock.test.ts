@@ -16,6 +16,8 @@ interface Attack {
   readonly errors: readonly number[];
   /** Seconds by which the machine's clock is ahead. */
   readonly ahead?: number;
+  /** Seconds that all members have added in an earlier check, which has corrected the clock. */
+  readonly earlier?: number;
   readonly dead?: readonly number[];
   readonly network?: (transport: Transport) => Transport;
 }
@@ -35,11 +37,13 @@ for (const n of [4, 7]) {
     });
 
     /** Returns the clock's error in seconds after it has asked the members, and its warnings. */
-    async function outcome({ errors, ahead = 0, dead = [], network = (same) => same }: Attack) {
-      for (const member of mesh.validators) {
-        member.timeError = errors[member.seat - 1] ?? 0;
-        member.misbehaviour = dead.includes(member.seat) ? "dead" : undefined;
-      }
+    async function outcome({ errors, ahead = 0, earlier, dead = [], network = (same) => same }: Attack) {
+      const answerWith = (added: readonly number[]): void => {
+        for (const member of mesh.validators) {
+          member.timeError = added[member.seat - 1] ?? 0;
+          member.misbehaviour = dead.includes(member.seat) ? "dead" : undefined;
+        }
+      };
       const warnings: string[] = [];
       const steady = (): number => mesh.clock.now() + delayed;
       const clock = new MeshClock({
@@ -50,6 +54,11 @@ for (const n of [4, 7]) {
         onWarning: ({ code }) => void warnings.push(code),
       });
       delayed = 0;
+      if (earlier !== undefined) {
+        answerWith(liars(n, earlier));
+        await clock.check({ ...trust, generation: 0 });
+      }
+      answerWith(errors);
       await clock.check(trust);
       return { error: Math.trunc((clock.now() - steady()) / 1000) + 0, warnings };
     }
@@ -98,6 +107,11 @@ for (const n of [4, 7]) {
       const ahead = -Math.floor(mesh.clock.now() / 1000);
       const found = await outcome({ errors: liars(f, ahead), ahead });
       expect(found).to.deep.equal({ error: 0, warnings: ["device-clock-wrong"] });
+    });
+
+    it("does not return to a wrong machine's clock that t - 1 members come close to", async () => {
+      const found = await outcome({ errors: liars(t - 1, 19), ahead: 38, earlier: 3_600 });
+      expect(found.error).to.be.within(0, 20);
     });
 
     it("follows t members that agree", async () => {
