@@ -137,7 +137,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const followRoots = async (signal: AbortSignal | undefined): Promise<void> => {
     await mesh.followRoots(signal);
     if (mesh.trust.roots === undefined || store.isShared === true) return;
-    if (await keepChain(store, timeSince(mesh.trust, clock))) await keepAuthority(store, mesh, checks.device, signal);
+    const now = timeSince(mesh.trust, clock);
+    if (await keepChain(store, now)) await keepAuthority(store, mesh, checks.device, now, signal);
   };
   const needCertificate = async (): Promise<Uint8Array> => {
     const stored = await store.certificate();
@@ -252,7 +253,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     if (provisioning.firstBoot === true) await keystore.keepCode?.(undefined);
     await clearListing(listingPath, Infinity);
     await defaultIssuer.storeAgreed(mesh.quorum.f);
-    if (terms.x509.want !== "none") await keepAuthority(store, mesh, checks.device, signal);
+    if (terms.x509.want !== "none") await keepAuthority(store, mesh, checks.device, seconds(clock), signal);
     return issued;
   };
 

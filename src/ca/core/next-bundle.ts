@@ -91,7 +91,7 @@ export function nextBundle(
       field: "bundle.crossCertificates",
     });
   }
-  if (trusted === undefined) return { bundle: offered, trust: found, isNew: true };
+  if (trusted === undefined) return accepted(offered, found);
   expectSuccession(found, trusted);
 
   const kept = stored && known && !recovered ? { bundle: stored, trust: known, isNew: false } : undefined;
@@ -104,9 +104,9 @@ export function nextBundle(
   }
   if (!isKnownHistory(found, known, pins)) expectHistorySigner(found, trusted);
 
-  const bundle = hasUnknownFormerKeys(found, trusted) ? withoutSuccessions(offered, found) : offered;
+  const bundle = hasUnknownFormerKeys(found, trusted) ? withSafeHandover(offered, found, kept?.trust) : offered;
   const trust = bundle === offered ? found : verifyBundle(bundle, pins, checks);
-  if (kept === undefined || !lacks(trust, kept.trust, pins.now)) return { bundle, trust, isNew: true };
+  if (kept === undefined || !lacks({ bundle, trust }, kept, pins.now)) return accepted(bundle, trust);
   return isValid(kept.trust, pins.now) ? kept : { ...kept, trust: verifyBundle(kept.bundle, pins, checks) };
 }
 
@@ -115,6 +115,23 @@ export function reopenBundle(last: Uint8Array, checks: SignatureChecks, pinned?:
   const rootFingerprint = pinned !== undefined && hasRoot(last, pinned) ? pinned : sha256(decodeBundle(last).root);
   return { bundle: last, trust: verifyBundle(last, { rootFingerprint, now: undefined }, checks), isNew: false };
 }
+
+/**
+ * How far a succession's `since` may lie after the new keys' committee list, in seconds. It is the deadline of the
+ * ceremony's last phase, and the new keys take office within that phase.
+ */
+const MAXIMUM_SINCE_LEAD = 86_400;
+
+/** Only the previous keys sign `since`, so their thief could otherwise keep them valid for ever. */
+function accepted(bundle: Uint8Array, trust: MeshTrust): TrustedBundle {
+  const { former, committee, validity } = trust;
+  const inOffice = committee?.issued ?? validity.notBefore;
+  if (former === undefined || former.since <= inOffice + MAXIMUM_SINCE_LEAD) return { bundle, trust, isNew: true };
+  const message = `the bundle's handover begins ${former.since - inOffice} s after its new keys were in office, but the limit is ${MAXIMUM_SINCE_LEAD} s`;
+  throw new Refusal("wrong-mesh", message, { field: "bundle.successions", advice: STOLEN_KEY_ADVICE });
+}
+
+const STOLEN_KEY_ADVICE = "Fetch the bundle from another source, and inform the founder: a key may be stolen.";
 
 function isValid({ validity }: MeshTrust, now: number | undefined): boolean {
   return now === undefined || now <= validity.notAfter;
@@ -226,25 +243,42 @@ function hasUnknownFormerKeys({ generation, former }: MeshTrust, trusted: Genera
   return trusted.former?.since !== former.since || !isSameKeys(trusted.former.keys, former.keys);
 }
 
-/** @throws Refusal `wrong-mesh` if nothing but the successions leads to the newest keys */
-function withoutSuccessions(offered: Uint8Array, { generation }: MeshTrust): Uint8Array {
-  if (newestFactsIn(offered).generation === generation) {
-    return encodeBundle({ ...decodeBundle(offered), successions: undefined });
+/**
+ * Returns the bundle with the earlier of two handovers from the same keys, since either may be their thief's. Removes
+ * any other handover.
+ * @throws Refusal `wrong-mesh` if nothing but the successions leads to the newest keys
+ */
+function withSafeHandover(
+  offered: Uint8Array,
+  { generation, former }: MeshTrust,
+  known: MeshTrust | undefined,
+): Uint8Array {
+  const [parts, link] = [decodeBundle(offered), known?.generations.at(-1)?.link];
+  if (link && former && known?.former && isSameKeys(former.keys, known.former.keys)) {
+    return former.since < link.since
+      ? offered
+      : encodeBundle({ ...parts, successions: parts.successions?.with(-1, link) });
   }
+  if (newestFactsIn(offered).generation === generation) return encodeBundle({ ...parts, successions: undefined });
   throw new Refusal("wrong-mesh", `the bundle has another succession to generation ${generation} than the known one`, {
     field: "bundle.successions",
-    advice: "Fetch the bundle from another source, and inform the founder: a key may be stolen.",
+    advice: STOLEN_KEY_ADVICE,
   });
 }
 
 /**
- * Whether `found` lacks something that the verifier needs from `known`. Without the committee list, it has no
+ * Whether `offered` lacks something that the verifier needs from `last`. Without the committee list, it has no
  * validators to ask for another bundle. Without the succession to the current keys, it would stop accepting the
- * previous keys, although they stay valid for some time after a re-key.
+ * previous keys, although they stay valid for some time after a re-key. Without the root's certificate of the current
+ * keys, a device has no X.509 chain.
  */
-function lacks(found: MeshTrust, known: MeshTrust, now: number | undefined): boolean {
+function lacks(offered: Omit<TrustedBundle, "isNew">, last: TrustedBundle, now: number | undefined): boolean {
+  const [found, known] = [offered.trust, last.trust];
+  if (known.committee !== undefined && found.committee === undefined) return true;
+  if (found.generation !== known.generation) return false;
   const { former } = known;
   const isRunning = former !== undefined && (now === undefined || isHandover(former, now));
-  const endsHandover = isRunning && found.generation === known.generation && found.former === undefined;
-  return endsHandover || (known.committee !== undefined && found.committee === undefined);
+  if (isRunning && found.former === undefined) return true;
+  const isCertified = (bundle: Uint8Array): boolean => newestFactsIn(bundle).generation === known.generation;
+  return isCertified(last.bundle) && !isCertified(offered.bundle);
 }

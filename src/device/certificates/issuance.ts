@@ -177,7 +177,7 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
       // A failure to update the bundle must not lose the certificate. A later answer of a member triggers the update
       // again.
       await (hasNewCommittee ? mesh.refresh([], signal) : mesh.followRoots(signal)).catch(() => undefined);
-      await Promise.all([keepX509(store, x509), isByFrost && isDirect ? mesh.saveAhead() : undefined]);
+      await Promise.all([keepX509(store, x509, mesh.trust), isByFrost && isDirect ? mesh.saveAhead() : undefined]);
       await store.saveCertificate(certificate);
       return certificate;
     } catch (error) {

@@ -9,9 +9,10 @@ import { decodeCertificateRequest } from "../../ca/core/x509/pkcs10.js";
 import { verifyAuthority } from "../../ca/core/x509/x509-authority.js";
 import { decodeDeviceCertificate, splitNames } from "../../ca/core/x509/x509-leaf.js";
 import { deviceNames, meshLabel } from "../../base/encoding/x509/x509-names.js";
-import type { DeviceSignatures } from "../../base/encoding/signatures.js";
+import type { DeviceSignatures, GroupKeys } from "../../base/encoding/signatures.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { GatherError } from "../../committee/core/gather.js";
+import { type GenerationTrust, isHandover } from "../../committee/core/succession.js";
 import { REFUSED, certifiedNames } from "../../ca/core/names/host-names.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { decodeText } from "../../base/statements/text.js";
@@ -45,8 +46,12 @@ function inTurn<T>(store: DeviceStore, write: () => Promise<T>): Promise<T> {
 }
 
 /** Stores a certificate with its chain, or removes earlier files. */
-export function keepX509(store: DeviceStore, certificate: Uint8Array | undefined): Promise<void> {
-  return inTurn(store, () => writeX509(store, certificate));
+export function keepX509(
+  store: DeviceStore,
+  certificate: Uint8Array | undefined,
+  trust: GenerationTrust,
+): Promise<void> {
+  return inTurn(store, () => writeX509(store, certificate, trust));
 }
 
 /**
@@ -72,7 +77,19 @@ export function keepChain(store: DeviceStore, now: number): Promise<boolean> {
   });
 }
 
-async function writeX509(store: DeviceStore, certificate: Uint8Array | undefined): Promise<void> {
+/**
+ * Whether a CA certificate has the Ed25519 key of `keys`. A bundle's cross-certificates may all be of earlier
+ * generations, whose keys may be stolen, or invented by a thief of the root key.
+ */
+function hasKey(certificate: Uint8Array, keys: GroupKeys): boolean {
+  return equalBytes(decodeX509Certificate(certificate, "certificate").key.bytes, keys.ed25519);
+}
+
+async function writeX509(
+  store: DeviceStore,
+  certificate: Uint8Array | undefined,
+  trust: GenerationTrust,
+): Promise<void> {
   const bundle = await store.bundle();
   if (certificate === undefined || bundle === undefined) {
     await store.savePemFile("certificate", undefined);
@@ -82,20 +99,24 @@ async function writeX509(store: DeviceStore, certificate: Uint8Array | undefined
   const { root, rootHistory, crossCertificates } = decodeBundle(bundle);
   const own = pem("CERTIFICATE", certificate);
   const history = rootHistory && decodeRootHistory(rootHistory, root);
-  const cross = crossFor(certificate, crossCertificates.at(-1) as Uint8Array, history);
-  await keepRoots(store, bundle, decodeDeviceCertificate(certificate).notBefore);
-  await store.savePemFile("chain", own + pem("CERTIFICATE", cross));
+  const { generation, notBefore } = decodeDeviceCertificate(certificate);
+  const { keys } = trust.former?.generation === generation ? trust.former : trust;
+  const cross = crossCertificates.findLast((one) => hasKey(one, keys));
+  await keepRoots(store, bundle, notBefore);
+  await store.savePemFile("chain", cross ? own + pem("CERTIFICATE", crossFor(certificate, cross, history)) : own);
   await store.savePemFile("certificate", own);
 }
 
 /**
  * Fetches the mesh's own certificate if the stored one does not match the newest cross-certificate. Members may not
- * have it yet: TLS software can then trust the root, and the next renewal tries again.
+ * have it yet: TLS software can then trust the root, and the next renewal tries again. If the bundle does not certify
+ * the current keys, fetches nothing, and removes a stored certificate of keys that are no longer accepted.
  */
 export async function keepAuthority(
   store: DeviceStore,
-  mesh: Mesh,
+  mesh: Pick<Mesh, "trust" | "introducedAuthorities" | "fetch">,
   signatures: DeviceSignatures,
+  now: number,
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const bundle = await store.bundle();
@@ -103,6 +124,16 @@ export async function keepAuthority(
   const crossCertificate = decodeBundle(bundle).crossCertificates.at(-1) as Uint8Array;
   const stored = await store.pemFile("ca");
   const known = stored === undefined ? undefined : derOfPem(stored);
+  const { keys, former } = mesh.trust;
+  if (!hasKey(crossCertificate, keys)) {
+    const accepted = former !== undefined && isHandover(former, now) ? [keys, former.keys] : [keys];
+    const isKept =
+      known !== undefined &&
+      isGood(() => decodeX509Certificate(known, "ca")) &&
+      accepted.some((one) => hasKey(known, one));
+    if (stored !== undefined && !isKept) await store.savePemFile("ca", undefined);
+    return;
+  }
   if (known !== undefined && isGood(() => verifyAuthority(known, crossCertificate, signatures))) return;
   try {
     const read = (body: Uint8Array): Uint8Array => {

@@ -131,6 +131,11 @@ const underTheRoot = [
 ];
 
 const CERTIFIED_2 = { crosses: [CROSS_1, CROSS_2], list: LATER_LIST_2 };
+const LAST_LIST_2 = part("last-committee-2", committee(SECOND, { tick: 1_002 }));
+/** The time of `LATER_LIST_2`. */
+const LATER_ISSUED = NOW - 999;
+const handoverAt = (since: number): Uint8Array =>
+  bundle({ list: LATER_LIST_2, successions: [succession(FIRST, SECOND, since)] });
 
 const successions = needing("bls", [
   sequence("committee lists", [
@@ -170,10 +175,32 @@ const successions = needing("bls", [
       "another succession from the retired keys",
       of({ list: THIEF_LIST_2, successions: [succession(FIRST, THIEF_2)] }),
     ),
-    expecting(
-      "wrong-mesh",
-      "a succession to the true keys that prolongs the handover",
-      of({ list: LATER_LIST_2, successions: [succession(FIRST, SECOND, SINCE + DAY)] }),
+    taking(
+      "a succession that prolongs the handover gives way to the known one",
+      handoverAt(SINCE + DAY / 2),
+      2,
+      HANDOVER,
+    ),
+    taking("the known handover is over", bundle({ ...CERTIFIED_2, list: LAST_LIST_2 }), 2, { now: SINCE + DAY }),
+  ]),
+  sequence("a thief of retired keys, and a verifier that has missed the re-key", [
+    first,
+    expecting("wrong-mesh", "a handover more than a day after the list", {
+      bundle: handoverAt(LATER_ISSUED + DAY + 1),
+    }),
+    taking("a handover a day after the list", handoverAt(LATER_ISSUED + DAY), 2, HANDOVER),
+    taking("the true, earlier succession", bundle({ list: LAST_LIST_2, successions: [TO_SECOND] }), 2, HANDOVER),
+    taking("the true handover is over", bundle({ ...CERTIFIED_2, list: committee(SECOND, { tick: 1_003 }) }), 2, {
+      now: SINCE + DAY,
+    }),
+  ]),
+  sequence("a bundle without the certificate of the current keys", [
+    taking("a certified re-key", bundle({ ...CERTIFIED_2, successions: [TO_SECOND] }), 2, HANDOVER),
+    keeping(
+      "only the retired keys are certified",
+      bundle({ list: LAST_LIST_2, successions: [TO_SECOND] }),
+      2,
+      HANDOVER,
     ),
   ]),
   sequence("a bundle without the succession", [

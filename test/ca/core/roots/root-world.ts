@@ -66,8 +66,8 @@ export function cross({ certificate: root, sign }: TestRoot, { generation, keys 
   });
 }
 
-export function link(from: Group, { generation, keys }: Group): Succession {
-  const terms = { generation, ceremony: generation, ...keys, since: NOW };
+export function link(from: Group, { generation, keys }: Group, since = NOW): Succession {
+  const terms = { generation, ceremony: generation, ...keys, since };
   return { ...terms, signature: blstBls.sign(from.secret, successionDigest(terms, externalAad)) };
 }
 

@@ -77,10 +77,12 @@ describe("every verifier of trust bundles", () => {
     await all("the true bundle", ["done"], (one) => one.offer(bundle, mesh.group));
   }
 
-  for (const { title, before, missed, forge, codes, hasTrueKeys } of FORGERIES) {
+  for (const { title, before, missed, forge, codes, hasTrueKeys, isPlausible } of FORGERIES) {
     it(`refuses ${title}, and accepts the true bundle afterwards`, async () => {
       await before?.(mesh);
-      const all = await openAll(({ usesOnlyKeys }) => !(usesOnlyKeys === true && hasTrueKeys === true));
+      const all = await openAll((kind) =>
+        isPlausible === true ? hasOwner(kind) : !(kind.usesOnlyKeys === true && hasTrueKeys === true),
+      );
       await missed?.(mesh);
       const { bundle, signer } = await forge(mesh);
       await all("the forgery", codes, (one) => one.offer(bundle, signer));

@@ -1,10 +1,8 @@
 /** Bundles that an adversary can make with one stolen secret, and all that the mesh has published. */
 import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";
 import { type MeshFacts, createCrossCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
-import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { type TrustBundle, decodeBundle, encodeBundle } from "../../../../src/ca/core/bundle.js";
 import { renewedCertificate } from "../../../../src/ca/core/roots/root-steps.js";
-import { successionDigest } from "../../../../src/committee/core/succession.js";
 import { NOW, externalAad, facts, seed } from "../fixtures.js";
 import { type TestRoot, YEAR, cross, group, link, step, testRoot } from "../roots/root-world.js";
 import { type Group, type ServedMesh, committeeListBy } from "./served-mesh.js";
@@ -27,6 +25,8 @@ export interface Forgery {
   readonly codes: readonly string[];
   /** Whether the bundle's newest keys and committee list are the true ones. */
   readonly hasTrueKeys?: boolean;
+  /** Whether a validator could serve such a bundle, so that only the use of the signer's keys can be refused. */
+  readonly isPlausible?: boolean;
 }
 
 const thief = (generation: number): Group => group(generation, "thief");
@@ -199,12 +199,35 @@ export const FORGERIES: readonly Forgery[] = [
     title: "a handover with which stolen group keys outlive their recovery",
     before: (mesh) => mesh.recover(),
     async forge(mesh) {
-      const terms = { ...link(group(1), group(2)), since: NOW + YEAR };
-      const signature = blstBls.sign(group(1).secret, successionDigest(terms, externalAad));
-      return altered(mesh, group(1), { successions: [{ ...terms, signature }] });
+      return altered(mesh, group(1), { successions: [link(group(1), group(2), NOW + YEAR)] });
     },
     codes: ["generation-old", "bad-signature", "wrong-mesh"],
     hasTrueKeys: true,
+  },
+  {
+    title: "a handover to the true keys that retired keys postpone for decades",
+    missed: rekey,
+    forge: (mesh) => altered(mesh, group(1), { successions: [link(group(1), group(2), NOW + 95 * YEAR)] }),
+    codes: ["wrong-mesh"],
+    hasTrueKeys: true,
+  },
+  {
+    title: "retired group keys whose certificate is the only one left in a true bundle",
+    before: rekey,
+    missed: rekey,
+    forge: async (mesh) => altered(mesh, group(1), { crossCertificates: [await cross(mesh.world.first, group(1))] }),
+    codes: ["generation-old"],
+    isPlausible: true,
+  },
+  {
+    title: "keys that the root key certifies as the ancestors of the true ones",
+    before: rekey,
+    async forge(mesh) {
+      const successions = [link(thief(0), group(1)), link(group(1), group(2))];
+      return altered(mesh, thief(0), { crossCertificates: [await cross(mesh.world.first, thief(0))], successions });
+    },
+    codes: ["generation-old"],
+    isPlausible: true,
   },
   {
     title: "the spare key together with retired group keys",

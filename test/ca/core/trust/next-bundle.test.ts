@@ -41,6 +41,37 @@ describe("the next trust bundle", () => {
     expect(next(last, stripped, { now: NOW + HANDOVER_SECONDS }).isNew).to.equal(true);
   });
 
+  it("keeps the root's certificate of the current keys, but follows a re-key without it", async () => {
+    const { crossCertificates } = decodeBundle(await mesh.bundle());
+    await mesh.rekey();
+    const last = await mesh.bundle();
+    expect(next(last, changed(await mesh.bundle(), { crossCertificates })).bundle).to.equal(last);
+    await mesh.rekey();
+    expect(next(last, changed(await mesh.bundle(), { crossCertificates })).trust.generation).to.equal(3);
+  });
+
+  it("refuses a handover that begins more than a day after the new keys have signed their list", async () => {
+    const last = await mesh.bundle();
+    await mesh.rekey();
+    const bundle = await mesh.bundle();
+    const after = (seconds: number, changes = {}) =>
+      changed(bundle, { successions: [link(group(1), group(2), NOW + seconds)], ...changes });
+    for (const before of [undefined, last]) {
+      expect(next(before, after(86_400)).trust.former?.since).to.equal(NOW + 86_400);
+      expect(codeOfCall(() => next(before, after(86_401)))).to.equal("wrong-mesh");
+    }
+    expect(codeOfCall(() => next(undefined, after(86_401, { committeeList: undefined })))).to.equal("wrong-mesh");
+  });
+
+  it("follows later lists with the earlier of two handovers that the previous keys have signed", async () => {
+    await mesh.rekey({ isCertified: false });
+    for (const since of [NOW + 3_600, NOW - 3_600]) {
+      const forged = changed(await mesh.bundle(), { successions: [link(group(1), group(2), since)] });
+      const { bundle, isNew } = next(forged, await mesh.bundle());
+      expect([isNew, next(bundle, bundle).trust.former?.since]).to.deep.equal([true, Math.min(since, NOW)]);
+    }
+  });
+
   it("returns no expired trust, and takes a valid bundle of the same tick instead", async () => {
     const root = await makeRoot();
     const until = async (notAfter: number, committeeList?: Uint8Array) => {

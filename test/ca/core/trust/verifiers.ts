@@ -14,16 +14,20 @@ import {
   attestationToSign,
   encodeAttestationRecord,
 } from "../../../../src/ca/core/attestation-record.js";
-import type { MeshTrust } from "../../../../src/ca/core/bundle.js";
+import { type MeshTrust, decodeBundle } from "../../../../src/ca/core/bundle.js";
 import { certificatePayload, certificateToSign, encodeCertificate } from "../../../../src/ca/core/certificate.js";
 import { decodeDrlProof, drlHeadToSign, encodeDrlProof, encodeSignedDrlHead } from "../../../../src/ca/core/drl.js";
+import { authorityToSign, signedBySwarm } from "../../../../src/ca/core/x509/x509-authority.js";
 import { GatewayRoots } from "../../../../src/coap/gateway-roots.js";
+import { GatherError } from "../../../../src/committee/core/gather.js";
 import { isSameKeys, keysOf } from "../../../../src/committee/core/succession.js";
+import { keepAuthority } from "../../../../src/device/certificates/x509-files.js";
+import type { DeviceStore } from "../../../../src/device/store.js";
 import { judgeBundle } from "../../../../src/explorer/web/judge-bundle.js";
 import { meshOf } from "../../../../src/explorer/web/judge-trust.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../../../cli/in-process.js";
-import { makeDevice, openTestDevice } from "../../../device/device-fixture.js";
+import { PASSPHRASE, makeDevice, openTestDevice } from "../../../device/device-fixture.js";
 import { type TestMesh, checks } from "../../../device/mesh-fixture.js";
 import {
   NOW,
@@ -89,17 +93,30 @@ export async function deviceFolder(mesh: ServedMesh, devices: TestMesh, start: S
   return path;
 }
 
+/** Whether a device writes `ca.crt` when it is served the CA certificate that `signer` makes for a bundle. */
+async function takesAuthority(store: DeviceStore, trust: MeshTrust, bundle: Uint8Array, signer: Group) {
+  const tbs = authorityToSign(decodeBundle(bundle).crossCertificates.at(-1) as Uint8Array);
+  const served = signedBySwarm(tbs, signer.sign(tbs));
+  const fetch = () => Promise.reject(new GatherError(0, 1, []));
+  await store.savePemFile("ca", undefined);
+  await keepAuthority(store, { trust, introducedAuthorities: [served], fetch }, checks.device, NOW, undefined);
+  return (await store.pemFile("ca")) !== undefined;
+}
+
+/** An agent also accepts a signer by making it the trust anchor of the device's TLS software. */
 async function agentOf(mesh: ServedMesh, devices: TestMesh, start: Start): Promise<Verifier> {
   const path = await deviceFolder(mesh, devices, start);
-  return verifierOf(mesh, "delivery", async (bundle, recovered) => {
-    const { agent } = await openTestDevice(devices, path);
+  async function adopt(bundle: Uint8Array, signer?: Group, recovered?: Uint8Array): Promise<void> {
+    const { agent, store } = await openTestDevice(devices, path);
     try {
       await agent.adoptBundle(bundle, recovered);
-      return agent.trust;
+      if (signer === undefined || (await takesAuthority(store, agent.trust as MeshTrust, bundle, signer))) return;
+      expectAccepted(agent.trust, signer);
     } finally {
       await agent.close();
     }
-  });
+  }
+  return { offer: adopt, recover: (bundle, fingerprint) => adopt(bundle, undefined, fingerprint) };
 }
 
 async function gatewayOf(mesh: ServedMesh, devices: TestMesh, start: Start): Promise<Verifier> {
@@ -168,14 +185,18 @@ const COMMANDS = {
   },
 };
 
+async function succeed(words: readonly string[]): Promise<void> {
+  const { code, stderr } = await swarmkeepInProcess([...words, "--json"], { SWARMKEEP_PASSPHRASE: PASSPHRASE });
+  if (code !== 0) throw Object.assign(new Error(stderr), { code: /"code": ?"([^"]+)"/.exec(stderr)?.[1] });
+}
+
 /** Returns a verifier that runs commands with the global and trust options in `words`. */
 export async function commandsWith(words: readonly string[], command: keyof typeof COMMANDS): Promise<Verifier> {
   const folder = await scratchFolder();
   const [bundlePath, objectPath] = [join(folder, "bundle.cbor"), join(folder, "object")];
   async function run(bundle: Uint8Array, ...given: string[]): Promise<void> {
     await writeFile(bundlePath, bundle);
-    const { code, stderr } = await swarmkeepInProcess([...given, "--bundle", bundlePath, "--json", ...words]);
-    if (code !== 0) throw Object.assign(new Error(stderr), { code: /"code": ?"([^"]+)"/.exec(stderr)?.[1] });
+    await succeed([...given, "--bundle", bundlePath, ...words]);
   }
   return {
     async offer(bundle, signer) {
@@ -193,8 +214,16 @@ async function commandOf(mesh: ServedMesh, command: keyof typeof COMMANDS): Prom
   return verifier;
 }
 
+async function recoverDevice(path: string, bundle: Uint8Array, fingerprint: Uint8Array): Promise<void> {
+  const file = join(await scratchFolder(), "bundle.cbor");
+  await writeFile(file, bundle);
+  await succeed(["device", "recover", "--data", path, "--bundle", file, "--fingerprint", hex(fingerprint)]);
+}
+
 async function onDevice(mesh: ServedMesh, devices: TestMesh, start: Start, ...more: string[]): Promise<Verifier> {
-  return commandsWith(["--data", await deviceFolder(mesh, devices, start), ...more], "message verify");
+  const path = await deviceFolder(mesh, devices, start);
+  const { offer } = await commandsWith(["--data", path, ...more], "message verify");
+  return { offer, recover: (bundle, fingerprint) => recoverDevice(path, bundle, fingerprint) };
 }
 
 const noOwner = (): Promise<void> => Promise.reject(new Error("this verifier has no owner"));
