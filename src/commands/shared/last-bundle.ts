@@ -5,7 +5,8 @@ import { basename, dirname, join } from "node:path";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
-import { writeAtomically } from "../../base/runtime/atomic-file.js";
+import { makeFolder, writeAtomically } from "../../base/runtime/atomic-file.js";
+import { waitForLock } from "../../base/runtime/lock.js";
 import { readBundleFile } from "../../ca/client/bundle-file.js";
 import { type MeshTrust, hasRoot } from "../../ca/core/bundle.js";
 import { type TrustPins, type TrustedBundle, nextBundle, reopenBundle } from "../../ca/core/next-bundle.js";
@@ -23,14 +24,34 @@ export interface BundleOffer {
 }
 
 const FILE_NAME = /^bundle-.+\.cbor$/;
+const LOCK_MILLISECONDS = 30_000;
 
 /**
  * Returns the trust in force after an offer, and stores its bundle.
- * @throws Refusal as `nextBundle`; SwarmkeepError `root-file-damaged`, `generation-file-damaged`, and those of files
+ * @throws Refusal as `nextBundle`; SwarmkeepError `root-file-damaged`, `generation-file-damaged`, `folder-locked`, and
+ * those of files
  */
 export async function takeBundle(offer: BundleOffer, checks: SignatureChecks): Promise<MeshTrust> {
+  const stem = join(dirname(offer.memory), `bundle-${basename(offer.memory, ".json")}`);
+  const [path, lockFolder] = [`${stem}.cbor`, `${stem}.lock`];
+  const unlocked = await decide(path, offer, checks);
+  if (!unlocked.isNew) return unlocked.trust;
+  // The lock has a folder of its own, since a running agent holds that of a device's folder.
+  await makeFolder(lockFolder);
+  const lock = await waitForLock(lockFolder, LOCK_MILLISECONDS);
+  try {
+    // Another command may have stored a later bundle meanwhile.
+    const { bundle, trust, isNew } = await decide(path, offer, checks);
+    if (isNew) await writeAtomically(path, bundle);
+    return trust;
+  } finally {
+    await lock.release();
+  }
+}
+
+/** Returns the bundle in force after an offer. It is new if it has to be written to `path`. */
+async function decide(path: string, offer: BundleOffer, checks: SignatureChecks): Promise<TrustedBundle> {
   const { offered, pins, ofDevice, memory } = offer;
-  const path = join(dirname(memory), `bundle-${basename(memory, ".json")}.cbor`);
   const stored = await readBundleFile(path, checks, pins.rootFingerprint);
   const marks = stored === undefined ? await readVerifierMarks(memory) : undefined;
   if (offer.isNamedByOffer && marks?.minimumGeneration === 0) await expectOnlyMesh(dirname(path), pins, checks);
@@ -45,9 +66,27 @@ export async function takeBundle(offer: BundleOffer, checks: SignatureChecks): P
     limits,
     checks,
   );
+  if (pins.recovered !== undefined) expectRecoveredDevice(offer, trust, checks);
   const before = stored?.bundle ?? ofDevice;
-  if (before === undefined || !equalBytes(bundle, before)) await writeAtomically(path, bundle);
-  return trust;
+  return { bundle, trust, isNew: before === undefined || !equalBytes(bundle, before) };
+}
+
+/** A recovery would not last while the device trusts the stolen keys, since commands also follow the device's bundle. */
+function expectRecoveredDevice(
+  { offered, pins, ofDevice }: BundleOffer,
+  recovered: MeshTrust,
+  checks: SignatureChecks,
+): void {
+  if (ofDevice === undefined && pins.groupKeys === undefined) return;
+  try {
+    const { trust } = nextBundle(ofDevice, offered, { ...pins, recovered: undefined }, checks);
+    if (trust.former === undefined || recovered.former !== undefined) return;
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+  }
+  throw new Refusal("wrong-mesh", "the device whose folder is used has not accepted this recovery", {
+    advice: "Run `swarmkeep device recover` with the same fingerprint first.",
+  });
 }
 
 /**

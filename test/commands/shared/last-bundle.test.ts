@@ -10,14 +10,16 @@ import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { decodeBundle, encodeBundle } from "../../../src/ca/core/bundle.js";
 import { writeGatewayKeys } from "../../../src/coap/folder.js";
+import { takeBundle } from "../../../src/commands/shared/last-bundle.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { NOW, hex, meshId, seed } from "../../ca/core/fixtures.js";
 import { cross, group, link, testRoot } from "../../ca/core/roots/root-world.js";
+import { crossWith } from "../../ca/core/trust/forgeries.js";
 import { type ServedMesh, committeeListBy, servedMesh } from "../../ca/core/trust/served-mesh.js";
 import { commandsWith, deviceFolder } from "../../ca/core/trust/verifiers.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { PASSPHRASE } from "../../device/device-fixture.js";
-import { TestMesh } from "../../device/mesh-fixture.js";
+import { TestMesh, checks } from "../../device/mesh-fixture.js";
 import { codeOf } from "../../errors.js";
 
 const MEMORY = `heads-${hex(meshId.subarray(0, 8))}`;
@@ -110,6 +112,43 @@ describe("the last bundle of commands", () => {
     );
     expect(await codeOf(verifier.offer(stolen, third))).to.equal("wrong-mesh");
     await verifier.offer(await mesh.bundle(), group(2));
+  });
+
+  it("refuses `cert recover` while the device in the folder still trusts the stolen keys", async () => {
+    folder = await deviceFolder(mesh, devices, "bundle");
+    const fingerprint = await mesh.recover();
+    const bundle = await mesh.bundle();
+    expect(await recover("cert", bundle, fingerprint)).to.include("swarmkeep device recover");
+    await recover("device", bundle, fingerprint);
+    expect(await recover("cert", bundle, fingerprint)).to.include("trusted      group keys of generation 2");
+  });
+
+  it("is not rolled back by a concurrent command", async () => {
+    const [first, retired] = [await mesh.bundle(), await mesh.bundle()];
+    await mesh.rekey();
+    const [current, pins] = [await mesh.bundle(), { rootFingerprint: mesh.world.rootFingerprint, now: NOW }];
+    for (const offers of [
+      [current, retired],
+      [retired, current],
+      [current, retired, retired, retired],
+    ]) {
+      const memory = join(await scratchFolder(), "heads.json");
+      const take = (offered: Uint8Array) =>
+        takeBundle({ offered, pins, ofDevice: undefined, memory, isNamedByOffer: false }, checks);
+      await take(first);
+      await Promise.allSettled(offers.map(take));
+      expect(await codeOf(take(retired))).to.equal("generation-old");
+    }
+  });
+
+  it("refuses another mesh under a new root that it has not seen, if --memory names its file", async () => {
+    const memory = ["--data", folder, "--memory", join(folder, "heads.json")];
+    const pinned = (root: Uint8Array) => commandsWith([...memory, "--root", hex(root)], "cert verify");
+    await (await pinned(mesh.world.rootFingerprint)).offer(await mesh.bundle(), group(1));
+    const [second, thief] = [await testRoot("second", 40), group(1, "thief")];
+    const crossCertificates = [await crossWith(second, { keys: thief.keys, meshId: seed("other") })];
+    const forged = encodeBundle({ root: second.certificate, crossCertificates, committeeList: undefined });
+    expect(await codeOf((await pinned(sha256(second.certificate))).offer(forged, thief))).to.equal("root-old");
   });
 
   it("gives a gateway the recovered keys with `coap recover`, and only with their fingerprint", async () => {
