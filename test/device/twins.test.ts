@@ -11,7 +11,7 @@ import { expect } from "chai";
 import { parsePem, pem } from "../../src/base/encoding/pem.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { generateDeviceKey } from "../../src/ca/client/provisioning/identity.js";
-import { CHAIN_PATH, type CertifiedIssuer } from "../../src/ca/core/issuer/chain.js";
+import { CHAIN_PATH, type CertifiedIssuer, type IssuerChain } from "../../src/ca/core/issuer/chain.js";
 import { TWIN_PATH, encodeTwinAnswer } from "../../src/ca/core/issuer/twin-api.js";
 import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
 import { DeviceTls, type IssuerName, peerDevice, tlsMaterial } from "../../src/device/tls/tls.js";
@@ -24,7 +24,7 @@ import {
 } from "../../src/device/tls/tls-folder.js";
 import { pkcs12Form } from "../../src/device/tls/tls-pkcs12.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
-import { makeRoot, meshId } from "../ca/core/fixtures.js";
+import { makeRoot, meshId, rootHolder } from "../ca/core/fixtures.js";
 import { madeChain } from "../ca/core/issuer/made-chain.js";
 import { crlTwinOf, twinOf } from "../ca/core/issuer/made-twins.js";
 import { run, withTool } from "../tools.js";
@@ -226,6 +226,24 @@ describe("a device with the P-256 issuer", () => {
     twins.lie = (seat, path, honest) => (path === TWIN_PATH.twin && seat !== 3 ? other : honest);
     await write();
     expect((await leaf()).serialNumber).not.to.equal(new X509Certificate(earlier).serialNumber);
+  });
+
+  it("takes no P-256 root from the root key and f members, with or without a stored chain", async () => {
+    const now = Math.floor(mesh.clock.now() / 1000);
+    const { chain } = await madeChain({ meshId, now, sequence: 9, rootSeed: 66, sign: rootHolder.sign });
+    const [own, forged] = [twins.chain as IssuerChain, chain].map(({ root }) => pem("CERTIFICATE", root.encoded));
+    for (const liar of [1, 2, 3, 4]) {
+      await device.agent.close();
+      device = await enrolled(256 * (liar + 1));
+      twins.lie = (seat, path, honest) => (path === CHAIN_PATH.chain && seat === liar ? chain.encoded : honest);
+      for (const state of ["without", "with"]) {
+        await write();
+        expect(await text("root.pem"), `seat ${liar} lies to a device ${state} a chain`).to.equal(own);
+      }
+    }
+    twins.chain = chain;
+    await write();
+    expect(await text("root.pem"), "all members serve it").to.equal(forged);
   });
 
   it("lets no member hide a newer chain, and accepts no older chain or list", async () => {

@@ -11,6 +11,7 @@ import {
   type IssuerChain,
   MAXIMUM_CHAIN_LENGTH,
   hasNoDocument,
+  haveSameRootKey,
   underRootInForce,
   usableIssuers,
 } from "../../ca/core/issuer/chain.js";
@@ -61,11 +62,26 @@ export class DeviceChain {
       // The stored chain of a replaced root key serves during the overlap, until the new key has signed one.
       if (newest && kind.isReplaced(newest) && timeSince(mesh.trust, clock) >= (mesh.trust.roots?.overlapUntil ?? 0))
         newest = undefined;
-      return this.#ask(signal, (body) => {
+      const verify = (body: Uint8Array): IssuerChain => {
         const chain = kind.verify(body);
         if (kind.isReplaced(chain)) throw new Refusal("root-old", "the issuer chain is signed by a replaced root key");
-        if (newest === undefined || orderOf(kind, chain) > orderOf(kind, newest)) newest = chain;
-      });
+        return chain;
+      };
+      const isNewer = (chain: IssuerChain): boolean =>
+        newest === undefined || orderOf(kind, chain) > orderOf(kind, newest);
+      const offered: IssuerChain[] = [];
+      let failure = await this.#ask(signal, (body) => offered.push(verify(body)));
+      for (const chain of offered.toSorted((a, b) => orderOf(kind, b) - orderOf(kind, a))) {
+        if (!isNewer(chain)) break;
+        // The root key alone can sign a chain, so a P-256 root that is new to the device needs f + 1 members too.
+        const isConfirmed =
+          (stored !== undefined && haveSameRootKey(chain, stored)) ||
+          offered.filter((other) => haveSameRootKey(chain, other)).length > mesh.quorum.f;
+        const doubt = isConfirmed ? undefined : await this.#ask(signal, (body) => expectRootOf(chain, verify(body)));
+        if (doubt === undefined) newest = chain;
+        else failure ??= doubt;
+      }
+      return failure;
     };
     let failure = await ask();
     const sequence = mesh.trust.roots?.sequence;
@@ -119,6 +135,10 @@ export class DeviceChain {
       throw error;
     }
   }
+}
+
+function expectRootOf(chain: IssuerChain, other: IssuerChain): void {
+  if (!haveSameRootKey(chain, other)) throw new Refusal("root-forged", "the members serve different P-256 roots");
 }
 
 async function storedChain(

@@ -140,6 +140,33 @@ export function leafIssuer(
   return usable.findLast(({ leavesFrom }) => leavesFrom <= now) ?? usable[0];
 }
 
+/** Returns whether the P-256 roots of two chains have the same key. */
+export function haveSameRootKey(a: Pick<IssuerChain, "root">, b: Pick<IssuerChain, "root">): boolean {
+  return equalBytes(a.root.key.bytes, b.root.key.bytes);
+}
+
+/**
+ * Checks a chain against the one that it replaces, if the same root key has signed both. That key alone can then
+ * neither exchange the P-256 root nor undo its revocations. A new root key may, since the operators have approved it.
+ * @throws Refusal `root-forged` or `root-old`
+ */
+export function expectContinues(next: IssuerChain, known: IssuerChain): void {
+  if (!haveSameRootKey(next, known)) {
+    throw new Refusal("root-forged", `issuer chain ${next.sequence} changes the key of the P-256 root`, {
+      field: `${FIELD}.root`,
+      advice: "Run `swarmkeep mesh root replace` first. If the founder has not signed this chain, add `--stolen`.",
+    });
+  }
+  // Either value alone can fall: numbers start again after a theft, and the founder's clock may have been fast.
+  const [list, knownList] = [next.rootCrl, known.rootCrl];
+  if (list.number < knownList.number && list.thisUpdate <= knownList.thisUpdate) {
+    throw new Refusal("root-old", `CRL ${list.number} of the P-256 root is older than CRL ${knownList.number}`, {
+      field: `${FIELD}.rootCrl`,
+      advice: "Sign a new one with `swarmkeep mesh issuer crl`.",
+    });
+  }
+}
+
 /**
  * Returns the bytes to sign. A CBOR array of more than 32 bytes cannot be confused with DER or an EIP-712 digest, which
  * the first root also signs.

@@ -2,7 +2,14 @@
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate, type X509Certificate } from "../../../base/encoding/x509/x509.js";
 import { underFirstKey } from "../compat/first-key-chain.js";
-import { CHAIN_PATH, type ChainTrust, type IssuerChain, MAXIMUM_CHAIN_LENGTH, verifyIssuerChain } from "./chain.js";
+import {
+  CHAIN_PATH,
+  type ChainTrust,
+  type IssuerChain,
+  MAXIMUM_CHAIN_LENGTH,
+  expectContinues,
+  verifyIssuerChain,
+} from "./chain.js";
 import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, verifyRootCrl } from "./root-crl.js";
 import { lastOfEachKey } from "../roots/root-steps.js";
 
@@ -33,6 +40,8 @@ export interface DocumentKind<T extends Signed> {
    * @throws Refusal
    */
   verify(encoded: Uint8Array): T;
+  /** Checks a document against the earlier one of the same root key that it would replace. @throws Refusal */
+  expectContinues?(next: T, known: T): void;
   /** Returns whether a replaced root key has signed a result of `verify`. */
   isReplaced(document: T): boolean;
   /**
@@ -106,6 +115,7 @@ export function chainKind(trust: ChainTrust, signatures: DeviceSignatures): Docu
     ...underAnyRoot(trust, (encoded, rootCertificate) =>
       verifyIssuerChain(encoded, { meshId: trust.meshId, rootCertificate }, signatures),
     ),
+    expectContinues,
     underFirstKey,
     numberOf: ({ sequence }) => sequence,
     timeOf: ({ rootCrl }) => rootCrl.thisUpdate,

@@ -9,6 +9,7 @@ import { HttpError } from "../../../base/net/error-body.js";
 import type { Route } from "../../../base/net/server.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type DocumentKind, type Signed, orderOf, signerOf } from "../../core/issuer/document-kinds.js";
+import { type Rank, outranks } from "../../core/replication.js";
 import { documentFor } from "../compat/first-root.js";
 import { singleFile } from "../replication/record-files.js";
 import { type RecordKind, RecordStore, isDamaged } from "../replication/record-store.js";
@@ -22,7 +23,7 @@ const ONLY_KEY = "newest";
 export type RootInForce = () => { readonly number: number; readonly isOverlap: boolean };
 
 /**
- * Checks a verified version that a client offers. Versions from other members are not checked again, so that a
+ * Checks a verified version that a client offers. Versions from other members skip this check, so that a
  * validator that was away gets the newest one.
  * @throws Refusal
  */
@@ -38,19 +39,24 @@ export class RootDocument<T extends Signed> {
   private constructor(kind: DocumentKind<T>, file: string, inForce: RootInForce, checkOffer?: OfferCheck<T>) {
     this.#kind = kind;
     this.#checkOffer = checkOffer;
+    const rankOf = (document: T): Rank => [orderOf(kind, document), kind.timeOf(document)];
     const records: RecordKind<T> = {
       beginsAt: kind.beginsAt ?? kind.timeOf,
       name: parse(kind.file).name,
       // Decoding includes verification, which needs only the stored root certificates.
       decode: (encoded) => kind.verify(encoded),
-      check(document) {
+      check: (document) => {
         if (signerOf(document) < inForce().number)
           throw new Refusal("root-old", `the ${kind.name} is signed by a replaced root key`);
+        // Checked for replicated versions too: a new validator has no version yet, and so takes any from a client.
+        const known = this.current();
+        if (known !== undefined && signerOf(known) === signerOf(document) && outranks(rankOf(document), rankOf(known)))
+          kind.expectContinues?.(document, known);
       },
       // A document signed by the previous root key stays valid during the overlap. A stolen key has no overlap.
       isInForce: (document) => signerOf(document) >= inForce().number - Number(inForce().isOverlap),
       keyOf: () => ONLY_KEY,
-      rankOf: (document) => [orderOf(kind, document), kind.timeOf(document)],
+      rankOf,
     };
     this.store = new RecordStore(records, singleFile(file));
   }

@@ -29,6 +29,8 @@ export interface MadeChainOptions extends Partial<Pick<IssuerChainFields, "seque
   /** Public keys of the issuers 1, 2; by default that of `plainKey(101)`. */
   readonly keys?: readonly Uint8Array[];
   readonly generation?: number;
+  /** The seed of the P-256 root's key; 2 by default. */
+  readonly rootSeed?: number;
   /** Signs with the key of the first root; by default that of `first`. */
   readonly sign?: (message: Uint8Array) => Uint8Array | Promise<Uint8Array>;
 }
@@ -36,7 +38,7 @@ export interface MadeChainOptions extends Partial<Pick<IssuerChainFields, "seque
 /** Returns a chain whose issuers are valid and sign leaves from an hour before `now`. */
 export async function madeChain(options: MadeChainOptions) {
   const { meshId, now, keys = [plainKey(101).key.bytes], generation = 1, sequence = 1, wanted } = options;
-  const [first, second] = [await madeRoot(1, now), await madeRoot(2, now)];
+  const [first, second] = [await madeRoot(1, now), await madeRoot(options.rootSeed ?? 2, now)];
   const { certificate: root, sign } = second;
   const notBefore = now - 3_600;
   const hosts = { dns: ["localhost"], ip: [Uint8Array.of(127, 0, 0, 1)] };

@@ -5,6 +5,7 @@ import { expect } from "chai";
 
 import { der, derOid, derSequence } from "../../../../src/base/encoding/der.js";
 import { toHex0x } from "../../../../src/base/encoding/hex.js";
+import { Refusal } from "../../../../src/base/encoding/refusal.js";
 import {
   type TbsFields,
   caExtensions,
@@ -26,10 +27,11 @@ import {
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
 import { leftOutCertificates } from "../../../../src/ca/client/roots/ledger-certificates.js";
 import { decodeBundle } from "../../../../src/ca/core/bundle.js";
-import { CHAIN_PATH, createIssuerChain } from "../../../../src/ca/core/issuer/chain.js";
+import { CHAIN_PATH, type IssuerChainFields, createIssuerChain } from "../../../../src/ca/core/issuer/chain.js";
 import { createRootCrl } from "../../../../src/ca/core/issuer/root-crl.js";
 import { openRootDocuments } from "../../../../src/ca/node/issuer/root-documents.js";
 import { knownAuthority } from "../../../../src/ca/node/issuing/authority.js";
+import type { RecordStore } from "../../../../src/ca/node/replication/record-store.js";
 import { publicKeyStruct } from "../../../../src/ledger/points.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf } from "../../../errors.js";
@@ -227,5 +229,34 @@ describe("validators whose root key is stolen", () => {
     expect(await codeOf(offer(CHAIN_PATH.chain, await chain(old, 2)))).to.equal("expired");
     expect(await codeOf(offer(CHAIN_PATH.chain, await chain({ ...good, issuers }, 2)))).to.equal("generation-unknown");
     await offer(CHAIN_PATH.chain, await chain(good, 2));
+  });
+
+  it("keep their P-256 root and its newest CRL, whether a client or another validator offers the chain", async () => {
+    const world = await rootWorld();
+    const host = { folder: { file: (name: string) => join(world.folder, name) }, mesh: world.mesh };
+    const stores: RecordStore<unknown>[] = [];
+    const replication = { add: (...added: typeof stores) => stores.push(...added) };
+    const member = { replication, nowSeconds: () => NOW, signingStatus: world };
+    const { chain } = await openRootDocuments(host as never, member as never, world.roots);
+    const made = async (sequence: number, rootSeed = 2) =>
+      (await madeChain({ meshId, now: NOW, sequence, rootSeed, sign: world.root.sign })).chain;
+    const [earlier, good, own] = [await made(1), await made(2), await made(3, 66)];
+    await chain.take(good.encoded);
+
+    const forgeries: Record<string, Partial<IssuerChainFields>> = {
+      "its own root above the true issuer's key": own,
+      "its own root without an issuer": { ...own, issuers: [] },
+      "its own root and the highest number": { ...own, sequence: Number.MAX_SAFE_INTEGER },
+      "its own issuer under the true root": { issuers: own.issuers },
+      "its own CRL": { rootCrl: own.rootCrl },
+      "an earlier CRL": { rootCrl: earlier.rootCrl },
+    };
+    for (const [name, fields] of Object.entries(forgeries)) {
+      const { encoded } = await createIssuerChain({ ...good, sequence: 3, ...fields }, world.root.sign);
+      await chain.take(encoded).catch((error: unknown) => expect(error, name).to.be.instanceOf(Refusal));
+      await stores[0]?.merge([encoded], NOW);
+      expect(chain.current()?.sequence, name).to.equal(2);
+    }
+    expect((await chain.take((await made(3)).encoded)).sequence).to.equal(3);
   });
 });
