@@ -48,7 +48,7 @@ export function registerIssuer(mesh: Command): void {
     .option("--root-key-label <label>", "label of the first root's key in the same token, to sign there from now on")
     .option(
       "--replace-root",
-      "replace a P-256 root that expires within a year, or whose folder p256 is lost or was moved away",
+      "renew a P-256 root that expires within a year, or replace one whose folder p256 is lost or was moved away",
     )
     .option("--yes", "do not ask for confirmation of the issuer's lower threshold")
     .action(action(add));
@@ -150,7 +150,7 @@ async function add(context: CommandContext, options: AddCommand): Promise<void> 
     const confirm = (): Promise<void> => confirmCost(mesh, yes);
     const onRootKept = (): void =>
       ownTerminal().write(
-        `warning: the mesh keeps its P-256 root. To replace it, move ${secondRootFolder(operator)} away, then give --replace-root.\n`,
+        `warning: the mesh keeps its P-256 root. To replace it, move ${secondRootFolder(operator)} away, then give --replace-root. Another key needs \`swarmkeep mesh root replace\` first.\n`,
       );
     const adding = { external, token, replaceRoot, confirm, onRootKept };
     const changed = await issuerOperator({ ...operator, root }, mesh).add(adding);

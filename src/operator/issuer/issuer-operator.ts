@@ -17,6 +17,7 @@ import {
   type IssuerChainFields,
   MAXIMUM_ISSUERS,
   createIssuerChain,
+  haveSameRootKey,
   usableIssuers,
 } from "../../ca/core/issuer/chain.js";
 import { chainKind } from "../../ca/core/issuer/document-kinds.js";
@@ -36,7 +37,14 @@ import { signWithFirstKey } from "../compat/first-key.js";
 import { generatedKey } from "./issuer-key.js";
 import type { CertifiedKeys, OperatedMesh } from "./operated-mesh.js";
 import { lifetimeOf, rootList } from "./root-lists.js";
-import { type NewRoot, type RootOwner, createSecondRoot, openSecondRoot, secondRootFolder } from "./second-root.js";
+import {
+  type NewRoot,
+  type RootOwner,
+  createSecondRoot,
+  openSecondRoot,
+  renewSecondRoot,
+  secondRootFolder,
+} from "./second-root.js";
 
 const POLL_MILLISECONDS = 400;
 
@@ -79,7 +87,7 @@ export class IssuerOperator {
 
   /**
    * Creates the P-256 root, has the committee generate a key, and certifies it. Same as `renew` on a mesh that has the
-   * issuer. @throws SwarmkeepError `open-admission`, and errors of `renew` and `createSecondRoot`
+   * issuer. @throws SwarmkeepError `open-admission`, `p256-root-fixed`, and errors of `renew` and `createSecondRoot`
    */
   async add({ confirm, onRootKept, replaceRoot = false, ...place }: AddOptions = {}): Promise<ChainChange> {
     const { keeper, mesh, now } = this.#options;
@@ -88,19 +96,26 @@ export class IssuerOperator {
     const known = await this.#publisher.newest();
     const existing = await openSecondRoot(keeper);
     const isInUse = known !== undefined && isRootOf(existing, known);
-    // Only an expiring file-based root is regenerated. A key in a token or held externally must not silently become a
-    // file.
+    // Only an expiring file-based root is renewed here. Other roots get their certificate from the options.
     const isEnding =
       isInUse && existing?.keptIn === "file" && now() >= deadlineOf("p256-root", known.root.notAfter).warnsFrom;
+    const isPlaced = place.external !== undefined || place.token !== undefined;
     if (known !== undefined && (!replaceRoot || (isInUse && !isEnding))) {
+      // A chain that this folder has never signed may be a thief's.
+      if ((await this.#publisher.stored()) === undefined) await this.#secondRoot(known);
       // Not an error: an earlier run with the same options may have created this root.
-      if (replaceRoot || place.external !== undefined || place.token !== undefined) onRootKept?.();
+      if (replaceRoot || isPlaced) onRootKept?.();
       return this.#renew(await this.#underCurrentRoot(known), false);
     }
     await confirm?.();
-    const second = (isEnding ? undefined : existing) ?? (await createSecondRoot(keeper, mesh.meshId, place, now()));
+    // An expiring root keeps its key, since another key would need a replacement of the first root.
+    if (isEnding && isPlaced) onRootKept?.();
+    const kept = isEnding ? await renewSecondRoot(keeper, mesh.meshId, existing, now()) : existing;
+    const second = kept ?? (await createSecondRoot(keeper, mesh.meshId, place, now()));
     const root = decodeX509Certificate(second.certificate, "root");
-    const number = (known?.lastNumber ?? 0) + 1;
+    if (known !== undefined) this.#expectReplaceable(known, root);
+    // Start again at 1 if a thief of the previous root key has used up the issuer numbers.
+    const number = known === undefined || known.lastNumber >= 2 ** 31 ? 1 : known.lastNumber + 1;
     const begun = await this.#sign(known, async (sequence, time) => {
       const rootCrl = await rootList(second, root, {
         number: sequence,
@@ -350,7 +365,19 @@ export class IssuerOperator {
     throw new SwarmkeepError(`${secondRootFolder(keeper)} does not have the P-256 root of the mesh's issuer chain`, {
       kind: "usage",
       code: "p256-root-differs",
-      advice: "Restore that folder from a backup. If the key is lost, run `swarmkeep mesh issuer add --replace-root`.",
+      advice:
+        "Restore that folder from a backup. If the key is lost, or the chain is not yours, run `swarmkeep mesh issuer add --replace-root`.",
+    });
+  }
+
+  /** Applies the validators' rule before anything is signed: each key of the first root has one P-256 root key. */
+  #expectReplaceable(chain: IssuerChain, root: X509Certificate): void {
+    if (haveSameRootKey({ root }, chain) || this.#publisher.isReplaced(chain)) return;
+    throw new SwarmkeepError("validators accept another key for the P-256 root only from a new key of the first root", {
+      kind: "refused",
+      code: "p256-root-fixed",
+      advice:
+        "Run `swarmkeep mesh root replace`, with `--stolen` if the chain is not yours, and then this command again.",
     });
   }
 
@@ -377,11 +404,11 @@ function stillListed({ rootCrl }: IssuerChain): RevokedIssuer[] {
 }
 
 /**
- * Returns the initial CRL entries for a replacement root. If the new root certificate has the same key (in a token or
- * an external CA), the former issuers still chain to it, so they have to be listed as revoked.
+ * Returns the initial CRL entries for a replacement root. If the new root certificate has the same key, the former
+ * issuers still chain to it, so they have to be listed as revoked.
  */
 function inherited(chain: IssuerChain, root: X509Certificate, time: number): RevokedIssuer[] {
-  if (!equalBytes(root.key.bytes, chain.root.key.bytes)) return [];
+  if (!haveSameRootKey({ root }, chain)) return [];
   return [...stillListed(chain), ...chain.issuers.flatMap((each) => listedAt(chain, each, time))];
 }
 

@@ -16,6 +16,7 @@ import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import {
   type RootAuthority,
   adoptRoot,
+  certifyRoot,
   createRoot,
   createRootInToken,
   hasRoot,
@@ -65,7 +66,7 @@ export async function createSecondRoot(
   if (existsSync(folder) && readdirSync(folder).length > 0)
     await rename(folder, `${folder}-${(await hasRoot(folder)) ? "previous" : "unfinished"}-${randomUUID()}`);
   await makeFolder(folder);
-  const name = `${meshName(meshLabel(meshId))} P-256 root`;
+  const name = nameOf(meshId);
   // Backdate the root, because it is used immediately and TLS software tolerates no clock skew.
   const notBefore = now - CLOCK_SKEW_SECONDS;
   if (external !== undefined) {
@@ -75,6 +76,21 @@ export async function createSecondRoot(
   else await createRoot(folder, keeper.sealer, name, notBefore);
   return openRoot(folder, keeper.sealer);
 }
+
+/** Gives a P-256 root that `createSecondRoot` has generated a new certificate for the same key. */
+export async function renewSecondRoot(
+  keeper: RootOwner,
+  meshId: Uint8Array,
+  root: RootAuthority,
+  now: number,
+): Promise<RootAuthority> {
+  const folder = secondRootFolder(keeper);
+  const profile = { name: nameOf(meshId), now: now - CLOCK_SKEW_SECONDS };
+  await certifyRoot(folder, profile, root.key, (tbs) => root.sign("root", tbs));
+  return openRoot(folder, keeper.sealer);
+}
+
+const nameOf = (meshId: Uint8Array): string => `${meshName(meshLabel(meshId))} P-256 root`;
 
 function expectFit(certificate: X509Certificate, first: RootAuthority): void {
   expectSignsCrls(certificate);

@@ -173,7 +173,8 @@ function custodySigner(key: DigestKey): (message: Uint8Array) => Promise<Uint8Ar
   return async (message) => (await key.sign(sha256(message))).signature;
 }
 
-async function certifyRoot(folder: string, terms: RootProfile, key: DeviceKey, signer: Signer): Promise<void> {
+/** Writes a self-signed certificate for a root key. */
+export async function certifyRoot(folder: string, terms: RootProfile, key: DeviceKey, signer: Signer): Promise<void> {
   const { name, now, lifetime = ROOT_LIFETIMES.usual } = terms;
   const serial = randomBytes(16);
   serial[0] = (serial[0] as number) & 0x7f;

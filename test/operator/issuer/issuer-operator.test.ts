@@ -19,16 +19,24 @@ import {
   writePublicFiles,
 } from "../../../src/operator/issuer/issuer-report.js";
 import { renewFirstRootCrl } from "../../../src/operator/issuer/root-lists.js";
-import { leafIssuer, usableIssuers } from "../../../src/ca/core/issuer/chain.js";
+import { createIssuerChain, leafIssuer, usableIssuers } from "../../../src/ca/core/issuer/chain.js";
 import { isListed } from "../../../src/ca/core/issuer/root-crl.js";
 import { decodeIssuerRecord, encodeIssuerRecords } from "../../../src/ca/core/issuer/record.js";
 import { rootWarnings } from "../../../src/ca/core/issuer/root-deadlines.js";
-import { adoptRoot, openRoot } from "../../../src/operator/mesh/root-ca.js";
+import { addLaterRoot, adoptRoot, createRoot, openRoot, openRootOf } from "../../../src/operator/mesh/root-ca.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { codeOf, errorOf } from "../../errors.js";
 import { BUILT_SOURCES, run, withTool } from "../../tools.js";
-import { plainKey } from "../../ca/core/issuer/made-chain.js";
-import { CRL_LIFETIME, DAY, type OperatorWorld, issuerKey, operatorWorld, recordsOf } from "./operator-world.js";
+import { madeChain, plainKey } from "../../ca/core/issuer/made-chain.js";
+import {
+  CRL_LIFETIME,
+  DAY,
+  MESH_ID,
+  type OperatorWorld,
+  issuerKey,
+  operatorWorld,
+  recordsOf,
+} from "./operator-world.js";
 import { expectDeviceKey } from "../../../src/base/encoding/certified-key.js";
 
 describe("the operator of the P-256 issuer", () => {
@@ -41,6 +49,13 @@ describe("the operator of the P-256 issuer", () => {
   afterEach(removeScratchFolders);
 
   const numbers = (): number[] => world.served().issuers.map(({ number }) => number);
+  /** Returns the folder with its new root. */
+  async function replaceFirstRoot(): Promise<OperatorWorld["keeper"]> {
+    const { sealer, root } = world.keeper;
+    const next = await addLaterRoot(world.path, (empty) => createRoot(empty, sealer, "Next", world.state.now));
+    Object.assign(world.trust, { rootCertificate: next, replacedRoots: [root.certificate] });
+    return { ...world.keeper, root: await openRootOf(next, world.path, sealer) };
+  }
   const warnings = (): string[] =>
     rootWarnings({ chain: world.served(), firstRootCrl: undefined }, world.state.generation, world.state.now);
 
@@ -241,23 +256,41 @@ describe("the operator of the P-256 issuer", () => {
     expect(chain.rootCrl.nextUpdate - chain.rootCrl.thisUpdate).to.equal(10 * DAY);
   });
 
-  it("replaces a lost P-256 root only when asked to", async () => {
+  it("replaces a lost P-256 root only when asked to, and only under a new key of the first root", async () => {
     const { chain } = await world.operator().add();
     await rm(join(world.path, "p256"), { recursive: true });
     expect(await codeOf(world.operator().renew(true))).to.equal("p256-root-differs");
+    expect(await codeOf(world.operator().add({ replaceRoot: true }))).to.equal("p256-root-fixed");
     expect(world.served().sequence).to.equal(chain.sequence);
-    await world.operator().add({ replaceRoot: true });
+    const keeper = await replaceFirstRoot();
+    expect(await codeOf(world.operator(keeper).constrain())).to.equal("p256-root-differs");
+    await world.operator(keeper).add({ replaceRoot: true });
     expect(numbers()).to.deep.equal([2]);
     expect(world.served().root.key).not.to.deep.equal(chain.root.key);
   });
 
-  it("replaces a P-256 root by the command in its warning, before and after its end, and only once", async () => {
+  it("reports a first chain by a thief of the root key, and replaces it whatever its numbers", async () => {
+    const sign = (message: Uint8Array) => world.keeper.root.sign("thief", message);
+    const made = await madeChain({ meshId: MESH_ID, now: world.state.now });
+    const numbered = { ...made.chain, sequence: Number.MAX_SAFE_INTEGER, lastNumber: 0xffff_ffff };
+    const { encoded } = await createIssuerChain(numbered, sign);
+    for (const { chain } of world.validators) await chain.take(encoded);
+    expect(await codeOf(world.operator().add())).to.equal("p256-root-differs");
+    Object.assign(world.trust, { wasRootStolen: true });
+    await world.operator(await replaceFirstRoot()).add({ replaceRoot: true });
+    expect(numbers()).to.deep.equal([1]);
+    expect(world.served().root.key).not.to.deep.equal(made.chain.root.key);
+  });
+
+  it("renews a P-256 root by the command in its warning, before and after its end, and only once", async () => {
     for (const days of [-300, 300]) {
       const { root } = (await world.operator().add()).chain;
       world.state.now = root.notAfter + days * DAY;
       expect((await world.operator().add()).chain.root.key).to.deep.equal(root.key);
       expect(warnings().join()).to.contain("mesh issuer add --replace-root");
-      expect((await world.operator().add({ replaceRoot: true })).chain.root.key).not.to.deep.equal(root.key);
+      const renewed = (await world.operator().add({ replaceRoot: true })).chain.root;
+      expect([renewed.key, renewed.subject]).to.deep.equal([root.key, root.subject]);
+      expect(renewed.notAfter).to.be.above(root.notAfter + 6_000 * DAY);
       expect(warnings()).to.deep.equal([]);
       expect(await world.operator().add({ replaceRoot: true })).to.include({ isChanged: false });
     }
