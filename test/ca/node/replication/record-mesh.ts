@@ -7,6 +7,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { getAddress, toBeHex } from "ethers";
 
 import type { Office } from "../../../../src/ledger/projection.js";
+import { publicKeyStruct } from "../../../../src/ledger/points.js";
+import { toHex0x } from "../../../../src/base/encoding/hex.js";
 import { TokenBuckets } from "../../../../src/base/net/token-buckets.js";
 import { writeAtomically } from "../../../../src/base/runtime/atomic-file.js";
 import { FakeClock, seconds } from "../../../../src/base/runtime/clock.js";
@@ -154,7 +156,10 @@ export class RecordMesh {
   /** @param behind validators that have not read the block yet */
   async rotate(committee: readonly number[], behind: readonly number[] = []): Promise<void> {
     const epoch = ++this.#epoch;
-    const office = { generation: 1n, epoch, ceremony: epoch, committee: committee.map(accountOf) };
+    const { bls, ed25519 } = (this.world.signingStatus.committee as NonNullable<EstWorld["signingStatus"]["committee"]>)
+      .keys;
+    const keys = { blsKey: publicKeyStruct(bls), edKey: toHex0x(ed25519) };
+    const office = { generation: 1n, epoch, ceremony: epoch, committee: committee.map(accountOf), ...keys };
     this.world.signingStatus.projection.apply({
       ...ledgerEvent("groupKeys", "OfficeTaken", office),
       blockNumber: Number(epoch),
