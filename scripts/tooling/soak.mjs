@@ -4,6 +4,7 @@
  * `npm run soak -- --faults 100 [--seed 7]`: the fault campaign on a consortium's ledger (test/e2e/campaign).
  * `npm run soak -- --upgrade 0.3.0`: a mixed committee with the program of that version (test/e2e/upgrade.test.ts).
  *   `guide` follows the upgrade guide on a stored mesh of `up`, and `all` runs every released version and the guide.
+ * `npm run soak -- --contracts 500 [--seed 7]`: that many runs of the model of the contracts (test/contracts/system).
  * `npm run soak -- --long`: the tests that CI runs in a short form, at their full length (test/long-run.ts).
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
@@ -24,6 +25,7 @@ const options = {
   seed: number,
   load: number,
   faults: number,
+  contracts: number,
   upgrade: { type: "string" },
   long: { type: "boolean" },
 };
@@ -34,6 +36,7 @@ for (const [name, value] of Object.entries(values)) {
 }
 if (long) longRuns();
 else if (upgrade !== undefined) await upgrades(upgrade);
+else if (values.contracts !== undefined) contracts();
 else if (values.faults === undefined) rotations();
 else await campaign(Number(values.faults), Number(values.seed ?? 1));
 
@@ -81,6 +84,15 @@ function longRuns() {
   if (other !== undefined) refuse(`--long excludes --${other}`);
   const files = testFiles().filter((path) => readFileSync(path, "utf8").includes('/long-run.js"'));
   for (const path of files) runTests(path, { SWARMKEEP_LONG_RUN: "1" });
+}
+
+function contracts() {
+  const other = Object.keys(values).find((name) => name !== "contracts" && name !== "seed");
+  if (other !== undefined) refuse(`--contracts excludes --${other}`);
+  runTests("test/contracts/system/system.test.ts", {
+    SWARMKEEP_SYSTEM_RUNS: values.contracts,
+    SWARMKEEP_SYSTEM_SEED: values.seed ?? "1",
+  });
 }
 
 function rotations() {
