@@ -1,5 +1,5 @@
 /** What the honest parties do in the life of a mesh, including their own mishaps. A step may fail. */
-import { ZeroAddress } from "ethers";
+import { ZeroAddress, ZeroHash } from "ethers";
 
 import { PARAMETERS } from "../mesh.js";
 import { Actor } from "./actor.js";
@@ -24,10 +24,8 @@ export async function removeValidator(own: Procedures, account: string): Promise
   if ((await own.stateOf(account)) <= State.Active) return false;
   own.world.decisions.push({
     name: `the removal of ${own.world.nameOf(account)}`,
-    holdsAt: async ({ registry }) => {
-      const { state } = await registry.validator(account);
-      return state !== State.Admitted && state !== State.Active;
-    },
+    // An account that has only exited keeps its operator.
+    holdsAt: async ({ registry }) => (await registry.validator(account)).operator === ZeroHash,
   });
   return true;
 }
