@@ -33,7 +33,8 @@ const BY_CONTENT: readonly Rule[] = [
 ];
 const BY_NAME: readonly Rule[] = [
   [/\.recovery\.age$/, "a recovery file"],
-  [/([\\/]|^)key\.der$|\.(p12|pfx)$/, "a private key", "plain"],
+  [/([\\/]|^)key\.der$|\.(p12|pfx)(\.\d{8}-\d{6}(\.\d+)?)?$/, "a private key", "plain"],
+  [/[\\/]psk$/, "a pre-shared key", "plain"],
   [/[\\/](chain[\\/]keys\.json|geth[\\/](nodekey|jwtsecret))$/, "the keys of a ledger node", "plain"],
   [/[\\/](vault-tokens|acme-credential\.json|ready\.txt)$/, "an access token", "plain"],
   [/([\\/.]|^)passphrase$/, PASSPHRASE, "plain"],

@@ -41,7 +41,8 @@ describe("files with key material", () => {
     await newRecoveryFile(file("recovery"));
     await newRecoveryFile(file("alice.age"), undefined, await identityToRecipient(await generateIdentity()));
     await writeFile(file("pem"), newKey().export({ format: "pem", type: "pkcs8" }));
-    for (const name of ["a.1.recovery.age", "passphrase", "key.der"]) await writeFile(file(name), "opaque");
+    for (const name of ["a.1.recovery.age", "passphrase", "key.der", "psk", "tls.p12.20261230-061500"])
+      await writeFile(file(name), "opaque");
     await symlink(file("key.der"), file("link"));
     for (const name of await readdir(folder)) {
       const content = await readFile(file(name));
