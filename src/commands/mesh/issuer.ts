@@ -150,7 +150,7 @@ async function add(context: CommandContext, options: AddCommand): Promise<void> 
     const confirm = (): Promise<void> => confirmCost(mesh, yes);
     const onRootKept = (): void =>
       ownTerminal().write(
-        `warning: the mesh keeps its P-256 root. To replace it, move ${secondRootFolder(operator)} away, then give --replace-root. Another key needs \`swarmkeep mesh root replace\` first.\n`,
+        `warning: the mesh keeps its P-256 root. To replace it, move ${secondRootFolder(operator)} away, then give --replace-root. For another key, run \`swarmkeep mesh root replace\` between these two steps.\n`,
       );
     const adding = { external, token, replaceRoot, confirm, onRootKept };
     const changed = await issuerOperator({ ...operator, root }, mesh).add(adding);
