@@ -217,13 +217,17 @@ function isNewer(found: MeshTrust, known: MeshTrust): boolean {
 
 /**
  * Whether the root history says nothing new, so that its signer does not matter. After a re-key, validators serve the
- * previous generation's history until the root has certified the new keys.
+ * previous generation's history until the root has certified the new keys. A first bundle has no history to compare, so
+ * it has to end at the delivered later root, and be signed by the delivered previous keys.
  */
-function isKnownHistory({ roots }: MeshTrust, known: MeshTrust | undefined, pins: TrustPins): boolean {
+function isKnownHistory({ roots, generations }: MeshTrust, known: MeshTrust | undefined, pins: TrustPins): boolean {
   if (roots === undefined) return true;
   if (known !== undefined) return known.roots !== undefined && equalBytes(roots.body, known.roots.body);
+  const signer = generations.find(({ generation }) => generation === roots.generation);
+  const former = pins.groupKeys?.former;
+  if (pins.laterRoot === undefined || signer === undefined || former === undefined) return false;
   const current = roots.certificates.at(-1) as X509Certificate;
-  return equalBytes(sha256(current.encoded), pins.laterRoot ?? pins.rootFingerprint);
+  return isSameKeys(signer.keys, former.keys) && equalBytes(sha256(current.encoded), pins.laterRoot);
 }
 
 /** A thief of the root key can certify keys of its own as any earlier generation, and retired keys may be stolen. */

@@ -30,7 +30,7 @@ import { damagedFile } from "../store.js";
 import type { MeshOptions } from "./mesh-options.js";
 import { MemberServers } from "../../ca/client/member-servers.js";
 import { RootNews } from "../../ca/client/roots/device-roots.js";
-import { keepRoots } from "../root-file.js";
+import { expectFirstRoot, keepRoots } from "../root-file.js";
 
 export interface AskingOptions<Part = unknown> extends Pick<GatherOptions<CommitteeMember, Part>, "findInvalid"> {
   /** Seats that are left out. */
@@ -188,6 +188,7 @@ export class Mesh {
 
   async #next(bundle: Uint8Array, recovered?: Uint8Array): Promise<TrustedBundle> {
     const { clock, checkClock, store, checks } = this.#options;
+    expectFirstRoot(bundle, store.provisioning.rootFingerprint);
     const at = (now: number | undefined): TrustedBundle =>
       nextBundle(this.#last, bundle, { ...store.provisioning, recovered, now }, checks);
     try {

@@ -141,6 +141,7 @@ export async function rootWorld() {
       signer = group(1),
       groups = [group(1)],
       earlier: Group[] = [],
+      { certificate: root }: TestRoot = first,
     ) {
       const body = encodeHistoryBody({
         generation: signer.generation,
@@ -150,9 +151,9 @@ export async function rootWorld() {
         overlapUntil: 0,
         formerCross: null,
       });
-      const rootHistory = encodeRootHistory(body, signer.sign(historyToSign(body, first.certificate, externalAad)));
+      const rootHistory = encodeRootHistory(body, signer.sign(historyToSign(body, root, externalAad)));
       const crossCertificates = await Promise.all(groups.map((one) => cross(last, one)));
-      return encodeBundle({ root: first.certificate, rootHistory, crossCertificates, committeeList: undefined });
+      return encodeBundle({ root, rootHistory, crossCertificates, committeeList: undefined });
     },
   };
   apply("anchor", "GenesisAccepted", { meshId: toHex0x(meshId) });

@@ -10,7 +10,7 @@ import { codeOf } from "../../../errors.js";
 import { IS_LONG_RUN } from "../../../long-run.js";
 import { NOW, seed } from "../fixtures.js";
 import { group, link, testRoot } from "../roots/root-world.js";
-import { FORGERIES } from "./forgeries.js";
+import { FORGERIES, ownAncestor } from "./forgeries.js";
 import { type ServedMesh, committeeListBy, servedMesh } from "./served-mesh.js";
 import { PROGRAMS, type Verifier, type VerifierKind } from "./verifiers.js";
 
@@ -97,6 +97,13 @@ describe("every verifier of trust bundles", () => {
       await expectFollowed(all);
     });
   }
+
+  it("lets no thief of the group keys give an agent another first root, which it would write to root.pem", async () => {
+    const all = await openAll(({ name }) => /agent/.test(name));
+    const { bundle } = await ownAncestor(mesh, group(1), [group(1)]);
+    await all("the forgery", ["root-forged"], (one) => one.offer(bundle, group(1)));
+    await expectFollowed(all);
+  });
 
   it("starts during a handover under a replaced root, and accepts the previous keys", async () => {
     await replace(mesh);

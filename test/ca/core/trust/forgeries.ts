@@ -69,6 +69,13 @@ async function ownRoot({ world }: ServedMesh, signer: Group, groups: Group[]): P
   return world.forge([step(world.first, root)], root, signer, groups);
 }
 
+/** A history that begins at a root of the adversary, which names the true first root as its successor. */
+export async function ownAncestor(mesh: ServedMesh, signer: Group, groups: Group[]): Promise<Forged> {
+  const { first } = mesh.world;
+  const root = await testRoot("thief", 40);
+  return withTrueList(mesh, await mesh.world.forge([step(root, first)], first, signer, groups, [], root));
+}
+
 /** Puts the true committee list into a forged bundle. */
 async function withTrueList(mesh: ServedMesh, bundle: Uint8Array): Promise<Forged> {
   const { committeeList } = decodeBundle(await mesh.bundle());
@@ -105,6 +112,19 @@ export const FORGERIES: readonly Forgery[] = [
       const steps = [{ certificate, isSpare: false, signature: null }];
       return withTrueList(mesh, await mesh.world.forge(steps, first, thief(0), [thief(0), group(1)]));
     },
+    codes: ["root-forged"],
+    hasTrueKeys: true,
+  },
+  {
+    title: "an ancestor of the root that an invented earlier generation confirms",
+    forge: (mesh) => ownAncestor(mesh, thief(0), [thief(0), group(1)]),
+    codes: ["root-forged"],
+    hasTrueKeys: true,
+  },
+  {
+    title: "an ancestor of the root that retired group keys confirm",
+    before: rekey,
+    forge: (mesh) => ownAncestor(mesh, group(1), [group(1), group(2)]),
     codes: ["root-forged"],
     hasTrueKeys: true,
   },
@@ -216,7 +236,8 @@ export const FORGERIES: readonly Forgery[] = [
     before: rekey,
     missed: rekey,
     forge: async (mesh) => altered(mesh, group(1), { crossCertificates: [await cross(mesh.world.first, group(1))] }),
-    codes: ["generation-old"],
+    // A head names no generation, so its signature fails instead.
+    codes: ["generation-old", "bad-signature"],
     isPlausible: true,
   },
   {
@@ -226,7 +247,8 @@ export const FORGERIES: readonly Forgery[] = [
       const successions = [link(thief(0), group(1)), link(group(1), group(2))];
       return altered(mesh, thief(0), { crossCertificates: [await cross(mesh.world.first, thief(0))], successions });
     },
-    codes: ["generation-old"],
+    // A head names no generation, so its signature fails instead.
+    codes: ["generation-old", "bad-signature"],
     isPlausible: true,
   },
   {

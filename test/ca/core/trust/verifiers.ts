@@ -246,7 +246,7 @@ function explorerOf(mesh: ServedMesh): Verifier {
         registry: hex(registry),
         revocationList: hex(revocationList),
         rootKey: hex(mesh.world.root.key.bytes),
-        laterRoot: hex(sha256(mesh.world.root.certificate)),
+        ...(mesh.world.root !== mesh.world.first && { laterRoot: hex(sha256(mesh.world.root.certificate)) }),
         generations,
       };
       const { accepted, code, words } = judgeBundle(bundle, trust, meshOf(trust), NOW);
