@@ -1,11 +1,14 @@
 /**
- * Detects clock and expiry problems that prevent issuance. The mesh still starts, so that the user can fix them and use
- * keys in custody.
+ * Detects problems that prevent issuance or decisions: a wrong clock, an expired root, disabled group keys. The mesh
+ * still starts, so that the user can fix them, use keys in custody, and withdraw stakes.
  */
 import { decodeX509Certificate } from "../base/encoding/x509/x509.js";
 import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
 import { deadlineOf, describeDeadline, remedyOf } from "../base/statements/deadlines.js";
 import { when } from "../base/statements/time.js";
+import { keyStanding } from "../committee/client/key-standing.js";
+import type { MeshLedger } from "../committee/client/ledger.js";
+import { keysDisabled } from "../committee/core/disabled-keys.js";
 
 /** Returns the cause and its remedy, if there is one. Times are seconds since 1970. */
 export function obstacleAt(now: number, chainTime: number, rootCertificate: Uint8Array): string | undefined {
@@ -17,4 +20,17 @@ export function obstacleAt(now: number, chainTime: number, rootCertificate: Uint
   }
   const root = deadlineOf("root", decodeX509Certificate(rootCertificate, "root").notAfter);
   return now < root.ends ? undefined : `${describeDeadline(root, now)}. ${remedyOf(root)}`;
+}
+
+/** Returns why the ledger accepts no decision of the group keys, with the remedy; undefined if it accepts them. */
+export async function obstacleOfKeys(ledger: MeshLedger): Promise<string | undefined> {
+  const { areStolen, beneficiary } = await keyStanding(ledger);
+  if (beneficiary !== undefined) {
+    return (
+      "the mesh was dissolved, and signs nothing any more. Its chain has to run for `swarmkeep validator exit` and `withdraw`. " +
+      "`swarmkeep up --fresh` creates a new mesh."
+    );
+  }
+  const { message, advice } = keysDisabled();
+  return areStolen ? `${message}. ${advice}` : undefined;
 }

@@ -15,6 +15,7 @@ import { credentialDeadline, renewCredential } from "./local-acme.js";
 import { renewIssuer } from "./local-issuer.js";
 import { type LocalMesh, patiently } from "./local-mesh.js";
 import { fleetsWithShards, renewShards } from "./local-shards.js";
+import { obstacleOfKeys } from "./obstacle.js";
 import { renewOwnNames } from "./own-names.js";
 import { provideGrant } from "./registrar.js";
 
@@ -87,6 +88,9 @@ class Round {
 
   async run(local: LocalMesh, needsOperator: boolean): Promise<void> {
     const { ledger, workspace } = local;
+    const obstacle = await obstacleOfKeys(ledger);
+    this.isPutOff = obstacle !== undefined;
+    if (this.isPutOff) return this.#say(`warning: ${obstacle}`);
     // Renew nothing while the clock differs from the chain's time: a certificate or CRL with wrong dates would replace
     // the valid one.
     this.isPutOff = Math.abs((await blockTime(ledger.endpoint)) - seconds(systemClock)) > CLOCK_SKEW_SECONDS;

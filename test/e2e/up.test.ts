@@ -69,6 +69,27 @@ async function loseNoRevocation(folder: string, enrol: string): Promise<void> {
   expect(await refusal()).to.contain("(revoked)");
 }
 
+/** Dissolves the running mesh, which then has to start again, so that its stakes can be withdrawn. */
+async function dissolve(folder: string): Promise<void> {
+  const passphrase = (await readFile(join(folder, "passphrase"), "utf8")).trim();
+  const run = (role: string, ...words: string[]): Promise<string> =>
+    succeed([...words, "--data", join(folder, role)], { SWARMKEEP_PASSPHRASE: passphrase });
+  const proposal = join(await scratchFolder(), "dissolution.json");
+  await run("operator", "mesh", "dissolve", "--beneficiary", `0x${"11".repeat(20)}`, "--out", proposal);
+  for (const n of [1, 2, 3, 4]) await run(`validators/${n}`, "validator", "approve", "--statement", proposal, "--yes");
+  expect(await run("operator", "mesh", "dissolve", "--statement", proposal, "--yes")).to.contain(
+    "The mesh is dissolved.",
+  );
+  await stopEveryUp();
+
+  expect((await up(["--data", folder])).printed).to.contain("warning: the mesh was dissolved");
+  const mesh = join(folder, "operator", "mesh.json");
+  expect(await run("validators/1", "validator", "exit", "--mesh", mesh, "--yes")).to.contain("can be withdrawn from");
+  expect(await run("operator", "mesh", "status"))
+    .to.match(/ seat \d +exiting /)
+    .and.not.to.contain("FAULTY");
+}
+
 describe("swarmkeep up", () => {
   after(async () => {
     await stopEveryUp();
@@ -165,6 +186,7 @@ describe("swarmkeep up", () => {
     expect(hourly.stderr).to.contain("(mesh-differs)").and.to.contain("--rotate 86400s, not 3600s");
 
     await loseNoRevocation(folder, enrol);
+    await dissolve(folder);
   });
 
   it("reports a port in use before it creates anything", async () => {

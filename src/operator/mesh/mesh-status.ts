@@ -212,7 +212,9 @@ function describeMember(member: MeshStatus["members"][number]): string {
   const { account, seat, state, answers, problem, quality, reputation, endpoint, operatorName } = member;
   const place = seat === undefined ? "no seat" : `seat ${seat}`;
   const fault = member.condition?.state === "waits" ? "WAITING" : "FAULTY";
-  const condition = problem === undefined ? state : answers === true ? fault : "DOWN";
+  // No validator of a dissolved mesh signs. Its state shows whether it has exited.
+  const isFine = problem === undefined || member.condition?.cause === "dissolved";
+  const condition = isFine ? state : answers === true ? fault : "DOWN";
   const rating = `quality ${String(quality).padEnd(2)} reputation ${String(reputation).padEnd(2)}`;
   const version = `version ${(member.version ?? "unknown").padEnd(7)}`;
   const why = member.condition === undefined ? "" : ` ${describeCondition(member.condition)}`;

@@ -61,7 +61,9 @@ export const DISSOLUTION = new ProposalKind<"Dissolution", DissolutionFields, Di
       return [`The reward pool has ${formatEther(await contracts.rewards.unallotted())}.`];
     }
     const owed = formatEther(await contracts.rewards.owed(beneficiary));
-    return [`The beneficiary can claim ${owed}: with \`swarmkeep mesh claim\` if it is the founder's account.`];
+    return [
+      `The mesh is dissolved. The beneficiary can claim ${owed}: with \`swarmkeep mesh claim\` if it is the founder's account.`,
+    ];
   },
   async signByRoot(ledger, root, proposal, digest) {
     expectInForce(root, await readRoots(ledger));
