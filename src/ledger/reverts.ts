@@ -17,6 +17,7 @@ const LIBRARY_ERRORS = [
   "error CertificateNotInForce(uint64 notBefore, uint64 expires)",
   "error CertificateOfOtherKeys(uint64 found, uint64 current)",
   "error AnchorSuperseded(address successor)",
+  "error GroupKeysDisabled()",
   "error DeviceNotCertified(uint64 device)",
   "error DeviceRevoked(uint64 device)",
   "error MessageTimeInvalid(uint64 signedAt)",

@@ -1,4 +1,5 @@
 /** Dissolutions: the root CA and the committee together end a mesh, which frees all stakes. */
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { ZeroAddress } from "ethers";
 
 import { formatEther } from "../../../base/statements/ether.js";
@@ -67,7 +68,8 @@ export const DISSOLUTION = new ProposalKind<"Dissolution", DissolutionFields, Di
   },
   async signByRoot(ledger, root, proposal, digest) {
     expectInForce(root, await readRoots(ledger));
-    return { ...proposal, rootSignature: await root.sign(`dissolution-${proposal.expiry}`, digest) };
+    const name = `dissolution-${bytesToHex(digest.subarray(0, 4))}`;
+    return { ...proposal, rootSignature: await root.sign(name, digest) };
   },
   call({ beneficiary, expiry, rootSignature }) {
     if (rootSignature === undefined) throw new TypeError("the root key signs a dissolution before it is submitted");
