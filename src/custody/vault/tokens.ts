@@ -90,11 +90,24 @@ export async function grantOf(path: string, token: string): Promise<Grant | unde
         details: { path },
       });
     }
-    const operations = operationsIn(words, path);
-    const names = words.filter((word) => !word.startsWith(ALLOW));
-    if (timingSafeEqual(digest(known), given)) found = new Grant(names, operations, Math.floor(mtimeMs / 1_000));
+    const grant = grantIn(words, path, Math.floor(mtimeMs / 1_000));
+    if (timingSafeEqual(digest(known), given)) found = grant;
   }
   return found;
+}
+
+/**
+ * Reads the words that follow a token. A trailing comment grants nothing. Older versions read it as keys and operations,
+ * so it keeps the restrictions that it had there: otherwise `<token> # note` would become a root token.
+ */
+function grantIn(words: readonly string[], path: string, since: number): Grant {
+  const comment = words.findIndex((word) => word.includes("#"));
+  const stated = comment < 0 ? words : words.slice(0, comment);
+  const names = stated.filter((word) => !word.startsWith(ALLOW));
+  const mentioned = operationsIn(words, path);
+  if (comment < 0) return new Grant(names, mentioned, since);
+  if (names.length === 0) return new Grant([], [], since);
+  return new Grant(names, operationsIn(stated, path) ?? USES.filter((one) => mentioned?.includes(one) ?? true), since);
 }
 
 function operationsIn(words: readonly string[], path: string): Permission[] | undefined {
