@@ -36,7 +36,8 @@ const BY_NAME: readonly Rule[] = [
   [/([\\/]|^)key\.der$|\.(p12|pfx)(\.\d{8}-\d{6}(\.\d+)?)?$/, "a private key", "plain"],
   [/[\\/]psk$/, "a pre-shared key", "plain"],
   [/[\\/](chain[\\/]keys\.json|geth[\\/](nodekey|jwtsecret))$/, "the keys of a ledger node", "plain"],
-  [/[\\/](vault-tokens|acme-credential\.json|ready\.txt)$/, "an access token", "plain"],
+  // Includes the copies that editors and people make of the token file.
+  [/[\\/]([^\\/]*vault-tokens[^\\/]*|acme-credential\.json|ready\.txt)$/, "an access token", "plain"],
   [/([\\/.]|^)passphrase$/, PASSPHRASE, "plain"],
 ];
 

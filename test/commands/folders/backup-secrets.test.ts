@@ -234,6 +234,17 @@ describe("a stolen backup", function () {
     }
   });
 
+  it("reveals no token of a copy that an editor or a person has made of the token file", async () => {
+    await make("keys", folder);
+    const names = ["vault-tokens~", "vault-tokens.bak", ".vault-tokens.swp", "#vault-tokens#", "old-vault-tokens"];
+    const token = randomBytes(32).toString("hex");
+    for (const name of names) await writeFile(join(folder, name), token, { mode: 0o600 });
+    expect(await plainOf()).to.deep.equal([]);
+    expectNoSecret(gunzipSync(await readFile(file)), [token]);
+    expect((await restore(PASSPHRASE)).code).to.equal(0);
+    for (const name of names) expect(await readFile(join(target, name), "utf8")).to.equal(token);
+  });
+
   it("is refused if its encrypted secrets were swapped", async () => {
     await FOLDERS["keys"]?.make(folder);
     await backUp();
