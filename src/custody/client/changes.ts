@@ -129,7 +129,13 @@ export function notCustomer(what: string): SwarmkeepError {
 }
 
 /** Error codes that reject the request itself, and do not indicate a faulty custodian. */
-const ANSWERS = new Set(["custody-unapproved", "custody-approver", "custody-customer", "custody-own-removal"]);
+const ANSWERS = new Set([
+  "custody-unapproved",
+  "custody-approver",
+  "custody-customer",
+  "custody-own-removal",
+  "custody-second-vote",
+]);
 
 /**
  * Sends a request to all custodians, and returns the latest of the timestamps in their replies.

@@ -284,6 +284,12 @@ export class Custodian {
     return { records: withoutRivals(kept).map(({ record }) => recordDigest(record)), deletion, changes };
   }
 
+  /** Whether a key names a client as its customer, or as a user or an approver. */
+  async isMember(keyId: Uint8Array, client: Uint8Array): Promise<boolean> {
+    const kept = await readKey(this.#options.vault, bytesToHex(keyId));
+    return kept !== undefined && isUser(kept, client);
+  }
+
   /**
    * Whether the caller is a current, standby or former custodian of the key. A former one may still hold a competing
    * version.

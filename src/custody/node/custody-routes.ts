@@ -4,11 +4,12 @@
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { malformed } from "../../base/encoding/refusal.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
 import { encodeAuditAnswer } from "../core/audit.js";
 import { ECDSA_BODY_BYTES } from "../core/ecdsa-requests.js";
-import { encodeOperationRequests } from "../core/operation-approval.js";
+import { decodeApproveRequest, encodeOperationRequests } from "../core/operation-approval.js";
 import { ENVELOPE_BYTES, decodeEnvelope, encodeDelegatedResult } from "../core/delegated-request.js";
-import { COMMIT_BODY_BYTES, RUN_BODY_BYTES, encodeCustodyStatus } from "../core/requests.js";
+import { COMMIT_BODY_BYTES, RUN_BODY_BYTES, decodeChangeRequest, encodeCustodyStatus } from "../core/requests.js";
 import { RECORD_REQUEST_BYTES, encodeComplete } from "../core/succession.js";
 import { REPORT_BYTES } from "../core/signed-part.js";
 import { encodeSubkeys } from "../core/subkeys.js";
@@ -58,11 +59,14 @@ export function custodyRoutes(
     [CUSTODY_PATH.ordered, (body, user) => custodian.orders.perform(decodeEnvelope(body), user, identify)],
     [
       CUSTODY_PATH.granted,
-      (encoded, client) => {
+      async (encoded, client) => {
         const { authority, path, body } = decodeEnvelope(encoded);
         const answer = ofUsers.get(path);
         if (answer === undefined) throw malformed("envelope.path", "is not a request that an account can make");
-        return answer(body, grantingAccount(authority, client, custodian.nowSeconds()));
+        const account = grantingAccount(authority, client, custodian.nowSeconds());
+        const keyId = votedKey(path, body);
+        if (keyId !== undefined && (await custodian.isMember(keyId, client))) throw secondVote();
+        return answer(body, account);
       },
     ],
   ]);
@@ -78,6 +82,22 @@ export function custodyRoutes(
       body: encodeDelegatedResult(await custodian.orders.coordinate(body, peer.certificate, identify, signal)),
     })),
   ];
+}
+
+/** Returns the key's id if a request is a vote: it requests or cancels a change, or gives an approval. */
+function votedKey(path: string, body: Uint8Array): Uint8Array | undefined {
+  if (path === CUSTODY_PATH.change) return decodeChangeRequest(body).keyId;
+  if (path !== CUSTODY_PATH.approve) return undefined;
+  const { keyId, subject } = decodeApproveRequest(body);
+  return subject === null ? undefined : keyId;
+}
+
+function secondVote(): SwarmkeepError {
+  return new SwarmkeepError("the key names this client itself, so it cannot approve or cancel as an account", {
+    kind: "refused",
+    code: "custody-second-vote",
+    advice: "Run `swarmkeep keys identify --own`, or have the account authorise a client that the key does not name.",
+  });
 }
 
 /** Requests that any user of a key can make, by their paths. */

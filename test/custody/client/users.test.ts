@@ -11,12 +11,19 @@ import { pem } from "../../../src/base/encoding/pem.js";
 import { readSubjectPublicKeyInfo } from "../../../src/base/encoding/public-key-info.js";
 import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
-import type { KeyRecord } from "../../../src/custody/core/record.js";
+import { encodeEnvelope } from "../../../src/custody/core/delegated-request.js";
+import { encodeApproveRequest } from "../../../src/custody/core/operation-approval.js";
+import { CUSTODY_PATH } from "../../../src/custody/core/paths.js";
+import { encodePlan } from "../../../src/custody/core/plan.js";
+import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
+import { encodeChangeRequest } from "../../../src/custody/core/requests.js";
+import { custodyRoutes } from "../../../src/custody/node/custody-routes.js";
 import {
   GRANT_SECONDS,
   accountUser,
   describeUser,
   deviceUser,
+  encodeGrant,
   grantText,
   parseUser,
 } from "../../../src/custody/core/users.js";
@@ -156,6 +163,39 @@ describe("users of a key in custody", () => {
     for (const account of [grant(-1), grant(GRANT_SECONDS + 600), { ...valid, signature: `0x${"00".repeat(65)}` }]) {
       expect(await signsAs({ account })).to.equal("custody-grant");
     }
+  });
+
+  it("have no second vote as an account if the key names their client too", async () => {
+    const [{ pin }, own] = [owner.folder.identity, other.folder.identity.pin];
+    const users = [pin, own, accountUser(getBytes(wallet.address))];
+    const key = await createKey(owner, "both", newKey(servers, 2, pin, { users, approvers: users }));
+    const { keyId } = key.plan;
+    const digest = recordDigest(key);
+    const next = { ...key.plan, version: key.plan.version + 1, previous: digest };
+    const plan = encodePlan({ ...next, policy: { ...next.policy, deletionDelay: next.policy.deletionDelay + 1 } });
+    const approval = (action: "sign" | "delete" | null): Uint8Array =>
+      encodeApproveRequest({ keyId, record: digest, subject: action && { record: digest, action, user: pin, digest } });
+    const votes = [
+      [CUSTODY_PATH.change, encodeChangeRequest({ keyId, plan })],
+      [CUSTODY_PATH.change, encodeChangeRequest({ keyId, plan: null })],
+      [CUSTODY_PATH.approve, approval("sign")],
+      [CUSTODY_PATH.approve, approval("delete")],
+    ] as const;
+    const { custodian } = servers[0] as CustodianServer;
+    const asAccount = async (client: Uint8Array, route: string, body: Uint8Array): Promise<unknown> => {
+      const until = custodian.nowSeconds() + 3_600;
+      const authority = encodeGrant({ until, signature: getBytes(wallet.signMessageSync(grantText(client, until))) });
+      const granted = custodyRoutes(custodian, undefined, () => client).find(
+        (one) => one.path === CUSTODY_PATH.granted,
+      );
+      return granted?.handle({ body: encodeEnvelope({ authority, path: route, body }), peer: {} } as never);
+    };
+    for (const [route, body] of votes) {
+      for (const named of [pin, own])
+        expect(await codeOf(asAccount(named, route, body))).to.equal("custody-second-vote");
+      expect(await codeOf(asAccount(new Uint8Array(32).fill(1), route, body)), "an unnamed client").to.equal(WORKED);
+    }
+    expect(await codeOf(asAccount(own, CUSTODY_PATH.approve, approval(null))), "listing").to.equal(WORKED);
   });
 
   it("can cancel a deletion as an account, and create no key", async () => {
