@@ -91,7 +91,7 @@ export function registerGeneratorCommands(group: Command): void {
     .action(action(check));
   group
     .command("invalidate")
-    .description("end a version of a fleet's shards immediately and permanently")
+    .description("end a version of a fleet's shards permanently; the master can rebuild it until the next is generated")
     .requiredOption("--fleet <number>", "number of the fleet")
     .requiredOption("--version <number>", "version of the shards")
     .action(action(invalidate));
