@@ -181,7 +181,7 @@ describe("users of a key in custody", () => {
       [CUSTODY_PATH.approve, approval("sign")],
       [CUSTODY_PATH.approve, approval("delete")],
     ] as const;
-    const { custodian } = servers[0] as CustodianServer;
+    const custodian = servers[0]?.custodian ?? expect.fail("no custodian");
     const asAccount = async (client: Uint8Array, route: string, body: Uint8Array): Promise<unknown> => {
       const until = custodian.nowSeconds() + 3_600;
       const authority = encodeGrant({ until, signature: getBytes(wallet.signMessageSync(grantText(client, until))) });
