@@ -66,7 +66,7 @@ def next_trust(last, bundle, pins, now, confirmed=None):
     contracts = last.contracts if last else pins.contracts
     if contracts and trust.contracts != contracts:
         raise Refused("wrong-mesh", "the bundle names other contracts than the known ones")
-    if known is None and confirmed not in (None, trust.fingerprint):
+    if confirmed not in (None, trust.fingerprint):
         raise Refused("wrong-mesh", "the bundle has other group keys than the confirmed ones")
     if known not in (None, (trust.generation, trust.group_key)) and trust.fingerprint != confirmed:
         raise Refused("generation-old" if trust.generation < known[0] else "wrong-mesh",

@@ -81,16 +81,12 @@ export function nextBundle(
   if (stored !== undefined) expectReached(roots, markOf({ certificates: rootsIn(stored) }));
   expectLaterRoot(found, pins.laterRoot);
   expectFacts(found, pins, ["chainId", "anchor"], "the pinned one");
-  if (known === undefined) expectFacts(found, pins, ["registry", "revocationList"], "the pinned one");
-  else expectFacts(found, known, ["meshId", "chainId", "anchor"], "that of the last bundle");
+  // The stored bundle has to load even if an earlier version adopted other addresses.
+  if (!isSame) expectFacts(found, pins, ["registry", "revocationList"], "the pinned one");
+  if (known !== undefined) expectFacts(found, known, ["meshId", "chainId", "anchor"], "that of the last bundle");
 
   const recovered = recoveredKeys(offered, pins.recovered, known);
   const trusted = recovered ?? known ?? pins.groupKeys;
-  if (trusted === undefined && pins.recovered !== undefined) {
-    throw new Refusal("wrong-mesh", "the bundle has no certificate with the confirmed fingerprint", {
-      field: "bundle.crossCertificates",
-    });
-  }
   if (trusted === undefined) return accepted(offered, found);
   expectSuccession(found, trusted);
 
@@ -172,9 +168,14 @@ function recoveredKeys(
   fingerprint: Uint8Array | undefined,
   known: MeshTrust | undefined,
 ): GenerationTrust | undefined {
-  const cross =
-    fingerprint && decodeBundle(offered).crossCertificates.find((one) => equalBytes(sha256(one), fingerprint));
-  if (cross === undefined) return undefined;
+  if (fingerprint === undefined) return undefined;
+  const cross = decodeBundle(offered).crossCertificates.find((one) => equalBytes(sha256(one), fingerprint));
+  if (cross === undefined) {
+    // The thief of the trusted keys could otherwise answer with a newer bundle of its own, as if it were the recovery.
+    throw new Refusal("wrong-mesh", "the bundle has no certificate with the confirmed fingerprint", {
+      field: "bundle.crossCertificates",
+    });
+  }
   const { generation, keys } = readMeshFacts(decodeX509Certificate(cross, "crossCertificate"), "crossCertificate");
   const reached = known?.generations.some((one) => one.generation === generation && isSameKeys(one.keys, keys));
   // The thief can also sign a succession to the recovered keys, which would keep the stolen ones valid as their former.

@@ -28,7 +28,7 @@ describe("the vectors, in the agent", () => {
       let stored: Uint8Array | undefined;
       return async (step) => {
         const store = {
-          provisioning: { ...pinsOf(step), scope: "geo:u33d" },
+          provisioning: { ...pinsOf(step), recovered: undefined, scope: "geo:u33d" },
           folder: { file: (name: string) => join(folder, name) },
           latencies: async () => new Map(),
           certifiedMembers: async () => new Set(),

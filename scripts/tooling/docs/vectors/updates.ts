@@ -116,6 +116,7 @@ const underTheRoot = [
     first,
     expecting("wrong-mesh", "new keys that the owner has not confirmed", { bundle: RECOVERED }),
     expecting("wrong-mesh", "other keys than the confirmed ones", { bundle: NEXT_GENERATION, ...confirmed }),
+    expecting("wrong-mesh", "the trusted keys in place of the confirmed ones", { bundle: BUNDLE_1, ...confirmed }),
     taking("the confirmed keys", RECOVERED, 2, confirmed),
     expecting("generation-old", "the previous keys", { bundle: BUNDLE_1 }),
   ]),

@@ -136,6 +136,8 @@ describe("every verifier of trust bundles", () => {
     await all("keys in office can name successors", ["done"], (one) => one.offer(stolen, third));
     const fingerprint = await mesh.recover();
     const bundle = await mesh.bundle();
+    const later = encodeBundle({ ...decodeBundle(stolen), committeeList: committeeListBy(third, 1_000_001) });
+    await all("the thief's answer to the owner", ["wrong-mesh"], (one) => one.recover(later, fingerprint));
     await all("the recovery", ["done"], (one) => one.recover(bundle, fingerprint));
     await all("the thief", ["wrong-mesh"], (one) => one.offer(stolen, third));
     await expectFollowed(all);

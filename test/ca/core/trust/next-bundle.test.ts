@@ -98,6 +98,14 @@ describe("the next trust bundle", () => {
     expect(next(last, await mesh.bundle()).trust.revocationList).to.deep.equal(facts.revocationList);
   });
 
+  it("lets no new root name another revocation list than the pinned one", async () => {
+    const [last, second] = [await mesh.bundle(), await testRoot("second", 40)];
+    await mesh.world.replace(second, 0);
+    const wrong = await crossWith(second, { keys: mesh.group.keys, revocationList: seed("other").slice(12) });
+    const offered = changed(await mesh.bundle(), { crossCertificates: [wrong] });
+    expect(codeOfCall(() => next(last, offered, { revocationList: facts.revocationList }))).to.equal("wrong-mesh");
+  });
+
   it("ends a handover from the stolen keys when the owner confirms the recovery", async () => {
     const [last, recovered] = [await mesh.bundle(), await mesh.recover()];
     const linked = changed(await mesh.bundle(), { successions: [link(group(1), group(2))] });
