@@ -565,12 +565,26 @@ export class TestMesh {
       overlapUntil,
       formerCross,
     });
-    const rootHistory = encodeRootHistory(body, this.#signByEd25519(historyToSign(body, this.#root, externalAad)));
+    const rootHistory = encodeRootHistory(body, this.signByEd25519(historyToSign(body, this.#root, externalAad)));
     const root = step.certificate;
     const terms = { ...decodeX509Certificate(root, "root"), root, facts: { ...facts, keys: this.trust.keys }, sign };
     this.bundles.push(
       encodeBundle({ ...before, rootHistory, crossCertificates: [await createCrossCertificate(terms)] }),
     );
+  }
+
+  /** Continues with the keys of `recoveredBundle` and their committee list, and returns the fingerprint to confirm. */
+  async recover(): Promise<Uint8Array> {
+    const [bundle, fingerprint] = await this.recoveredBundle();
+    this.keys = sharedKeys(this.n, `recovered mesh ${this.n}`);
+    const keys = { bls: this.keys.bls.groupKey, ed25519: this.keys.ed25519.groupKey };
+    this.trust = { ...this.trust, generation: 2, keys };
+    const members = this.#members(this.keys, ({ endpoint }) => endpoint);
+    const payload = committeeListPayload({ generation: 2, epoch: 2, tick: this.#tick++, issued: NOW, members });
+    const committeeList = encodeCommitteeList(payload, this.groupSign(committeeListToSign(externalAad, payload)));
+    this.bundles.push(encodeBundle({ ...decodeBundle(bundle), committeeList }));
+    this.nextHead();
+    return fingerprint;
   }
 
   /** Continues with the keys of `rekeyedBundle`. */
@@ -659,7 +673,7 @@ export class TestMesh {
   }
 
   /** Returns the Ed25519 signature that t members would create by FROST. */
-  #signByEd25519(message: Uint8Array): Uint8Array {
+  signByEd25519(message: Uint8Array): Uint8Array {
     const { ed25519, edShares } = this.keys;
     const random = (length: number): Uint8Array => new Uint8Array(randomBytes(length));
     const nonces = [...edShares]
@@ -696,7 +710,7 @@ export class TestMesh {
     const { bundle } = this;
     if (this.#ownCertificate?.bundle === bundle) return this.#ownCertificate.certificate;
     const tbs = authorityToSign(decodeBundle(bundle).crossCertificates.at(-1) as Uint8Array);
-    const certificate = signedBySwarm(tbs, this.#signByEd25519(tbs));
+    const certificate = signedBySwarm(tbs, this.signByEd25519(tbs));
     this.#ownCertificate = { bundle, certificate };
     return certificate;
   }
@@ -707,7 +721,7 @@ export class TestMesh {
     const key = readSubjectPublicKeyInfo(new DerReader(spki, "key"));
     const fields = certificates.memberFields({ account, key, notBefore: now, expires: now + LIFETIME_SECONDS });
     const tbs = memberCertificateToSign(fields, meshAuthority(this.authority));
-    return signedBySwarm(tbs, this.#signByEd25519(tbs));
+    return signedBySwarm(tbs, this.signByEd25519(tbs));
   }
 
   /** Returns a valid delta CRL, with only the changes since the previous list. */
@@ -716,7 +730,7 @@ export class TestMesh {
     const number = this.headNumber;
     const fields = { number, base: number - 1, thisUpdate: issued, nextUpdate: issued + HEAD_SECONDS, entries: [] };
     const tbs = crlToSign(fields, meshAuthority(this.authority));
-    return signedBySwarm(tbs, this.#signByEd25519(tbs));
+    return signedBySwarm(tbs, this.signByEd25519(tbs));
   }
 
   /**
@@ -741,7 +755,7 @@ export class TestMesh {
     const entries = crlEntries(meshId, listed, issued, times);
     const fields = { number: this.headNumber, base: undefined, thisUpdate: issued, nextUpdate: issued + HEAD_SECONDS };
     const tbs = crlToSign({ ...fields, entries }, meshAuthority(this.authority));
-    const list = signedBySwarm(tbs, this.#signByEd25519(tbs));
+    const list = signedBySwarm(tbs, this.signByEd25519(tbs));
     this.#crls.set(this.headNumber, list);
     return list;
   }
@@ -758,7 +772,7 @@ export class TestMesh {
     const signed =
       algorithm === COSE_ALG.bls
         ? signature
-        : this.#signByEd25519(drlHeadToSign(algorithm, head, { revocations, externalAad }));
+        : this.signByEd25519(drlHeadToSign(algorithm, head, { revocations, externalAad }));
     return encodeDrlProof({ head, algorithm, signature: signed, ...tree.prove(drlPosition(index).position) });
   }
 

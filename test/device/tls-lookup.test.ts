@@ -16,13 +16,24 @@ import {
 import { expect } from "chai";
 
 import { parsePem } from "../../src/base/encoding/pem.js";
+import {
+  caExtensions,
+  decodeX509Certificate,
+  encodeTbsCertificate,
+  encodeX509Certificate,
+  keyIdentifier,
+} from "../../src/base/encoding/x509/x509.js";
 import { CLOCK_SKEW_SECONDS } from "../../src/base/statements/cose.js";
+import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
+import { decodeBundle } from "../../src/ca/core/bundle.js";
+import { authorityName, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
 import { readCrlFrame } from "../../src/ca/core/x509/x509-crl.js";
 import { decodeDeviceCertificate, deviceCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
+import type { Agent } from "../../src/device/agent.js";
 import { TlsList } from "../../src/device/tls/tls-list.js";
 import { DeviceTls, type DeviceTlsOptions, peerDevice, tlsMaterial } from "../../src/device/tls/tls.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
-import { signX509 } from "../ca/core/fixtures.js";
+import { ed25519Holder, rootHolder, signX509 } from "../ca/core/fixtures.js";
 import { type TestDevice, makeDevice } from "./device-fixture.js";
 import { TestMesh } from "./mesh-fixture.js";
 import { SteppedClock } from "./stepped-clock.js";
@@ -225,6 +236,43 @@ describe("mutual TLS with a lookup in the revocation list", () => {
 
   const derOf = (text: string): Uint8Array => parsePem(text)[0]?.der as Uint8Array;
 
+  it("refuses a peer that a root in `ca.crt` has certified with the group key's identifier", async () => {
+    const { agent, keystore } = calling as TestDevice;
+    const own = await tlsMaterial(agent, keystore);
+    const root = decodeX509Certificate(decodeBundle(mesh.bundle).root, "root");
+    const [authority, thief] = [decodeX509Certificate(derOf(own.ca), "ca"), ed25519Holder("thief")];
+    const fields = decodeDeviceCertificate(derOf(own.chain));
+    // Under the mesh's own name, OpenSSL would prefer the true authority as the issuer.
+    const label = "0badc0de";
+    const issuer = encodeTbsCertificate({
+      ...authority,
+      issuer: root.subject,
+      subject: authorityName(label),
+      key: thief.key,
+      issuerKeyType: rootHolder.key.type,
+      extensions: caExtensions(authority.key, 0, keyIdentifier(rootHolder.key)),
+    });
+    const leaf = deviceCertificateToSign(fields, [], { ...fields.authority, label });
+    const chain = rootsPem([
+      signedBySwarm(leaf, await thief.sign(leaf)),
+      encodeX509Certificate(issuer, rootHolder.key.type, await rootHolder.sign(issuer)),
+    ]);
+    const forged = { key: own.key.export({ format: "pem", type: "pkcs8" }), cert: chain, rejectUnauthorized: false };
+    const files = await serving?.agent.tlsFiles();
+    const inOverlap = {
+      ...serving?.agent,
+      tlsFiles: async () => ({ ...files, ca: own.ca + rootsPem([root.encoded]) }),
+    };
+    const tls = await open(serving, { agent: inOverlap as Agent });
+
+    const [guarded, plain] = [tls.protect(createServer(greet)), createServer(tls.serverOptions(), greet)];
+    const address = await listen(guarded);
+    expect(await refusal(guarded, connect({ ...forged, ...address }))).to.equal("CERT_SIGNATURE_FAILURE");
+    expect(await refusal(plain, connect({ ...forged, ...(await listen(plain)) }))).to.be.a("string");
+    expect(await outcome(tls.connect(await listen(createServer(forged))))).to.equal("CERT_SIGNATURE_FAILURE");
+    expect(await outcome((await open(calling)).connect(address))).to.equal(String(CLIENT));
+  });
+
   it("accepts only within the list's times, under its signature, and for its issuer", async () => {
     const materialOf = ({ agent, keystore }: TestDevice) => tlsMaterial(agent, keystore);
     const { chain, ca, crl } = await materialOf(calling as TestDevice);
@@ -243,9 +291,9 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     expect(new TlsList(list.encoded, foreign.ca).refusalOf(leaf, from)?.code).to.equal("CRL_SIGNATURE_FAILURE");
 
     const fields = decodeDeviceCertificate(leaf);
-    const short = signX509(
-      deviceCertificateToSign({ ...fields, notBefore: from - 60, expires: from + 10 }, [], fields.authority),
-    );
+    const tbs = deviceCertificateToSign({ ...fields, notBefore: from - 60, expires: from + 10 }, [], fields.authority);
+    expect(list.refusalOf(signX509(tbs), from)?.code).to.equal("CERT_SIGNATURE_FAILURE");
+    const short = signedBySwarm(tbs, mesh.signByEd25519(tbs));
     expect(list.refusalOf(short, from)).to.equal(undefined);
     expect(list.refusalOf(short, from + 11)?.code).to.equal("CERT_HAS_EXPIRED");
   });

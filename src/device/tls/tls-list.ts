@@ -2,7 +2,7 @@
  * A revocation list that is verified and decoded once. OpenSSL hashes all of it again in each handshake, which takes
  * longer than the handshake itself from some thousand entries on.
  */
-import { X509Certificate, verify } from "node:crypto";
+import { type KeyObject, X509Certificate, verify } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -17,6 +17,7 @@ import { surroundings } from "../../ca/core/x509/x509-leaf.js";
 const REFUSALS = {
   CERT_HAS_EXPIRED: "certificate has expired",
   CERT_REVOKED: "certificate revoked",
+  CERT_SIGNATURE_FAILURE: "certificate signature failure",
   CRL_HAS_EXPIRED: "CRL has expired",
   CRL_NOT_YET_VALID: "CRL is not yet valid",
   CRL_SIGNATURE_FAILURE: "CRL signature failure",
@@ -31,6 +32,16 @@ interface Leaf {
   readonly serial: Uint8Array;
   readonly notAfter: number;
   readonly issuerKeyId: Uint8Array;
+  readonly tbs: Uint8Array;
+  readonly signature: Uint8Array;
+  /** The key under which the signature was last verified. */
+  signer?: KeyObject;
+}
+
+interface VerifiedList {
+  readonly frame: CrlFrame;
+  readonly isSigned: boolean;
+  readonly groupKey: KeyObject;
 }
 
 /** Caches decoded certificates, since devices reconnect to the same peers. */
@@ -39,7 +50,8 @@ const leaves = new BoundedMap<string, Leaf>(256);
 function leafOf(certificate: Uint8Array): Leaf {
   return leaves.remember(Buffer.from(certificate).toString("latin1"), () => {
     const x509 = decodeX509Certificate(Uint8Array.from(certificate), "peer");
-    return { serial: x509.serial, notAfter: x509.notAfter, issuerKeyId: surroundings(x509, "peer").authority.keyId };
+    const { serial, notAfter, tbs, signature } = x509;
+    return { serial, notAfter, tbs, signature, issuerKeyId: surroundings(x509, "peer").authority.keyId };
   });
 }
 
@@ -50,7 +62,7 @@ export class TlsList {
   readonly encoded: Uint8Array;
   readonly #ca: string;
   #serials: ReadonlySet<string> | undefined;
-  #verified: { readonly frame: CrlFrame; readonly isSigned: boolean } | undefined;
+  #verified: VerifiedList | undefined;
 
   /** @param encoded an Ed25519 list that the agent has verified, DER. @param ca trust anchor of handshakes, PEM */
   constructor(encoded: Uint8Array, ca: string) {
@@ -80,11 +92,15 @@ export class TlsList {
     }
   }
 
-  #judge({ serial, notAfter, issuerKeyId }: Leaf, now: number): keyof typeof REFUSALS | undefined {
-    const { frame, isSigned } = (this.#verified ??= this.#verify());
+  #judge(leaf: Leaf, now: number): keyof typeof REFUSALS | undefined {
+    const { serial, notAfter, issuerKeyId } = leaf;
+    const { frame, isSigned, groupKey } = (this.#verified ??= this.#verify());
     // A handshake may have begun under the previous group keys, whose certificates this list omits.
     if (frame.base !== undefined || !equalBytes(issuerKeyId, frame.authority.keyId)) return "UNABLE_TO_GET_CRL";
     if (!isSigned) return "CRL_SIGNATURE_FAILURE";
+    // During an overlap, OpenSSL also accepts chains that a root key alone has made, with any key identifier.
+    if (leaf.signer !== groupKey && !verify(null, leaf.tbs, groupKey, leaf.signature)) return "CERT_SIGNATURE_FAILURE";
+    leaf.signer = groupKey;
     if (now < frame.thisUpdate - CLOCK_SKEW_SECONDS) return "CRL_NOT_YET_VALID";
     if (now >= frame.nextUpdate) return "CRL_HAS_EXPIRED";
     if (this.has(serial)) return "CERT_REVOKED";
@@ -93,8 +109,9 @@ export class TlsList {
     return now > notAfter ? "CERT_HAS_EXPIRED" : undefined;
   }
 
-  #verify(): { readonly frame: CrlFrame; readonly isSigned: boolean } {
+  #verify(): VerifiedList {
     const frame = readCrlFrame(this.encoded);
-    return { frame, isSigned: verify(null, frame.tbs, new X509Certificate(this.#ca).publicKey, frame.signature) };
+    const groupKey = new X509Certificate(this.#ca).publicKey;
+    return { frame, groupKey, isSigned: verify(null, frame.tbs, groupKey, frame.signature) };
   }
 }
