@@ -148,7 +148,10 @@ export interface Agent {
   checkStanding(signal?: AbortSignal): Promise<{ readonly isListed: boolean }>;
   /** Returns the last result of `crl`, also after a restart or its expiry. Makes no request. */
   storedCrl(): Promise<Uint8Array | undefined>;
-  /** Returns the stored files for TLS software, in PEM; undefined if the device has no X.509 certificate. */
+  /**
+   * Returns the stored files for TLS software, in PEM; undefined if the device has no X.509 certificate. While it lacks
+   * the CA certificate of new group keys, `ca` is its own certificate, under which no peer is accepted.
+   */
   tlsFiles(): Promise<TlsFiles | undefined>;
   /** Returns the default issuer of the device's fleet, as members named it with the last certificate. Makes no request. */
   defaultIssuer(): Promise<IssuerName>;

@@ -6,7 +6,7 @@ import { randomBytes } from "@noble/hashes/utils.js";
 
 import type { MeshTrust } from "../ca/core/bundle.js";
 import { enrolmentProof } from "../ca/client/provisioning/code-proof.js";
-import { MeshClock, timeSince } from "./mesh/mesh-clock.js";
+import { MeshClock } from "./mesh/mesh-clock.js";
 import { keepCrl, storedCrl } from "./revocation/stored-crl.js";
 import { keyToEnrol, newKeyFor } from "./certified-key.js";
 import { dueTime, renewalSchedule } from "./schedule.js";
@@ -31,7 +31,7 @@ import { COSE_ALG, type GroupAlgorithm } from "../base/statements/cose.js";
 import { revocationReason } from "../base/statements/revocation-reason.js";
 import type { AnonymousCredentials } from "./attestation/anonymous.js";
 import { obtainAdmission } from "./certificates/candidacy.js";
-import { joinHeadMemories, verifierHeadFile } from "./revocation/head-file.js";
+import { RollbackMarks } from "./revocation/rollback-marks.js";
 import { type IssuanceOptions, obtainCertificate } from "./certificates/issuance.js";
 import { Mesh } from "./mesh/mesh.js";
 import { finalEnrolment } from "../ca/client/provisioning/early-delivery.js";
@@ -40,13 +40,13 @@ import { CRL_LIMITS, newerProof, proofPath, proofWithin, revocationReaders } fro
 import { LISTING_FILE, clearListing, readListing, recordListing } from "./revocation/own-listing.js";
 import { revokeSelf } from "./revocation/revocation.js";
 import type { SealingShards } from "./sealing.js";
-import { type PemFile, damagedFile } from "./store.js";
-import { deviceCredentials, keepAuthority, keepChain, namesIn, storedNames } from "./certificates/x509-files.js";
+import { damagedFile } from "./store.js";
+import { deviceCredentials, keepAuthority, namesIn, storedNames } from "./certificates/x509-files.js";
 import { OfferedNames, obtainWithOwnNames } from "./certificates/offered-names.js";
 import { DefaultIssuer } from "./certificates/default-issuer.js";
 import type { DeviceTwins } from "./certificates/device-twins.js";
 import type { Agent, AgentOptions, CertificateOptions } from "./agent-interface.js";
-import { overlapPem } from "../ca/client/roots/device-roots.js";
+import { authorityFollower, dropRetiredAuthority, readTlsFiles } from "./certificates/trust-anchors.js";
 import { ListSource } from "./revocation/list-source.js";
 import { splitList } from "../ca/core/x509/list-changes.js";
 
@@ -95,7 +95,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     defaultIssuer.hear(seat, answer);
     offeredNames.hear(seat, answer);
   };
-  const mesh = await Mesh.open({
+  const mesh: Mesh = await Mesh.open({
     store,
     preSharedKey,
     credentials,
@@ -107,6 +107,11 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     random,
     onAnswer,
     checkClock: (trust, signal) => clock.check(trust, signal, true),
+    async onRecovery() {
+      await marks.forget();
+      await dropRetiredAuthority(context);
+      await clock.forget();
+    },
   });
   const checkClock = async (signal?: AbortSignal): Promise<boolean> => {
     const isAnswered =
@@ -121,25 +126,19 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     clock.repeating(work).catch((error: unknown) => {
       throw error instanceof GatherError ? tooFewAnswers(error) : error;
     });
-  const formerHeads = store.folder.file(verifierHeadFile(provisioning.meshId));
-  const memory = joinHeadMemories([store.headPath], [formerHeads], store.isShared);
   const jitter = random();
   const listingPath = store.folder.file(LISTING_FILE);
   const newestCrl = await store.newestCrl();
+  const marks: RollbackMarks = new RollbackMarks(store, newestCrl);
   const context = { store, mesh, checks, clock, random, announced: { issuer: defaultIssuer, names: offeredNames } };
-  const readers = revocationReaders(context, memory, newestCrl);
+  const readers = revocationReaders(context, marks);
   const lists = new ListSource(context, CA_PATH.crl, CRL_LIMITS);
 
   const certificate = async (): Promise<Certificate | undefined> => {
     const stored = await store.certificate();
     return stored === undefined ? undefined : decodeCertificate(stored);
   };
-  const followRoots = async (signal: AbortSignal | undefined): Promise<void> => {
-    await mesh.followRoots(signal);
-    if (mesh.trust.roots === undefined || store.isShared === true) return;
-    const now = timeSince(mesh.trust, clock);
-    if (await keepChain(store, now)) await keepAuthority(store, mesh, checks.device, now, signal);
-  };
+  const followRoots = authorityFollower(context);
   const needCertificate = async (): Promise<Uint8Array> => {
     const stored = await store.certificate();
     if (stored !== undefined) return stored;
@@ -339,17 +338,19 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     async crl(signal) {
       await mesh.ensureCurrent([], signal);
+      const { heads } = marks;
       const stored = await storedCrl(store).catch(() => undefined);
       // Ignore a stored CRL that is dated after the newest one seen. It may be damaged, and members would reject the
       // request.
       const known = stored && splitList(stored).issued <= newestCrl.value ? stored : undefined;
       const newest = await fetched(() => lists.newest(known, readers.crl, signal));
       const { issued } = splitList(newest);
-      // A concurrent call has meanwhile stored a newer CRL, so start again instead of returning this one.
-      if (issued < newestCrl.value) return agent.crl(signal);
+      // A concurrent call has meanwhile stored a newer CRL or accepted a recovery, so start again.
+      if (issued < newestCrl.value || heads !== marks.heads) return agent.crl(signal);
       // Store the CRL before raising the rollback mark. Otherwise a crash in between would make the stored CRL
       // unusable.
       await keepCrl(store, newest);
+      if (heads !== marks.heads) return agent.crl(signal);
       await newestCrl.raise(issued);
       // Ignore a failure to update the roots, so that the new CRL still takes effect. The next call tries again.
       await followRoots(signal).catch(() => signal?.throwIfAborted());
@@ -368,20 +369,9 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
 
     storedCrl: () => storedCrl(store, newestCrl.value),
 
-    async tlsFiles() {
+    tlsFiles() {
       hasReadTlsFiles = true;
-      const read = async (name: PemFile): Promise<string | undefined> => {
-        const content = await store.pemFile(name);
-        return content === undefined ? undefined : Buffer.from(content).toString("utf8");
-      };
-      const files = [await read("certificate"), await read("chain"), await read("ca")];
-      const [own, chain, ca] = files;
-      if (own === undefined || chain === undefined || ca === undefined) return undefined;
-      return {
-        certificate: own,
-        chain,
-        ca: ca + (mesh.hasTrust ? overlapPem(mesh.trust, timeSince(mesh.trust, clock)) : ""),
-      };
+      return readTlsFiles(context);
     },
 
     defaultIssuer: () => defaultIssuer.name(),

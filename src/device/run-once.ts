@@ -40,7 +40,7 @@ export async function runOnce(options: RunOptions, signal: AbortSignal): Promise
   options.onEvent?.({ event: "written", files });
   if (hook !== undefined) await runHook(hook, folder, files, signal);
   if (material.isListed) throw listedWarning(options);
-  const problem = problemOf(material, agent.now(), options.crl !== false) ?? (await problemOfKeys(options));
+  const problem = (await problemOfKeys(options)) ?? problemOf(material, agent.now(), options.crl !== false);
   if (problem === undefined) return;
   throw new SwarmkeepError(`the files in ${folder} are not valid: ${problem}`, {
     kind: "network",
@@ -57,11 +57,12 @@ async function problemOfKeys({ agent }: RunOptions): Promise<string | undefined>
   return isAccepted ? undefined : "the mesh has replaced the keys that signed tls.crt";
 }
 
-function problemOf({ chain, crlEnds }: PartialTlsMaterial, now: number, needsCrl: boolean): string | undefined {
+function problemOf({ chain, ca, crlEnds }: PartialTlsMaterial, now: number, needsCrl: boolean): string | undefined {
   const { validFrom, validTo } = new X509Certificate(chain);
   const [start, end] = [Date.parse(validFrom) / 1000, Date.parse(validTo) / 1000];
   if (now > end) return `tls.crt expired at ${when(end)}`;
   if (now < start) return `tls.crt begins at ${when(start)}, but the clock shows ${when(now)}`;
+  if (!new X509Certificate(ca).ca) return "ca.crt has no CA certificate of the new group keys";
   if (!needsCrl) return undefined;
   if (crlEnds.length === 0) return "this device has stored no revocation list yet";
   // Use the latest expiry, since crl.pem may also contain the expired CRL of a retired issuer.

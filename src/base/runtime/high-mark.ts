@@ -37,8 +37,16 @@ export class HighMark {
     return this.#writes.run(() => this.#raise(to));
   }
 
+  /** Returns to 0, also on disk. */
+  reset(): Promise<void> {
+    return this.#writes.run(() => this.#write(0));
+  }
+
   async #raise(to: number): Promise<void> {
-    if (to <= this.#value) return;
+    if (to > this.#value) await this.#write(to);
+  }
+
+  async #write(to: number): Promise<void> {
     await writeAtomically(this.#path, `${JSON.stringify({ highest: to })}\n`);
     this.#value = to;
   }

@@ -294,7 +294,10 @@ async function recover(context: CommandContext, options: RecoverOptions): Promis
         ? await agent.refreshBundle(options.validator, signal, certificate)
         : await agent.adoptBundle(bundle, certificate);
     // Commands in this folder have a last bundle of their own, which may come from the thief of the old keys.
-    if (taken) await commandTrust(context, {}, certificate);
+    // A repetition completes this step if a crash came before it.
+    await commandTrust(context, {}, certificate).catch((error: unknown) => {
+      if (taken || !(error instanceof SwarmkeepError)) throw error;
+    });
     const generation = agent.trust?.generation;
     const text = taken
       ? `accepted     group keys of generation ${generation}`

@@ -10,6 +10,8 @@ import { waitForLock } from "../../base/runtime/lock.js";
 import { readBundleFile } from "../../ca/client/bundle-file.js";
 import { type MeshTrust, hasRoot } from "../../ca/core/bundle.js";
 import { type TrustPins, type TrustedBundle, nextBundle, reopenBundle } from "../../ca/core/next-bundle.js";
+import { isRecoveryStep } from "../../ca/core/recovery-step.js";
+import { forgetHeads } from "../../device/revocation/head-file.js";
 import { readVerifierMarks } from "./compat/verifier-marks.js";
 
 export interface BundleOffer {
@@ -41,7 +43,9 @@ export async function takeBundle(offer: BundleOffer, checks: SignatureChecks): P
   const lock = await waitForLock(lockFolder, LOCK_MILLISECONDS);
   try {
     // Another command may have stored a later bundle meanwhile.
-    const { bundle, trust, isNew } = await decide(path, offer, checks);
+    const { bundle, trust, isNew, isRecovery } = await decide(path, offer, checks);
+    // A thief's heads can have any date. They go first: after a crash, the repeated recovery would otherwise keep them.
+    if (isRecovery) forgetHeads(offer.memory);
     if (isNew) await writeAtomically(path, bundle);
     return trust;
   } finally {
@@ -50,7 +54,11 @@ export async function takeBundle(offer: BundleOffer, checks: SignatureChecks): P
 }
 
 /** Returns the bundle in force after an offer. It is new if it has to be written to `path`. */
-async function decide(path: string, offer: BundleOffer, checks: SignatureChecks): Promise<TrustedBundle> {
+async function decide(
+  path: string,
+  offer: BundleOffer,
+  checks: SignatureChecks,
+): Promise<TrustedBundle & { readonly isRecovery: boolean }> {
   const { offered, pins, ofDevice, memory } = offer;
   const stored = await readBundleFile(path, checks, pins.rootFingerprint);
   const marks = stored === undefined ? await readVerifierMarks(memory) : undefined;
@@ -68,7 +76,8 @@ async function decide(path: string, offer: BundleOffer, checks: SignatureChecks)
   );
   if (pins.recovered !== undefined) expectRecoveredDevice(offer, trust, checks);
   const before = stored?.bundle ?? ofDevice;
-  return { bundle, trust, isNew: before === undefined || !equalBytes(bundle, before) };
+  const isRecovery = isRecoveryStep(stored, offered, pins, checks);
+  return { bundle, trust, isRecovery, isNew: isRecovery || before === undefined || !equalBytes(bundle, before) };
 }
 
 /** A recovery would not last while the device trusts the stolen keys, since commands also follow the device's bundle. */

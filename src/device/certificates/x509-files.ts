@@ -85,6 +85,18 @@ function hasKey(certificate: Uint8Array, keys: GroupKeys): boolean {
   return equalBytes(decodeX509Certificate(certificate, "certificate").key.bytes, keys.ed25519);
 }
 
+/** Whether a PEM file begins with a certificate of the Ed25519 key of `keys`. */
+export function isAuthorityOf(content: Uint8Array | undefined, keys: GroupKeys): boolean {
+  const known = content && derOfPem(content);
+  return known !== undefined && isGood(() => decodeX509Certificate(known, "ca")) && hasKey(known, keys);
+}
+
+/** Whether a PEM file begins with a certificate of the current keys, or of the previous ones during their handover. */
+export function isTrustedAuthority(content: Uint8Array, { keys, former }: GenerationTrust, now: number): boolean {
+  const accepted = former !== undefined && isHandover(former, now) ? [keys, former.keys] : [keys];
+  return accepted.some((one) => isAuthorityOf(content, one));
+}
+
 async function writeX509(
   store: DeviceStore,
   certificate: Uint8Array | undefined,
@@ -109,8 +121,8 @@ async function writeX509(
 
 /**
  * Fetches the mesh's own certificate if the stored one does not match the newest cross-certificate. Members may not
- * have it yet: TLS software can then trust the root, and the next renewal tries again. If the bundle does not certify
- * the current keys, fetches nothing, and removes a stored certificate of keys that are no longer accepted.
+ * have it yet: TLS software can then trust the root, and the next check tries again. If the bundle does not certify
+ * the current keys, fetches nothing. Always removes a stored certificate of keys that are no longer accepted.
  */
 export async function keepAuthority(
   store: DeviceStore,
@@ -124,16 +136,8 @@ export async function keepAuthority(
   const crossCertificate = decodeBundle(bundle).crossCertificates.at(-1) as Uint8Array;
   const stored = await store.pemFile("ca");
   const known = stored === undefined ? undefined : derOfPem(stored);
-  const { keys, former } = mesh.trust;
-  if (!hasKey(crossCertificate, keys)) {
-    const accepted = former !== undefined && isHandover(former, now) ? [keys, former.keys] : [keys];
-    const isKept =
-      known !== undefined &&
-      isGood(() => decodeX509Certificate(known, "ca")) &&
-      accepted.some((one) => hasKey(known, one));
-    if (stored !== undefined && !isKept) await store.savePemFile("ca", undefined);
-    return;
-  }
+  if (stored !== undefined && !isTrustedAuthority(stored, mesh.trust, now)) await store.savePemFile("ca", undefined);
+  if (!hasKey(crossCertificate, mesh.trust.keys)) return;
   if (known !== undefined && isGood(() => verifyAuthority(known, crossCertificate, signatures))) return;
   try {
     const read = (body: Uint8Array): Uint8Array => {

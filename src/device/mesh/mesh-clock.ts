@@ -105,6 +105,14 @@ export class MeshClock implements Clock {
     }
   }
 
+  /** Returns to the machine's clock, after any check that is under way. */
+  forget(): Promise<void> {
+    return this.#asking.run(async () => {
+      [this.#offset, this.#last] = [0, undefined];
+      this.#corrections++;
+    });
+  }
+
   close(): void {
     this.#closing.abort();
   }

@@ -24,6 +24,8 @@ export interface MeshOptions {
   readonly clock: Clock;
   /** Has the committee of a bundle correct `clock`, after an error that a wrong time would explain. */
   readonly checkClock?: (trust: MeshTrust, signal?: AbortSignal) => Promise<unknown>;
+  /** Drops what a thief of the replaced group keys can have left behind. Called twice for each recovery. */
+  readonly onRecovery?: () => Promise<void>;
   /** Numbers in [0, 1), to spread devices over validators. */
   readonly random: () => number;
   /** Called with each successful answer of a member. */

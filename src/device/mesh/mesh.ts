@@ -10,6 +10,7 @@ import type { Client, ClientAnswer, ClientCredentials, ClientRequest, Trust } fr
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import type { MeshTrust } from "../../ca/core/bundle.js";
 import { type TrustedBundle, nextBundle } from "../../ca/core/next-bundle.js";
+import { isRecoveryStep } from "../../ca/core/recovery-step.js";
 import type { CommitteeList, CommitteeMember } from "../../ca/core/committee-list.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { CommitmentAnswer } from "../../committee/core/api.js";
@@ -205,10 +206,16 @@ export class Mesh {
   async #adopt(offered: Uint8Array, recovered?: Uint8Array): Promise<boolean> {
     const next = await this.#next(offered, recovered);
     if (!next.isNew) return false;
-    const { store, clock } = this.#options;
+    const { store, clock, checks, onRecovery } = this.#options;
+    const now = seconds(clock);
+    const isRecovery = isRecoveryStep(this.#last, offered, { ...store.provisioning, recovered }, checks);
+    // Forget before the bundle is stored: after a crash, the repeated recovery would otherwise change nothing.
+    if (isRecovery) await onRecovery?.();
     await store.saveBundle(next.bundle);
     this.#last = next;
-    if (next.trust.roots !== undefined) await keepRoots(store, next.bundle, seconds(clock));
+    // Concurrent requests have accepted the old keys until now.
+    if (isRecovery) await onRecovery?.();
+    if (next.trust.roots !== undefined) await keepRoots(store, next.bundle, now);
     return true;
   }
 

@@ -79,6 +79,14 @@ export function joinHeadMemories(paths: readonly string[], former: readonly stri
   return new HeadMemory(mark, store, load);
 }
 
+/**
+ * Empties a stored memory durably. Processes that have it open still know its marks, and have to open it again.
+ * @throws as `openHeadMemory`, so that a file of another kind is never removed
+ */
+export function forgetHeads(path: string): void {
+  new MarkFiles(path).clear();
+}
+
 /** Returns the name of a mesh's memory in the folder of a verifier. Older versions also used it in a device's. */
 export function verifierHeadFile(meshId: Uint8Array): string {
   return `heads-${bytesToHex(meshId.subarray(0, 8))}.json`;
@@ -121,6 +129,19 @@ class MarkFiles {
       [this.#names, this.#mark] = [[name], next];
       if (isNewHead) this.#writeSummary(next);
       for (const old of superseded) removeIfPossible(join(this.#folder, old));
+    } catch (error) {
+      throw fileError(this.#path, error);
+    }
+  }
+
+  clear(): void {
+    this.#read();
+    try {
+      for (const file of [this.#path, ...this.#names.map((name) => join(this.#folder, name))]) {
+        if (!fs.existsSync(file)) continue;
+        fs.rmSync(file, { force: true });
+        syncPathBlocking(dirname(file));
+      }
     } catch (error) {
       throw fileError(this.#path, error);
     }

@@ -10,17 +10,16 @@ import {
   verifyDrlProof,
 } from "../../ca/core/drl.js";
 import { wasListed } from "../../ca/core/head-mark.js";
-import type { HeadMemory } from "../../ca/core/head-memory.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
 import { MAXIMUM_CRL_LENGTH, verifyCrl } from "../../ca/core/x509/x509-crl.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { seconds } from "../../base/runtime/clock.js";
-import type { HighMark } from "../../base/runtime/high-mark.js";
 import { COSE_ALG, type GroupAlgorithm } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
 import type { IssuanceContext } from "../certificates/issuance.js";
 import { checkedGrace } from "../../ca/core/grace.js";
+import type { RollbackMarks } from "./rollback-marks.js";
 
 /** The list of a large mesh has several megabytes. */
 export const CRL_LIMITS = { maximumAnswerBytes: MAXIMUM_CRL_LENGTH, timeoutMilliseconds: 60_000 } as const;
@@ -66,15 +65,15 @@ export interface RevocationReaders {
 
 export function revocationReaders(
   { mesh, clock, checks }: Pick<IssuanceContext, "mesh" | "clock" | "checks">,
-  memory: HeadMemory,
-  newestCrl: HighMark,
+  marks: Pick<RollbackMarks, "heads" | "newestCrl">,
 ): RevocationReaders {
+  const { newestCrl } = marks;
   return {
     head(body) {
       const signed = decodeSignedDrlHead(body);
       const bls = { head: signed.head, algorithm: COSE_ALG.bls, signature: signed.bls };
-      verifyDrlHead(bls, mesh.trust, seconds(clock), memory, checks);
-      memory.checkOrder(signed.head);
+      verifyDrlHead(bls, mesh.trust, seconds(clock), marks.heads, checks);
+      marks.heads.checkOrder(signed.head);
       return signed;
     },
 
@@ -84,12 +83,13 @@ export function revocationReaders(
         const message = `the revocation proof uses algorithm ${proof.algorithm} instead of ${algorithm}`;
         throw new Refusal("wrong-kind", message);
       }
+      const memory = marks.heads;
       verifyFetchedProof(proof, index, { trust: mesh.trust, now: seconds(clock), memory, checks, graceSeconds });
       return body;
     },
 
     hidesListing(body, index) {
-      const [proof, list] = [decodeDrlProof(body), memory.mark?.list];
+      const [proof, list] = [decodeDrlProof(body), marks.heads.mark?.list];
       if (list === undefined || !wasListed(list, index, proof.head.issued, Infinity)) return false;
       return !showsListed(proof, index);
     },

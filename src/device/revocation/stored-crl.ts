@@ -5,14 +5,14 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import { MAXIMUM_CRL_LENGTH, readCrlFrame } from "../../ca/core/x509/x509-crl.js";
 import type { DeviceStore } from "../store.js";
 
-const FILE = "crl.der";
+export const CRL_FILE = "crl.der";
 
 /** Returns the list, also if it has expired, unless the device has seen a later one. A damaged file is replaced like a missing one. */
 export async function storedCrl(
   { folder }: { readonly folder: Pick<DataFolder, "file"> },
   newestSeen = 0,
 ): Promise<Uint8Array | undefined> {
-  const list = await readIfPresent(folder.file(FILE), MAXIMUM_CRL_LENGTH);
+  const list = await readIfPresent(folder.file(CRL_FILE), MAXIMUM_CRL_LENGTH);
   try {
     return list !== undefined && readCrlFrame(list).thisUpdate >= newestSeen ? list : undefined;
   } catch (error) {
@@ -29,5 +29,5 @@ export async function keepCrl(store: DeviceStore, list: Uint8Array): Promise<voi
   if (store.isShared === true) return;
   const known = await storedCrl(store).catch(() => undefined);
   if (known !== undefined && Buffer.compare(known, list) === 0) return;
-  await writeAtomically(store.folder.file(FILE), list).catch(() => undefined);
+  await writeAtomically(store.folder.file(CRL_FILE), list).catch(() => undefined);
 }

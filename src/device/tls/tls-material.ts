@@ -158,6 +158,7 @@ async function materialOf(
     });
     return { ...twins, ...own, isListed: parsePem(twins.crl).some(({ der }) => lists(der, certificate)) };
   }
+  if (files.ca === files.certificate) source.onWarning?.(noAuthority());
   // Found by the chain's own certificate: during a renewal, the compact certificate may already have another key.
   const own = await exported(keystore, expectDeviceKey(decodeDeviceCertificate(certificate).key));
   return {
@@ -184,6 +185,14 @@ export function completeTlsMaterial(
   const { ca, crl, root } = material;
   if (key !== undefined) return { key, chain, ca, crl, ...(root !== undefined && { root }) };
   throw noTwin();
+}
+
+function noAuthority(): SwarmkeepError {
+  return new SwarmkeepError("this device has no CA certificate of the new group keys yet, so it trusts no TLS peer", {
+    kind: "network",
+    code: "no-x509",
+    advice: "Keep the agent running. If the warning persists, the founder has to run `swarmkeep mesh certify`.",
+  });
 }
 
 function noTwin(): SwarmkeepError {

@@ -11,6 +11,7 @@ import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { decodeBundle, encodeBundle } from "../../../src/ca/core/bundle.js";
 import { writeGatewayKeys } from "../../../src/coap/folder.js";
 import { takeBundle } from "../../../src/commands/shared/last-bundle.js";
+import { openHeadMemory } from "../../../src/device/revocation/head-file.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { NOW, hex, meshId, seed } from "../../ca/core/fixtures.js";
 import { cross, group, link, testRoot } from "../../ca/core/roots/root-world.js";
@@ -30,11 +31,16 @@ describe("the last bundle of commands", () => {
   let folder: string;
   const under = (root: Uint8Array) => commandsWith(["--data", folder, "--root", hex(root)], "cert verify");
 
-  async function recover(role: string, bundle: Uint8Array, fingerprint: Uint8Array): Promise<string> {
+  async function recover(
+    role: string,
+    bundle: Uint8Array,
+    fingerprint: Uint8Array,
+    more: string[] = [],
+  ): Promise<string> {
     const file = join(await scratchFolder(), "bundle.cbor");
     await writeFile(file, bundle);
     const words = [role, "recover", "--data", folder, "--bundle", file, "--fingerprint", hex(fingerprint)];
-    const { stdout, stderr } = await swarmkeepInProcess(words, { SWARMKEEP_PASSPHRASE: PASSPHRASE });
+    const { stdout, stderr } = await swarmkeepInProcess([...words, ...more], { SWARMKEEP_PASSPHRASE: PASSPHRASE });
     return stdout + stderr;
   }
 
@@ -122,6 +128,26 @@ describe("the last bundle of commands", () => {
     await recover("device", bundle, fingerprint);
     expect(await recover("cert", bundle, fingerprint)).to.include("trusted      group keys of generation 2");
   });
+
+  for (const role of ["cert", "device"])
+    it(`forgets a thief's heads with ${role} recover, but no heads when that is repeated`, async () => {
+      if (role === "device") folder = await deviceFolder(mesh, devices, "bundle");
+      const pin = role === "cert" ? ["--root", hex(mesh.world.rootFingerprint)] : [];
+      const verifier = await commandsWith(["--data", folder, ...pin], "drl show");
+      await verifier.offer(await mesh.bundle(), group(1));
+      const path = join(folder, role === "cert" ? `${MEMORY}.json` : "head.json");
+      (await openHeadMemory(path)).remember({ number: 1, issued: NOW + 1e8, root: seed("list") }, seed("head"));
+      const [fingerprint, bundle] = [await mesh.recover(), await mesh.bundle()];
+      const confirm = (given: Uint8Array) => recover(role, bundle, given, pin);
+      await confirm(seed("other"));
+      expect((await openHeadMemory(path)).mark?.issued).to.equal(NOW + 1e8);
+      await confirm(fingerprint);
+      await verifier.offer(bundle, group(2));
+      const { mark } = await openHeadMemory(path);
+      expect(mark?.issued).to.be.at.most(NOW);
+      expect(await confirm(fingerprint)).to.include("generation 2");
+      expect((await openHeadMemory(path)).mark).to.deep.equal(mark);
+    });
 
   it("is not rolled back by a concurrent command", async () => {
     const [first, retired] = [await mesh.bundle(), await mesh.bundle()];

@@ -1,0 +1,64 @@
+/** Keeps the trust anchors for TLS software in step with the root and the group keys, also between renewals. */
+import { overlapPem } from "../../ca/client/roots/device-roots.js";
+import { newestFactsIn } from "../../ca/core/bundle.js";
+import type { TlsFiles } from "../agent-interface.js";
+import { timeSince } from "../mesh/mesh-clock.js";
+import type { PemFile } from "../store.js";
+import type { IssuanceContext } from "./issuance.js";
+import { isAuthorityOf, isTrustedAuthority, keepAuthority, keepChain } from "./x509-files.js";
+
+type Context = Pick<IssuanceContext, "store" | "mesh" | "checks" | "clock">;
+
+/** Seconds between requests for a bundle in which the root has certified the current keys. */
+const BUNDLE_SECONDS = 600;
+
+/** Removes `ca.pem` if its keys are neither current nor in handover. Makes no request. */
+export async function dropRetiredAuthority({ store, mesh, clock }: Context): Promise<void> {
+  if (store.isShared === true || !mesh.hasTrust) return;
+  const stored = await store.pemFile("ca");
+  if (stored === undefined || isTrustedAuthority(stored, mesh.trust, timeSince(mesh.trust, clock))) return;
+  await store.savePemFile("ca", undefined);
+}
+
+/** Returns the regular check of the stored chain and authority. It makes requests only if one of them is outdated. */
+export function authorityFollower(context: Context): (signal: AbortSignal | undefined) => Promise<void> {
+  const { store, mesh, checks, clock } = context;
+  let asked = -Infinity;
+  async function awaitCertification(now: number, signal: AbortSignal | undefined): Promise<void> {
+    const bundle = await store.bundle();
+    if (bundle === undefined || newestFactsIn(bundle).generation === mesh.trust.generation) return;
+    if (Math.abs(now - asked) < BUNDLE_SECONDS) return;
+    asked = now;
+    await mesh.refresh([], signal);
+  }
+  return async (signal) => {
+    await mesh.followRoots(signal);
+    if (store.isShared === true) return;
+    await dropRetiredAuthority(context);
+    const now = timeSince(mesh.trust, clock);
+    const isUnderRoot = mesh.trust.roots !== undefined && (await keepChain(store, now));
+    const isOutdated =
+      (await store.pemFile("chain")) !== undefined && !isAuthorityOf(await store.pemFile("ca"), mesh.trust.keys);
+    if (isOutdated) await awaitCertification(now, signal);
+    if (isUnderRoot || isOutdated) await keepAuthority(store, mesh, checks.device, now, signal);
+  };
+}
+
+/**
+ * Returns the stored files. After a change of the group keys, a device without a trusted authority gets its own
+ * certificate as `ca`, which can certify no peer. An empty or missing file would not fail closed: servers keep their
+ * old anchors if a reload fails, and Node uses the public roots instead.
+ */
+export async function readTlsFiles({ store, mesh, clock }: Context): Promise<TlsFiles | undefined> {
+  const read = async (name: PemFile): Promise<string | undefined> => {
+    const content = await store.pemFile(name);
+    return content === undefined ? undefined : Buffer.from(content).toString("utf8");
+  };
+  const [certificate, chain, ca] = [await read("certificate"), await read("chain"), await read("ca")];
+  if (certificate === undefined || chain === undefined) return undefined;
+  if (!mesh.hasTrust) return ca === undefined ? undefined : { certificate, chain, ca };
+  const [{ trust }, now] = [mesh, timeSince(mesh.trust, clock)];
+  if (ca !== undefined && isTrustedAuthority(Buffer.from(ca), trust, now))
+    return { certificate, chain, ca: ca + overlapPem(trust, now) };
+  return trust.generation > 1 ? { certificate, chain, ca: certificate } : undefined;
+}

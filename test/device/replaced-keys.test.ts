@@ -1,0 +1,117 @@
+/** What a device keeps of group keys that a re-key or a recovery has replaced. */
+import { X509Certificate } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { expect } from "chai";
+
+import { HANDOVER_SECONDS } from "../../src/base/statements/cose.js";
+import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
+import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
+import { writeTlsFolder } from "../../src/device/tls/tls-folder.js";
+import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { NOW } from "../ca/core/fixtures.js";
+import { codeOf } from "../errors.js";
+import { type TestDevice, makeDevice, openTestDevice } from "./device-fixture.js";
+import { TestMesh } from "./mesh-fixture.js";
+
+describe("a device after a change of the group keys", () => {
+  let mesh: TestMesh;
+  let device: TestDevice;
+  let folder: string;
+  let warnings: string[];
+
+  async function exported(crl = true): Promise<string> {
+    await writeTlsFolder({ ...device, folder, crl, intervalSeconds: 30, onWarning: ({ code }) => warnings.push(code) });
+    return readFile(join(folder, "ca.crt"), "utf8");
+  }
+
+  function pass(seconds: number): void {
+    mesh.clock.milliseconds += 1_000 * seconds;
+    mesh.nextHead();
+  }
+
+  beforeEach(async () => {
+    [mesh, folder, warnings] = [await TestMesh.create(), await scratchFolder(), []];
+    device = await makeDevice(mesh);
+    await device.agent.adoptBundle(mesh.bundle);
+    await device.agent.enrol();
+  });
+  afterEach(() => device.agent.close());
+  after(removeScratchFolders);
+
+  for (const where of ["in memory", "on disk"])
+    it(`forgets a thief's time, heads and lists at a recovery, ${where}`, async () => {
+      const ahead = 5 * 86_400;
+      for (const validator of mesh.validators) validator.timeError = ahead;
+      await device.agent.renewIfDue().catch(() => undefined);
+      expect(device.agent.now()).to.be.closeTo(NOW + ahead, 3_600);
+      for (const validator of mesh.validators) validator.timeError = 0;
+      const machine = mesh.clock.milliseconds;
+      mesh.lastHeadTime = device.agent.now();
+      mesh.clock.milliseconds = 1_000 * mesh.lastHeadTime;
+      mesh.crl();
+      mesh.clock.milliseconds = machine;
+      await Promise.all([device.agent.crl(), device.agent.drlProof()]);
+
+      mesh.lastHeadTime = undefined;
+      const fingerprint = await mesh.recover();
+      await device.agent.adoptBundle(mesh.bundle, fingerprint);
+      if (where === "on disk") {
+        await device.agent.close();
+        device = await openTestDevice(mesh, device.path);
+      }
+      expect(device.agent.now()).to.be.closeTo(NOW, 3_600);
+      expect([await device.agent.storedCrl(), await device.store.proof()]).to.deep.equal([undefined, undefined]);
+      expect(await device.agent.crl()).to.deep.equal(mesh.crl());
+      expect((await device.agent.head()).head.number).to.equal(mesh.headNumber);
+    });
+
+  it("forgets nothing when a recovery is repeated, even with a newer bundle", async () => {
+    const fingerprint = await mesh.recover();
+    await device.agent.adoptBundle(mesh.bundle, fingerprint);
+    const [list, { head }] = [await device.agent.crl(), await device.agent.head()];
+    await mesh.recover();
+    expect(await device.agent.adoptBundle(mesh.bundle, fingerprint)).to.equal(true);
+    expect(await device.agent.storedCrl()).to.deep.equal(list);
+    mesh.lastHeadTime = head.issued - 10;
+    expect(await codeOf(device.agent.head())).not.to.equal("done");
+  });
+
+  for (const crl of [true, false])
+    it(`exports the new authority without a renewal, with the check of its ${crl ? "list" : "standing"}`, async () => {
+      const requests = () => mesh.validators.flatMap(({ calls }) => calls.filter((one) => one === CA_PATH.authority));
+      await exported(crl);
+      await mesh.rekey();
+      expect(await exported(crl)).to.equal(rootsPem([mesh.ownCertificate()]));
+      const before = requests();
+      await exported(crl);
+      expect(requests()).to.deep.equal(before);
+    });
+
+  it("exports no retired authority after the handover, and the new one once the root has certified it", async () => {
+    const retired = await exported();
+    await mesh.rekey();
+    const certified = decodeBundle(mesh.bundle);
+    mesh.bundles.push(encodeBundle({ ...certified, crossCertificates: certified.crossCertificates.slice(0, 1) }));
+    expect(await exported()).to.equal(retired);
+    pass(HANDOVER_SECONDS);
+    expect(new X509Certificate(await exported()).ca).to.equal(false);
+    expect([await device.store.pemFile("ca"), warnings]).to.deep.equal([undefined, ["no-x509"]]);
+
+    const { committeeList } = decodeBundle(await mesh.rekeyedBundle(99));
+    mesh.bundles.push(encodeBundle({ ...certified, committeeList }));
+    pass(600);
+    expect(await exported()).to.equal(rootsPem([mesh.ownCertificate()]));
+  });
+
+  it("exports no stolen authority after a recovery, even if no validator answers", async () => {
+    await exported();
+    const fingerprint = await mesh.recover();
+    for (const validator of mesh.validators) validator.misbehaviour = "dead";
+    await device.agent.adoptBundle(mesh.bundle, fingerprint);
+    expect(await exported()).to.equal((await device.agent.tlsFiles())?.certificate);
+    expect(await device.store.pemFile("ca")).to.equal(undefined);
+  });
+});
