@@ -12,6 +12,7 @@ import {
   restoreTlsFolder,
   runHook,
   warnOfUnkeptCrl,
+  withdrawRetiredAnchor,
   writeMaterial,
 } from "./tls/tls-folder.js";
 import type { PartialTlsMaterial } from "./tls/tls-material.js";
@@ -35,7 +36,10 @@ export async function runOnce(options: RunOptions, signal: AbortSignal): Promise
     if (signal.aborted || !(error instanceof SwarmkeepError) || (await agent.certificate()) === undefined) throw error;
     onWarning(error);
   }
-  const material = await newestMaterial(options, signal, onWarning);
+  const material = await newestMaterial(options, signal, onWarning).catch(async (error: unknown) => {
+    if ((await withdrawRetiredAnchor(options)) && hook !== undefined) await runHook(hook, folder, ["ca.crt"], signal);
+    throw error;
+  });
   const files = [...new Set([...restored, ...(await writeMaterial(options, material))])];
   options.onEvent?.({ event: "written", files });
   if (hook !== undefined) await runHook(hook, folder, files, signal);

@@ -9,7 +9,8 @@ import { HANDOVER_SECONDS } from "../../src/base/statements/cose.js";
 import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
 import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
-import { writeTlsFolder } from "../../src/device/tls/tls-folder.js";
+import { runOnce } from "../../src/device/run-once.js";
+import { keepTlsFolder, writeTlsFolder } from "../../src/device/tls/tls-folder.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { NOW } from "../ca/core/fixtures.js";
 import { codeOf } from "../errors.js";
@@ -105,6 +106,27 @@ describe("a device after a change of the group keys", () => {
     pass(600);
     expect(await exported()).to.equal(rootsPem([mesh.ownCertificate()]));
   });
+
+  for (const way of ["write", "pass", "loop"] as const)
+    it(`withdraws a retired authority after a renewal without X.509, in a ${way}`, async () => {
+      const retired = await exported();
+      const leaf = (await device.agent.tlsFiles())?.certificate;
+      await device.agent.renew({ x509: false });
+      await mesh.rekey();
+      await device.agent.refreshBundle();
+      expect(await codeOf(exported())).to.equal("no-x509");
+      expect(await readFile(join(folder, "ca.crt"), "utf8")).to.equal(retired);
+      pass(HANDOVER_SECONDS);
+      const stop = new AbortController();
+      const agent = { ...device.agent, renewIfDue: async () => undefined };
+      const clock = { now: mesh.clock.now, sleep: async () => stop.abort() };
+      const hook = `node -e "fs.writeFileSync(process.env.SWARMKEEP_FOLDER + '/told', process.env.SWARMKEEP_CHANGED)"`;
+      const run = { write: writeTlsFolder, pass: runOnce, loop: keepTlsFolder }[way];
+      const code = await codeOf(run({ ...device, agent, folder, clock, hook, intervalSeconds: 30 }, stop.signal));
+      expect(code).to.equal(way === "loop" ? "done" : "no-x509");
+      expect(await readFile(join(folder, "ca.crt"), "utf8")).to.equal(leaf);
+      if (way !== "write") expect(await readFile(join(folder, "told"), "utf8")).to.equal("ca.crt");
+    });
 
   it("exports no stolen authority after a recovery, even if no validator answers", async () => {
     await exported();

@@ -15,6 +15,7 @@ import { GatherError } from "../../committee/core/gather.js";
 import { type GenerationTrust, isHandover } from "../../committee/core/succession.js";
 import { REFUSED, certifiedNames } from "../../ca/core/names/host-names.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { KEY_TYPE } from "../../base/statements/cose.js";
 import { decodeText } from "../../base/statements/text.js";
 import type { ClientCredentials } from "../../base/net/client.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
@@ -95,6 +96,14 @@ export function isAuthorityOf(content: Uint8Array | undefined, keys: GroupKeys):
 export function isTrustedAuthority(content: Uint8Array, { keys, former }: GenerationTrust, now: number): boolean {
   const accepted = former !== undefined && isHandover(former, now) ? [keys, former.keys] : [keys];
   return accepted.some((one) => isAuthorityOf(content, one));
+}
+
+/** Whether a PEM file begins with an Ed25519 CA certificate that `isTrustedAuthority` refuses. */
+export function isRetiredAuthority(content: Uint8Array, trust: GenerationTrust, now: number): boolean {
+  const known = derOfPem(content);
+  if (known === undefined || !isGood(() => decodeX509Certificate(known, "ca"))) return false;
+  const { isAuthority, key } = decodeX509Certificate(known, "ca");
+  return isAuthority && key.type === KEY_TYPE.ed25519 && !isTrustedAuthority(content, trust, now);
 }
 
 async function writeX509(

@@ -46,6 +46,8 @@ import {
 import { whileInUse } from "../../base/runtime/windows-files.js";
 import { setAside } from "../../base/runtime/data-folder.js";
 import { hasDeviceExtension } from "../../ca/core/x509/x509-leaf.js";
+import { pem } from "../../base/encoding/pem.js";
+import { isRetiredAuthority } from "../certificates/x509-files.js";
 import { pauseSeconds, quietSeconds, sleepWhileUnchanged, storedState } from "./check-pauses.js";
 
 export const MODES = {
@@ -107,9 +109,30 @@ export type TlsFolderEvent =
  * ```
  */
 export async function writeTlsFolder(options: TlsFolderOptions, signal?: AbortSignal): Promise<TlsFileName[]> {
-  const material = await newestMaterial(options, signal, (error) => options.onWarning?.(error));
+  const material = await newestMaterial(options, signal, (error) => options.onWarning?.(error)).catch(
+    async (error: unknown) => {
+      await withdrawRetiredAnchor(options);
+      throw error;
+    },
+  );
   if (material.isListed) options.onWarning?.(listedWarning(options));
   return writeMaterial(options, material);
+}
+
+/**
+ * Replaces a ca.crt of retired group keys with the device's last certificate, as `Agent.tlsFiles` does. This is for a
+ * device without new material, such as one that was renewed before the root had certified the new keys.
+ * @returns whether ca.crt has changed
+ */
+export async function withdrawRetiredAnchor({ agent, folder }: TlsFolderOptions): Promise<boolean> {
+  const [{ trust }, path] = [agent, join(folder, "ca.crt")];
+  if (trust === undefined || trust.generation === 1 || !(await hasDeviceCertificate(folder))) return false;
+  const [anchors, chain] = [await readIfPresent(path), await readIfPresent(join(folder, "tls.crt"))];
+  const now = Math.max(agent.now(), trust.committee?.issued ?? 0);
+  if (anchors === undefined || chain === undefined || !isRetiredAuthority(anchors, trust, now)) return false;
+  const own = Buffer.from(pem("CERTIFICATE", new X509Certificate(chain).raw));
+  await replaceFiles(folder, new Map([["ca.crt", own]]), [], new Map([["ca.crt", await accessOf(path)]]));
+  return true;
 }
 
 /** Fetches the TLS material from the validators, and falls back to the stored material if they do not respond. */
@@ -375,6 +398,15 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
   let wasListed = false;
   let crlEnds: readonly number[] = [];
   const untold = new Set<TlsFileName>();
+  let isWithdrawalUntold = false;
+  const withdraw = async (): Promise<void> => {
+    if (await withdrawRetiredAnchor(settled)) {
+      isWithdrawalUntold = true;
+      onEvent({ event: "written", files: ["ca.crt"] });
+    }
+    if (isWithdrawalUntold && hook !== undefined) await runHook(hook, folder, ["ca.crt"], signal);
+    isWithdrawalUntold = false;
+  };
   const restored = await restoreTlsFolder(settled);
   while (!signal.aborted) {
     const state = options.crl === false ? await storedState(agent) : undefined;
@@ -396,6 +428,7 @@ export async function keepTlsFolder(options: TlsFolderOptions, signal: AbortSign
     } catch (error) {
       if (signal.aborted) return;
       onFailed(error);
+      await withdraw().catch(onFailed);
     }
     failures = hasFailed ? failures + 1 : 0;
     // The jitter keeps the devices of a fleet from sending their requests at the same time.
