@@ -11,6 +11,7 @@ import { getBytes } from "ethers";
 
 import { derivedSecret } from "../../../src/acme/core/compat/derived-credential.js";
 import { DER, DerReader } from "../../../src/base/encoding/der.js";
+import { toHex0x } from "../../../src/base/encoding/hex.js";
 import { meshLabel, scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";
 import { decodeError, encodeError, statusOf } from "../../../src/base/net/error-body.js";
 import { overloaded, typed } from "../../../src/base/net/server-errors.js";
@@ -34,6 +35,7 @@ import { FROST_KIND } from "../../../src/committee/core/member-messages.js";
 import type { Caller } from "../../../src/committee/node/published.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import { TokenBuckets } from "../../../src/base/net/token-buckets.js";
+import { publicKeyStruct } from "../../../src/ledger/points.js";
 import { ledgerEvent } from "../../ledger/support/events.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
 import { type NameServer, startNameServer } from "../../e2e/name-server.js";
@@ -155,7 +157,10 @@ export class AcmeMesh {
     for (const number of members) if (!this.#validators.has(number)) await this.#open(number);
     this.#members = members;
     const epoch = BigInt(++this.#epoch);
-    const office = { generation: 1n, epoch, ceremony: epoch, committee: members.map(accountOf) };
+    // The cross-certificate is in service only if it has the keys in office.
+    const { bls, ed25519 } = (this.world.signingStatus.committee as { keys: typeof facts.keys }).keys;
+    const keys = { blsKey: publicKeyStruct(bls), edKey: toHex0x(ed25519) };
+    const office = { generation: 1n, epoch, ceremony: epoch, committee: members.map(accountOf), ...keys };
     // Of several takeovers in one block, only the last one is a term.
     this.world.signingStatus.projection.apply({
       ...ledgerEvent("groupKeys", "OfficeTaken", office),
