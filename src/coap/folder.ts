@@ -15,7 +15,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import * as v from "../base/encoding/schema.js";
 import { MAXIMUM_X509_LENGTH } from "../base/encoding/x509/x509.js";
-import { DELIVERED_TRUST, formatDeliveredTrust } from "../ca/client/provisioning/delivered-trust.js";
+import { DELIVERED_TRUST, formatDeliveredTrust } from "../ca/client/provisioning/delivered-trust-json.js";
 import { KEY_LENGTH } from "./dtls/engine.js";
 import { readIfPresent, readLimited, sweepTemporaries, writeAtomically } from "../base/runtime/atomic-file.js";
 import { type DataFolder, hasDataFolder, openDataFolder } from "../base/runtime/data-folder.js";

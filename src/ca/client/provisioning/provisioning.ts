@@ -39,7 +39,8 @@ import { JOIN_METHOD, KEY_TYPE } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { isScope } from "../../../base/statements/scope.js";
 import { wholeNumber } from "../../../base/statements/text.js";
-import { DELIVERED_TRUST, type DeliveredTrust, formatDeliveredTrust } from "./delivered-trust.js";
+import { DELIVERED_TRUST, formatDeliveredTrust } from "./delivered-trust-json.js";
+import type { DeliveredTrust } from "./delivered-trust.js";
 
 /** Role of a device's folder in `folder.json`. */
 export const DEVICE_ROLE = "device";
