@@ -181,7 +181,9 @@ describe("the last bundle of commands", () => {
     const facts = { ...mesh.delivery(), name: "hall-3", rootCertificate: mesh.world.first.certificate };
     await writeGatewayKeys(folder, PASSPHRASE, facts, { base: 256, keys: new Map() }, LIGHT_KDF);
     const fingerprint = await mesh.recover();
-    expect(await recover("coap", await mesh.bundle(), seed("other"))).to.include("no certificate with the confirmed fingerprint");
+    expect(await recover("coap", await mesh.bundle(), seed("other"))).to.include(
+      "no certificate with the confirmed fingerprint",
+    );
     expect(await recover("coap", await mesh.bundle(), fingerprint)).to.include(
       "trusted      group keys of generation 2",
     );
