@@ -3,10 +3,11 @@ import { expect } from "chai";
 import { hexlify } from "ethers";
 
 import { keyMembers } from "../../../src/fleet/channel-keys/members.js";
-import { decodeBundle } from "../../../src/ca/core/bundle.js";
+import { decodeBundle, newestFactsIn } from "../../../src/ca/core/bundle.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { withValidators } from "../../../src/commands/shared/sessions.js";
 import type { MeshLedger } from "../../../src/committee/client/ledger.js";
+import { publicKeyStruct } from "../../../src/ledger/points.js";
 import { spkiOf } from "../../device/mesh-fixture.js";
 import { type TlsMesh, startTlsMesh } from "../../device/tls-mesh.js";
 import { codeOf } from "../../errors.js";
@@ -25,11 +26,17 @@ describe("the recipients of channel keys", () => {
         { endpoint, tlsPin: hexlify(seat === replaced ? new Uint8Array(32) : sha256(spkiOf(tlsKey))) },
       ]),
     );
+    const { bls, ed25519 } = newestFactsIn(tls.mesh.bundle).keys;
+    const office = { generation: 1n, blsKey: publicKeyStruct(bls), edKey: hexlify(ed25519) };
     const ledger = {
       mesh: { meshId, rootFingerprint: sha256(decodeBundle(tls.mesh.bundle).root) },
       release: async () => 3,
       contracts: {
-        groupKeys: { generation: async () => 1n, committee: async () => [...entries.keys()] },
+        groupKeys: {
+          generation: async () => 1n,
+          office: async () => office,
+          committee: async () => [...entries.keys()],
+        },
         registry: { validator: async (account: string) => entries.get(account) },
       },
     } as unknown as MeshLedger;
