@@ -27,6 +27,7 @@ import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { type RunningHolder, startHolder } from "../../src/daemon/holder.js";
 import { initialiseHolder, openHolder } from "../../src/daemon/holder-folder.js";
 import { type Mesh } from "../contracts/mesh.js";
+import { makeRoot } from "../ca/core/fixtures.js";
 import { BATCH, withFleet } from "../contracts/shard-map-fixture.js";
 import { Proxy } from "../ledger/support/proxy.js";
 import { type Served, serve } from "../ledger/support/serve.js";
@@ -68,7 +69,7 @@ describe("a gateway as a shard holder", () => {
     served = await serve(mesh.on.provider);
     // Requests for a WebSocket are refused.
     proxy = await new Proxy(served.url).start();
-    const rootCertificate = new Uint8Array(300).fill(1);
+    const rootCertificate = await makeRoot();
     file = {
       meshId: new Uint8Array(Buffer.from(mesh.meshId.slice(2), "hex")),
       chainId: 31337n,
