@@ -234,7 +234,8 @@ describe("a device with a certificate", () => {
     expect(device.agent.trust?.generation).to.equal(1);
     expect(await device.agent.adoptBundle(bundle, fingerprint)).to.equal(true);
     expect(device.agent.trust?.generation).to.equal(2);
-    await expectFailure(device.agent.adoptBundle(mesh.bundle, fingerprint), "generation-old");
+    await expectFailure(device.agent.adoptBundle(mesh.bundle), "generation-old");
+    await expectFailure(device.agent.adoptBundle(mesh.bundle, fingerprint), "wrong-mesh");
   });
 
   it("stores a certificate that verifies under the mesh's group keys", async () => {
