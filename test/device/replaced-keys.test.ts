@@ -73,8 +73,10 @@ describe("a device after a change of the group keys", () => {
     const fingerprint = await mesh.recover();
     await device.agent.adoptBundle(mesh.bundle, fingerprint);
     const [list, { head }] = [await device.agent.crl(), await device.agent.head()];
+    const confirmed = decodeBundle(mesh.bundle);
     await mesh.recover();
-    expect(await device.agent.adoptBundle(mesh.bundle, fingerprint)).to.equal(true);
+    const newer = encodeBundle({ ...confirmed, committeeList: decodeBundle(mesh.bundle).committeeList });
+    expect(await device.agent.adoptBundle(newer, fingerprint)).to.equal(true);
     expect(await device.agent.storedCrl()).to.deep.equal(list);
     mesh.lastHeadTime = head.issued - 10;
     expect(await codeOf(device.agent.head())).not.to.equal("done");
