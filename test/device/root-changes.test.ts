@@ -80,11 +80,12 @@ for (const crl of [true, false])
       expect(currentRoot(mesh.bundle)).to.deep.include({ fingerprint: sha256(certificate), pin: mesh.rootFingerprint });
     });
 
-    it("trusts a replacement at once, and changes the chain when the overlap ends", async () => {
+    it("gives TLS software neither root during an overlap, and changes the chain when it ends", async () => {
       const [second, before] = [await testRoot("second", 20), await text("tls.crt")];
       await mesh.changeRoot(step(rootHolder, second), second, NOW + 300);
       await run();
-      expect(await text("ca.crt")).to.contain(rootsPem([second.certificate]));
+      expect(await text("root.pem", device.path)).to.contain(rootsPem([second.certificate]));
+      expect(await text("ca.crt")).to.equal(rootsPem([mesh.ownCertificate()]));
       expect(await text("tls.crt")).to.equal(before);
       mesh.clock.milliseconds += 300_000;
       await run();

@@ -162,7 +162,7 @@ describe("a device with the P-256 issuer", () => {
     expect(await text("root.pem")).to.equal(own);
     await writeFile(file("ca.crt"), (await text("ca.crt")) + own);
     await write({ issuer: "ed25519" });
-    expect(await text("root.pem"), "at the end of an overlap of roots").to.equal(own);
+    expect(await text("root.pem"), "after a ca.crt of an earlier version with both roots").to.equal(own);
   });
 
   it("keeps its last twin and lists while no twins are signed, and warns", async () => {

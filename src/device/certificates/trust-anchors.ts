@@ -1,5 +1,4 @@
 /** Keeps the trust anchors for TLS software in step with the root and the group keys, also between renewals. */
-import { overlapPem } from "../../ca/client/roots/device-roots.js";
 import { newestFactsIn } from "../../ca/core/bundle.js";
 import type { TlsFiles } from "../agent-interface.js";
 import { timeSince } from "../mesh/mesh-clock.js";
@@ -45,7 +44,10 @@ export function authorityFollower(context: Context): (signal: AbortSignal | unde
 }
 
 /**
- * Returns the stored files. After a change of the group keys, a device without a trusted authority gets its own
+ * Returns the stored files. `ca` never has a root, whose key alone could certify a peer: the mesh's own certificate
+ * verifies chains under every root.
+ *
+ * After a change of the group keys, a device without a trusted authority gets its own
  * certificate as `ca`, which can certify no peer. An empty or missing file would not fail closed: servers keep their
  * old anchors if a reload fails, and Node uses the public roots instead.
  */
@@ -58,7 +60,6 @@ export async function readTlsFiles({ store, mesh, clock }: Context): Promise<Tls
   if (certificate === undefined || chain === undefined) return undefined;
   if (!mesh.hasTrust) return ca === undefined ? undefined : { certificate, chain, ca };
   const [{ trust }, now] = [mesh, timeSince(mesh.trust, clock)];
-  if (ca !== undefined && isTrustedAuthority(Buffer.from(ca), trust, now))
-    return { certificate, chain, ca: ca + overlapPem(trust, now) };
+  if (ca !== undefined && isTrustedAuthority(Buffer.from(ca), trust, now)) return { certificate, chain, ca };
   return trust.generation > 1 ? { certificate, chain, ca: certificate } : undefined;
 }

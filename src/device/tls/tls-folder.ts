@@ -5,7 +5,7 @@
  * ```
  * tls.key      private key of the certificate, PKCS#8 PEM, readable by the owner only; none for a key in a TPM or a token
  * tls.crt      the device's certificate with its chain
- * ca.crt       trust anchors: the mesh's own certificate, and both roots during an overlap; with p256 its issuers and their root
+ * ca.crt       trust anchors: the mesh's own certificate; with p256 its issuers and their root
  * crl.pem      the newest revocation list; with p256 that of each issuer, and the root's
  * root.pem     with p256: the root alone; removed at a return to ed25519
  * tls.pem      on request: tls.crt and tls.key in one file

@@ -98,7 +98,7 @@ export class TlsList {
     // A handshake may have begun under the previous group keys, whose certificates this list omits.
     if (frame.base !== undefined || !equalBytes(issuerKeyId, frame.authority.keyId)) return "UNABLE_TO_GET_CRL";
     if (!isSigned) return "CRL_SIGNATURE_FAILURE";
-    // During an overlap, OpenSSL also accepts chains that a root key alone has made, with any key identifier.
+    // A program may add other trust anchors, such as a root, whose key can certify an issuer with any key identifier.
     if (leaf.signer !== groupKey && !verify(null, leaf.tbs, groupKey, leaf.signature)) return "CERT_SIGNATURE_FAILURE";
     leaf.signer = groupKey;
     if (now < frame.thisUpdate - CLOCK_SKEW_SECONDS) return "CRL_NOT_YET_VALID";

@@ -80,7 +80,7 @@ function certificateBags(material: TlsMaterial): SafeContents {
     const bagValue = CertBag.fromBER(value.slice());
     return new SafeBag({ bagId: OID.certificateBag, bagValue, ...(bagAttributes && { bagAttributes }) });
   };
-  // Java keeps one entry for each name, and there are several anchors while two roots overlap.
+  // Java keeps one entry for each name, so each anchor needs its own.
   const trusted = (position: number) => [
     named(position === 0 ? "root" : `root-${position}`),
     attribute(OID.trustedKeyUsage, derOid(OID.anyKeyUsage)),

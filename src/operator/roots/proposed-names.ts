@@ -7,7 +7,7 @@ import { groupFacts, registeredHosts } from "../mesh/certification.js";
 import { type CertifiedNames, describeNames, namesOf, withSharedNames } from "../mesh/certified-names.js";
 import { authorshipOf } from "../mesh/own-certificates.js";
 
-/** What the founder states instead of the folder's record. */
+/** The founder states these names in place of those in the folder's record. */
 export type StatedNames = Partial<Pick<CertifiedNames, "names" | "shared" | "crlUrl">>;
 
 export interface NamesAfterTheft {

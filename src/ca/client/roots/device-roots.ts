@@ -10,7 +10,7 @@ import { when } from "../../../base/statements/time.js";
 import { pem } from "../../../base/encoding/pem.js";
 import type { ClientAnswer } from "../../../base/net/client.js";
 import { type MeshTrust, decodeBundle } from "../../core/bundle.js";
-import { ROOTS_HEADER, decodeRootHistory, trustedRoots } from "../../core/roots/root-history.js";
+import { ROOTS_HEADER, decodeRootHistory } from "../../core/roots/root-history.js";
 
 /** Seconds for which the bundle is not fetched again if the last fetch brought no other root history. */
 const QUIET_SECONDS = 60;
@@ -38,16 +38,6 @@ export class RootNews {
 
 export function rootsPem(roots: readonly Uint8Array[]): string {
   return roots.map((root) => pem("CERTIFICATE", root)).join("");
-}
-
-/**
- * Returns the roots for `ca.crt` in PEM: both during an overlap, and otherwise none. After a re-key or a recovery there
- * are none either, since the roots' certificates for the retired group keys are still valid, and those keys may be
- * stolen.
- */
-export function overlapPem({ roots, generation }: MeshTrust, now: number): string {
-  if (generation > 1) return "";
-  return roots !== undefined && now < roots.overlapUntil ? rootsPem(trustedRoots(roots, now)) : "";
 }
 
 /** Describes the root in force. `pin` is the value that `mesh status` prints, which a renewal does not change. */

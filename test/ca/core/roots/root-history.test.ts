@@ -10,7 +10,7 @@ import { toHex0x } from "../../../../src/base/encoding/hex.js";
 import { decodeX509Certificate, distinguishedName } from "../../../../src/base/encoding/x509/x509.js";
 import { meshDomain } from "../../../../src/base/encoding/x509/x509-names.js";
 import { decodeText } from "../../../../src/base/statements/text.js";
-import { overlapPem, rootsPem } from "../../../../src/ca/client/roots/device-roots.js";
+import { rootsPem } from "../../../../src/ca/client/roots/device-roots.js";
 import { GatewayRoots } from "../../../../src/coap/gateway-roots.js";
 import { takeBundle } from "../../../../src/commands/shared/last-bundle.js";
 import { decodeBundle, encodeBundle, verifyBundle } from "../../../../src/ca/core/bundle.js";
@@ -144,13 +144,7 @@ describe("the root's successors", () => {
     expect(await adopt(await world.replace(second, 0))).to.equal(true);
   });
 
-  it("do not make TLS software trust retired group keys again", async () => {
-    const both = rootsPem([second.certificate, world.first.certificate]);
-    expect(overlapPem(verify(await world.replace(second)), NOW)).to.equal(both);
-    expect(overlapPem(verify(await world.rekey()), NOW)).to.equal("");
-  });
-
-  it("leave TLS peers of a later generation accepting each other, and refusing retired keys", async () => {
+  it("leave TLS peers with only the mesh's own certificate accepting each other, and refusing retired keys", async () => {
     async function peer(name: string, bundle: Uint8Array) {
       const trust = verify(bundle);
       const { authority, toSign, crossCertificate } = neededAuthority(world.projection, trust.generation);
@@ -167,7 +161,7 @@ describe("the root's successors", () => {
         authority,
       );
       const [ca, chain] = [join(world.folder, `${name}-ca.crt`), join(world.folder, `${name}.crt`)];
-      await writeFile(ca, rootsPem([signed(toSign)]) + overlapPem(trust, NOW));
+      await writeFile(ca, rootsPem([signed(toSign)]));
       await writeFile(chain, rootsPem([signed(leaf), crossCertificate]));
       return { ca, chain };
     }
