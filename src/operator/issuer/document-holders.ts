@@ -61,6 +61,8 @@ async function requestOnce(endpoint: string, pin: Uint8Array, path: string, body
 export interface Fetched<T> {
   /** The valid version with the highest number. */
   readonly newest: T | undefined;
+  /** All valid versions, the newest first. */
+  readonly all: readonly T[];
   /** How many validators returned `newest`. The next two fields count the validators and members that responded. */
   readonly holding: number;
   readonly answering: number;
@@ -80,9 +82,10 @@ export async function fetchDocument<T extends Signed>(
     one.status === "fulfilled" || hasNoDocument(one.reason) ? [holders[i]] : [],
   );
   const answeringMembers = answering.filter((holder) => holder?.isInOffice).length;
-  const [newest] = valid.toSorted((a, b) => orderOf(kind, b) - orderOf(kind, a) || kind.timeOf(b) - kind.timeOf(a));
+  const all = valid.toSorted((a, b) => orderOf(kind, b) - orderOf(kind, a) || kind.timeOf(b) - kind.timeOf(a));
+  const [newest] = all;
   const holding = valid.filter(({ encoded }) => newest !== undefined && equalBytes(encoded, newest.encoded));
-  return { newest, holding: holding.length, answering: answering.length, answeringMembers };
+  return { newest, all, holding: holding.length, answering: answering.length, answeringMembers };
 }
 
 export interface Published {

@@ -18,6 +18,12 @@ export const DRAFT_SECONDS = 6 * 86_400;
 
 type PublisherMesh = Pick<OperatedMesh, "holders" | "currentHolders" | "quorum" | "wasRootStolen">;
 
+export interface Versions<T> {
+  /** The version to continue from. It is the folder's own if a stolen root key has signed that of the validators. */
+  readonly newest: T | undefined;
+  readonly all: readonly T[];
+}
+
 export class DocumentPublisher<T extends Signed> {
   readonly #kind: DocumentKind<T>;
   readonly #folder: string;
@@ -29,18 +35,23 @@ export class DocumentPublisher<T extends Signed> {
     this.#mesh = mesh;
   }
 
+  /** Returns the `newest` of `versions`. */
+  async newest(): Promise<T | undefined> {
+    return (await this.versions()).newest;
+  }
+
   /**
-   * Returns the newest version found in the folder or at the validators. A folder restored from a backup may lack a
-   * version that revoked an issuer.
+   * Returns the versions in the folder and at the validators. A folder restored from a backup may lack a version that
+   * revoked an issuer.
    * @param isEmergency accepts fewer responses, so that f + 1 members who stole an issuer's key cannot block its
    *   revocation by staying silent
    * @throws SwarmkeepError `validators-unreachable`; Refusal for a damaged file
    */
-  async newest(isEmergency = false): Promise<T | undefined> {
+  async versions(isEmergency = false): Promise<Versions<T>> {
     const kind = this.#kind;
     const { holders, quorum } = this.#mesh;
     const own = await this.stored();
-    const { newest, answeringMembers: answering } = await fetchDocument(kind, holders);
+    const { newest, all: served, answeringMembers: answering } = await fetchDocument(kind, holders);
     // Any n - f members include an honest one of the t that stored the last version.
     const needed = isEmergency ? quorum.f + 1 : quorum.a;
     if (answering < needed) {
@@ -51,9 +62,10 @@ export class DocumentPublisher<T extends Signed> {
         details: { answering, needed },
       });
     }
-    if (own === undefined || newest === undefined) return own ?? newest;
+    const all = own === undefined ? served : [own, ...served];
+    if (own === undefined || newest === undefined) return { newest: own ?? newest, all };
     const mayBeForged = this.#mesh.wasRootStolen === true && kind.isReplaced(newest);
-    return mayBeForged || orderOf(kind, newest) < orderOf(kind, own) ? own : newest;
+    return { newest: mayBeForged || orderOf(kind, newest) < orderOf(kind, own) ? own : newest, all };
   }
 
   /** Returns the last version that this folder has signed. @throws Refusal for a damaged file */

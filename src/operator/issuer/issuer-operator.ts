@@ -29,13 +29,14 @@ import {
   hasCrlUrl,
   serialsOf,
 } from "../../ca/core/issuer/issuer-certificate.js";
-import type { IssuerRevocationReason, RevokedIssuer } from "../../ca/core/issuer/root-crl.js";
+import { type IssuerRevocationReason, type RevokedIssuer, isListed } from "../../ca/core/issuer/root-crl.js";
 import { RENEWAL_SECONDS, newestIssuer, replacedFrom } from "../../ca/core/issuer/root-deadlines.js";
 import { DRAFT_SECONDS, DocumentPublisher } from "./document-publisher.js";
 import type { Published } from "./document-holders.js";
 import { signWithFirstKey } from "../compat/first-key.js";
 import { generatedKey } from "./issuer-key.js";
 import type { CertifiedKeys, OperatedMesh } from "./operated-mesh.js";
+import { listedAt, missingEntries, stillListed } from "./revocations.js";
 import { lifetimeOf, rootList } from "./root-lists.js";
 import {
   type NewRoot,
@@ -93,7 +94,7 @@ export class IssuerOperator {
     const { keeper, mesh, now } = this.#options;
     this.#expectClosedAdmission();
     await mesh.keys(keeper.root);
-    const known = await this.#publisher.newest();
+    const { newest: known, all } = await this.#publisher.versions();
     const existing = await openSecondRoot(keeper);
     const isInUse = known !== undefined && isRootOf(existing, known);
     // Only an expiring file-based root is renewed here. Other roots get their certificate from the options.
@@ -105,7 +106,7 @@ export class IssuerOperator {
       if ((await this.#publisher.stored()) === undefined) await this.#secondRoot(known);
       // Not an error: an earlier run with the same options may have created this root.
       if (replaceRoot || isPlaced) onRootKept?.();
-      return this.#renew(await this.#underCurrentRoot(known), false);
+      return this.#renew(await this.#reconciled(known, all), false);
     }
     await confirm?.();
     // An expiring root keeps its key, since another key would need a replacement of the first root.
@@ -120,7 +121,7 @@ export class IssuerOperator {
       const rootCrl = await rootList(second, root, {
         number: sequence,
         time,
-        entries: known === undefined ? [] : inherited(known, root, time),
+        entries: known === undefined ? [] : inherited(known, all, root, time),
         lifetime: lifetimeOf(undefined),
       });
       return { root, rootCrl, lastNumber: number, wanted: number, issuers: [] };
@@ -339,8 +340,8 @@ export class IssuerOperator {
   }
 
   async #chain(isEmergency = false): Promise<IssuerChain> {
-    const chain = await this.#publisher.newest(isEmergency);
-    if (chain !== undefined) return this.#underCurrentRoot(chain);
+    const { newest, all } = await this.#publisher.versions(isEmergency);
+    if (newest !== undefined) return this.#reconciled(newest, all);
     throw new SwarmkeepError("the mesh has no P-256 issuer", {
       kind: "usage",
       code: "no-issuer",
@@ -349,13 +350,29 @@ export class IssuerOperator {
   }
 
   /**
-   * Re-signs a chain that a replaced root key signed. The chain's P-256 root must be this folder's, because a thief of
-   * the old key could have substituted another.
+   * Signs a chain again if a replaced root key signed it, or if it lacks revocations that other versions have. The
+   * chain's P-256 root must be this folder's, because a thief of the old key could have substituted another.
    */
-  async #underCurrentRoot(chain: IssuerChain): Promise<IssuerChain> {
-    if (!this.#publisher.isReplaced(chain)) return chain;
-    await this.#secondRoot(chain);
-    return this.#sign(chain, async () => chain);
+  async #reconciled(chain: IssuerChain, versions: readonly IssuerChain[]): Promise<IssuerChain> {
+    const isReplaced = this.#publisher.isReplaced(chain);
+    const isComplete = missingEntries(chain, versions, this.#options.now()).length === 0;
+    if (isComplete && !isReplaced) return chain;
+    const second = await this.#secondRoot(chain);
+    // A restored folder skips the numbers that were used since its backup, unless a thief has exhausted them.
+    const others = versions.filter(
+      (other) => haveSameRootKey(other, chain) && Math.max(other.sequence, other.lastNumber) < 2 ** 31,
+    );
+    const previous = others.reduce((a, b) => (isReplaced && b.sequence > a.sequence ? b : a), chain);
+    const lastNumber = Math.max(chain.lastNumber, ...others.map((other) => other.lastNumber));
+    const isListKept = isComplete && others.every(({ rootCrl }) => rootCrl.number <= chain.rootCrl.number);
+    return this.#sign(previous, async (number, time) => {
+      const entries = [...stillListed(chain), ...missingEntries(chain, versions, time)];
+      const fields = { number, time, entries, lifetime: lifetimeOf(chain.rootCrl) };
+      const rootCrl = isListKept ? chain.rootCrl : await rootList(second, chain.root, fields);
+      const issuers = chain.issuers.filter(({ certificate }) => !isListed(rootCrl, certificate));
+      const wanted = isComplete && lastNumber === chain.lastNumber ? chain.wanted : undefined;
+      return { ...chain, rootCrl, lastNumber, wanted, issuers };
+    });
   }
 
   async #secondRoot(chain: IssuerChain): Promise<RootAuthority> {
@@ -396,28 +413,15 @@ function isRootOf(second: RootAuthority | undefined, { root }: IssuerChain): boo
 }
 
 /**
- * Returns the CRL entries to keep. An entry may be dropped once it has appeared on a CRL issued after the certificate's
- * expiry (RFC 5280, section 3.3).
- */
-function stillListed({ rootCrl }: IssuerChain): RevokedIssuer[] {
-  return rootCrl.entries.filter(({ revoked }) => rootCrl.thisUpdate <= revoked + ISSUER_LIFETIME);
-}
-
-/**
  * Returns the initial CRL entries for a replacement root. If the new root certificate has the same key, the former
  * issuers still chain to it, so they have to be listed as revoked.
  */
-function inherited(chain: IssuerChain, root: X509Certificate, time: number): RevokedIssuer[] {
-  if (!haveSameRootKey({ root }, chain)) return [];
-  return [...stillListed(chain), ...chain.issuers.flatMap((each) => listedAt(chain, each, time))];
-}
-
-/** Returns an entry for each certificate of an issuer. */
-function listedAt(
-  { meshId }: IssuerChain,
-  { certificate }: CertifiedIssuer,
-  revoked: number,
-  reason: IssuerRevocationReason = "replaced",
+function inherited(
+  chain: IssuerChain,
+  versions: readonly IssuerChain[],
+  root: X509Certificate,
+  time: number,
 ): RevokedIssuer[] {
-  return serialsOf(meshId, certificate).map((serial) => ({ serial, revoked, reason }));
+  if (!haveSameRootKey({ root }, chain)) return [];
+  return [...stillListed(chain), ...missingEntries({ ...chain, issuers: [] }, versions, time)];
 }

@@ -256,6 +256,35 @@ describe("the operator of the P-256 issuer", () => {
     expect(chain.rootCrl.nextUpdate - chain.rootCrl.thisUpdate).to.equal(10 * DAY);
   });
 
+  it("keeps revocations from after its folder's backup when it replaces a stolen root key", async () => {
+    await world.operator().add();
+    await cp(world.path, join(folder, "backup"), { recursive: true });
+    const { issuers } = (await world.operator().renew(true)).chain;
+    const { rootCrl } = (await world.operator().revoke(1, "compromised")).chain;
+    await rm(world.path, { recursive: true });
+    await rename(join(folder, "backup"), world.path);
+    Object.assign(world.trust, { wasRootStolen: true });
+    const keeper = await replaceFirstRoot();
+    const { chain } = await world.operator(keeper).constrain();
+    expect(numbers()).to.deep.equal([]);
+    // The folder does not know issuer 2, which a thief of both root keys could have certified.
+    expect(issuers.map(({ certificate }) => isListed(chain.rootCrl, certificate))).to.deep.equal([true, true]);
+    expect(chain.rootCrl.entries[0]).to.deep.equal(rootCrl.entries[0]);
+    expect(chain.rootCrl.number).to.be.above(rootCrl.number);
+    await world.operator(keeper).renew();
+    expect(numbers()).to.deep.equal([3]);
+  });
+
+  it("keeps a revocation that a thief of the root key and one member leave out of a later chain", async () => {
+    const { chain: before } = await world.operator().add();
+    await world.operator().revoke(1, "compromised");
+    const sign = (message: Uint8Array) => world.keeper.root.sign("thief", message);
+    const { encoded } = await createIssuerChain({ ...before, sequence: 9 }, sign);
+    Object.assign(world.mesh().holders[3] ?? {}, { request: async () => encoded });
+    const { chain } = await world.operator().renewCrl();
+    expect([numbers(), chain.rootCrl.entries.length]).to.deep.equal([[], 1]);
+  });
+
   it("replaces a lost P-256 root only when asked to, and only under a new key of the first root", async () => {
     const { chain } = await world.operator().add();
     await rm(join(world.path, "p256"), { recursive: true });

@@ -1,0 +1,45 @@
+/** Computes the entries of the P-256 root's next CRL from the known versions of the issuer chain. */
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { derInteger } from "../../base/encoding/der.js";
+import { type CertifiedIssuer, type IssuerChain, haveSameRootKey } from "../../ca/core/issuer/chain.js";
+import { ISSUER_LIFETIME, serialsOf } from "../../ca/core/issuer/issuer-certificate.js";
+import type { IssuerRevocationReason, RevokedIssuer } from "../../ca/core/issuer/root-crl.js";
+
+/**
+ * Returns the CRL entries to keep. An entry may be dropped once it has appeared on a CRL issued after the certificate's
+ * expiry (RFC 5280, section 3.3).
+ */
+export function stillListed({ rootCrl }: IssuerChain): RevokedIssuer[] {
+  return rootCrl.entries.filter(({ revoked }) => rootCrl.thisUpdate <= revoked + ISSUER_LIFETIME);
+}
+
+/** Returns an entry for each certificate of an issuer. */
+export function listedAt(
+  { meshId }: IssuerChain,
+  { certificate }: CertifiedIssuer,
+  revoked: number,
+  reason: IssuerRevocationReason = "replaced",
+): RevokedIssuer[] {
+  return serialsOf(meshId, certificate).map((serial) => ({ serial, revoked, reason }));
+}
+
+/**
+ * Returns the entries that a chain's CRL lacks, judged by other versions under the same P-256 root: their revocations,
+ * and their unexpired issuers that the chain omits. Only that root can sign either, so they count even in a version by
+ * a thief of the first root's key.
+ */
+export function missingEntries(chain: IssuerChain, versions: readonly IssuerChain[], time: number): RevokedIssuer[] {
+  const others = versions.filter((other) => haveSameRootKey(other, chain));
+  const revoked = others.flatMap(({ rootCrl }) => rootCrl.entries);
+  const isOmitted = ({ certificate }: CertifiedIssuer): boolean =>
+    time <= certificate.notAfter &&
+    !chain.issuers.some((kept) => equalBytes(kept.certificate.key.bytes, certificate.key.bytes));
+  const omitted = others.flatMap(({ issuers }) => issuers.filter(isOmitted));
+  const entries = [
+    ...revoked.filter((entry) => time <= entry.revoked + ISSUER_LIFETIME),
+    ...omitted.flatMap((issuer) => listedAt(chain, issuer, time)),
+  ];
+  const idOf = ({ serial }: RevokedIssuer): string => derInteger(serial).join();
+  const seen = new Set(chain.rootCrl.entries.map(idOf));
+  return entries.filter((entry) => !seen.has(idOf(entry)) && seen.add(idOf(entry)));
+}
