@@ -14,7 +14,13 @@ import { makeDealing, parseDealing } from "../../../src/base/crypto/dealing.js";
 import { FrostNonces, aggregateShares } from "../../../src/base/crypto/frost.js";
 import { commit, g1, randomScalar } from "../../../src/base/crypto/group.js";
 import { type Commitments, decodeCommitments, judgeDealing } from "../../../src/base/crypto/judging.js";
-import { combineShares, deriveGroupKeys, qualifiedHash, verificationRoot } from "../../../src/base/crypto/outcome.js";
+import {
+  aggregationWeights,
+  combineShares,
+  deriveGroupKeys,
+  qualifiedHash,
+  verificationRoot,
+} from "../../../src/base/crypto/outcome.js";
 import type { SharePair } from "../../../src/base/crypto/sealing.js";
 import { combinePartials } from "../../../src/base/crypto/threshold-bls.js";
 import { allAddresses } from "../../../src/ledger/contracts.js";
@@ -104,7 +110,8 @@ export const dealings = members.map(({ seat }) =>
 export const counted = [1, 2, 3];
 export const parsed = dealings.map((dealing) => parseDealing(dealing, "generation", n, t));
 export const committed = counted.map((dealer) => decodeCommitments(parsed[dealer - 1] as (typeof parsed)[number]));
-export const keys = deriveGroupKeys("generation", counted, committed as Commitments[], n);
+export const edWeights = aggregationWeights(counted, committed as Commitments[]);
+export const keys = deriveGroupKeys("generation", counted, committed as Commitments[], n, edWeights);
 export const qualified = qualifiedHash(1n, 1, counted);
 export const root = verificationRoot(keys.verificationKeys);
 
@@ -119,6 +126,7 @@ export const shares = members.map(({ seat }) =>
     "generation",
     counted,
     counted.map((dealer) => shareOf(dealer, seat)),
+    edWeights,
   ),
 );
 export const edKey = {

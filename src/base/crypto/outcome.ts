@@ -4,8 +4,10 @@
  * contract uses for the result. Each member also combines its own shares from them.
  */
 import { keccak_256 } from "@noble/hashes/sha3.js";
+import { utf8ToBytes } from "@noble/hashes/utils.js";
 
-import { concatBytes, toBytes } from "./bytes.js";
+import { TAG } from "../statements/tags.js";
+import { bytesToNumberBE, concatBytes, toBytes } from "./bytes.js";
 import { CryptoError } from "./errors.js";
 import {
   decodeScalar,
@@ -42,6 +44,19 @@ export interface GroupKeys {
   readonly verificationKeys: readonly VerificationKey[];
 }
 
+/**
+ * Returns the weights of the Ed25519 polynomials in a key generation. A dealing does not prove knowledge of its Ed25519
+ * constant term, so in a plain sum the last dealer could cancel the others' terms and own the key. Each weight depends
+ * on all constant terms, as in MuSig's key aggregation (Maxwell, Poelstra, Seurin and Wuille 2018).
+ * @param dealers seats of the counted dealers, with `committed` in the same order
+ */
+export function aggregationWeights(dealers: readonly number[], committed: readonly Commitments[]): bigint[] {
+  const constants = committed.map(({ ed25519: [constant] }) => ed.encode(constant as EdPoint));
+  const all = keccak_256(concatBytes(...constants));
+  const tag = utf8ToBytes(TAG.dealingWeight);
+  return dealers.map((seat) => bytesToNumberBE(keccak_256(concatBytes(tag, all, toBytes(seat, 1)))) % ed.order);
+}
+
 function weights(kind: CeremonyKind, dealers: readonly number[], order: bigint): bigint[] {
   expectSeats(dealers);
   return kind === "generation" ? dealers.map(() => 1n) : lagrangeAtZero(dealers, order);
@@ -53,10 +68,11 @@ function combineCommitments<P extends GroupPoint<P>>(
   kind: CeremonyKind,
   dealers: readonly number[],
   committed: readonly (readonly P[])[],
+  aggregation: readonly bigint[] = dealers.map(() => 1n),
 ): P[] {
   expectSeats(dealers);
   const { integers, factor } =
-    kind === "generation" ? { integers: dealers.map(() => 1n), factor: 1n } : shortLagrangeAtZero(dealers, group.order);
+    kind === "generation" ? { integers: aggregation, factor: 1n } : shortLagrangeAtZero(dealers, group.order);
   const magnitudes = integers.map((integer) => (integer < 0n ? -integer : integer));
   const [first] = committed;
   if (first === undefined || committed.length !== dealers.length || committed.some((c) => c.length !== first.length)) {
@@ -76,12 +92,15 @@ function combineCommitments<P extends GroupPoint<P>>(
 /**
  * Derives the group keys and the verification keys of seats 1..n.
  * @param dealers seats of the counted dealers, with `committed` in the same order
+ * @param edWeights the `aggregationWeights` of a key generation. Without them the polynomials are added, which is safe
+ * only if every dealer was bound to its dealing before it saw another
  */
 export function deriveGroupKeys(
   kind: CeremonyKind,
   dealers: readonly number[],
   committed: readonly Commitments[],
   n: number,
+  edWeights?: readonly bigint[],
 ): GroupKeys {
   const g1Combined = combineCommitments<G1Point>(
     g1,
@@ -94,6 +113,7 @@ export function deriveGroupKeys(
     kind,
     dealers,
     committed.map((c) => c.ed25519),
+    edWeights,
   );
   return {
     bls: g1.encode(g1Combined[0] as G1Point),
@@ -106,17 +126,30 @@ export function deriveGroupKeys(
   };
 }
 
-/** Combines a member's shares from the counted dealers, in the same order, to its shares of the group keys. */
-export function combineShares(kind: CeremonyKind, dealers: readonly number[], shares: readonly SharePair[]): SharePair {
+/**
+ * Combines a member's shares from the counted dealers, in the same order, to its shares of the group keys.
+ * @param edWeights as in `deriveGroupKeys`
+ */
+export function combineShares(
+  kind: CeremonyKind,
+  dealers: readonly number[],
+  shares: readonly SharePair[],
+  edWeights?: readonly bigint[],
+): SharePair {
   if (dealers.length === 0 || shares.length !== dealers.length) {
     throw new CryptoError("seats", `there are ${shares.length} shares for ${dealers.length} dealers`);
   }
-  const combine = <P extends GroupPoint<P>>(group: Group<P>, pick: (pair: SharePair) => Uint8Array): Uint8Array => {
-    const lambdas = weights(kind, dealers, group.order);
-    const sum = shares.reduce((total, pair, i) => total + (lambdas[i] as bigint) * decodeScalar(group, pick(pair)), 0n);
+  const combine = <P extends GroupPoint<P>>(
+    group: Group<P>,
+    lambdas: readonly bigint[] = weights(kind, dealers, group.order),
+  ): Uint8Array => {
+    const sum = shares.reduce(
+      (total, pair, i) => total + (lambdas[i] as bigint) * decodeScalar(group, pair[group.name]),
+      0n,
+    );
     return encodeScalar(sum % group.order);
   };
-  return { g1: combine(g1, (pair) => pair.g1), ed25519: combine(ed, (pair) => pair.ed25519) };
+  return { g1: combine(g1), ed25519: combine(ed, edWeights) };
 }
 
 function verificationLeaves(keys: readonly VerificationKey[]): Uint8Array[] {

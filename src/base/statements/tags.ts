@@ -19,6 +19,7 @@ export const DST = {
  */
 export const TAG = {
   dealingProof: "swarmkeep/dealing-proof/v1",
+  dealingWeight: "swarmkeep/dealing-weight/v1",
   shareOpening: "swarmkeep/share-opening/v1",
   sealedShare: "swarmkeep/sealed-share/v1",
   serial: "swarmkeep/serial/v1",

@@ -50,6 +50,8 @@ export interface ReleaseRules {
   readonly cancelsLate: boolean;
   /** Whether the mesh can be dissolved, and the seats of an overdue committee stop binding stakes. */
   readonly canDissolve: boolean;
+  /** Whether members weight the Ed25519 dealings of new keys. No program that adds them knows such contracts. */
+  readonly weighsDealings: boolean;
   /** Number of indexes that a batch of `count` devices takes from a grant with `remaining` left. */
   charge(count: bigint, remaining: bigint): bigint;
 }
@@ -77,6 +79,7 @@ const FIRST: ReleaseRules = {
   disablesKeys: false,
   cancelsLate: false,
   canDissolve: false,
+  weighsDealings: false,
   charge: chargeDevices,
 };
 const SECOND: ReleaseRules = {
@@ -95,7 +98,14 @@ export const RELEASES: Readonly<Record<Release, ReleaseRules>> = {
   2: SECOND,
   3: THIRD,
   4: FOURTH,
-  5: { ...FOURTH, ignoresPredecessor: true, disablesKeys: true, cancelsLate: true, canDissolve: true },
+  5: {
+    ...FOURTH,
+    ignoresPredecessor: true,
+    disablesKeys: true,
+    cancelsLate: true,
+    canDissolve: true,
+    weighsDealings: true,
+  },
 };
 
 /** Seconds for which a request for a recovery outlasts its window (`REQUEST_LIFETIME` in contracts/Recovery.sol). */

@@ -9,10 +9,11 @@
 import { bytesToNumberBE, equalBytes, type Randomness } from "../../../base/crypto/bytes.js";
 import { makeDealing, type Dealing } from "../../../base/crypto/dealing.js";
 import { commit, decodeScalar, ed, encodeScalar, g1, randomScalar } from "../../../base/crypto/group.js";
-import { decodeCommitments, judgeDealing, type Judgement } from "../../../base/crypto/judging.js";
+import { decodeCommitments, judgeDealing, type Commitments, type Judgement } from "../../../base/crypto/judging.js";
 import { showMalformed } from "../../../base/crypto/malformation.js";
 import { openShare } from "../../../base/crypto/opening.js";
 import {
+  aggregationWeights,
   combineShares,
   deriveGroupKeys,
   outcomeHash,
@@ -52,6 +53,11 @@ export interface MemberSetup {
   readonly office: { readonly generation: bigint; readonly epoch: bigint };
   /** Required for a resharing. */
   readonly incumbents?: Incumbents;
+  /**
+   * Whether new keys are the plain sum of the dealings, as members of earlier versions compute them. Ignored once the
+   * ceremony has ended, since the ledger then has the outcome's hash.
+   */
+  readonly sumsDealings?: boolean;
   readonly random: Randomness;
   /** Seconds after which the next member calls `advance` if the previous one does not; 10 by default. */
   readonly advanceDelay?: number;
@@ -68,6 +74,7 @@ interface Outcome {
   readonly qualified: Uint8Array;
   readonly keys: GroupKeys;
   readonly hash: Uint8Array;
+  readonly edWeights: readonly bigint[] | undefined;
 }
 
 export class CeremonyMember {
@@ -314,7 +321,7 @@ export class CeremonyMember {
       if (judgement.verdict !== "good") return undefined;
       received.push(judgement.shares);
     }
-    this.#take(receiver, outcome, combineShares(this.view.kind, counted, received));
+    this.#take(receiver, outcome, combineShares(this.view.kind, counted, received, outcome.edWeights));
     return outcome;
   }
 
@@ -359,14 +366,24 @@ export class CeremonyMember {
     const counted = this.#counted();
     if (counted.length === 0) return undefined;
     const qualified = qualifiedHash(view.ceremony, view.attempt, counted);
-    if (this.#outcome !== undefined && equalBytes(this.#outcome.qualified, qualified)) return this.#outcome;
-    const committed = [];
+    const isActivated = ({ hash }: Outcome): boolean => equalBytes(hash, view.activation?.outcomeHash ?? hash);
+    const known = this.#outcome;
+    if (known !== undefined && equalBytes(known.qualified, qualified) && isActivated(known)) return known;
+    const committed: Commitments[] = [];
     for (const dealer of counted) {
       const decoded = decodeCommitments(this.#dealingOf(dealer));
       if ("kind" in decoded) return undefined;
       committed.push(decoded);
     }
-    const keys = deriveGroupKeys(view.kind, counted, committed, view.n);
+    const derive = (isWeighted: boolean): Outcome => {
+      const edWeights = isWeighted ? aggregationWeights(counted, committed) : undefined;
+      const keys = deriveGroupKeys(view.kind, counted, committed, view.n, edWeights);
+      return { qualified, keys, hash: outcomeHash(qualified, keys), edWeights };
+    };
+    const isWeighted = view.kind === "generation" && this.#setup.sumsDealings !== true;
+    const expected = derive(isWeighted);
+    const outcome = view.kind === "resharing" || isActivated(expected) ? expected : derive(!isWeighted);
+    const { keys } = outcome;
     const before = this.#setup.incumbents?.keys;
     if (
       view.kind === "resharing" &&
@@ -374,8 +391,8 @@ export class CeremonyMember {
     ) {
       throw new CeremonyError("keys-changed", "the resharing would change the group keys, so it is not acknowledged");
     }
-    this.#outcome = { qualified, keys, hash: outcomeHash(qualified, keys) };
-    return this.#outcome;
+    this.#outcome = outcome;
+    return outcome;
   }
 
   #judge(dealer: number, receiver: number, secret: bigint): Judgement {

@@ -10,6 +10,8 @@ import { ZeroAddress } from "ethers";
 
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { CeremonyFeed } from "./ceremony-feed.js";
+import { RELEASES, releaseOf } from "../../../ledger/compat/release.js";
+import { shapeOf } from "../../../ledger/dealing.js";
 import { blsPublicKey } from "../../../ledger/points.js";
 import type { Office } from "../../../ledger/projection.js";
 import type { LedgerSource } from "../../../ledger/source.js";
@@ -135,6 +137,7 @@ export class CeremonyArchive {
         contract: fromHex0x(context.addresses.ceremony),
         office: { generation: office?.generation ?? 0n, epoch: office?.epoch ?? 0n },
         ...(incumbents === undefined ? {} : { incumbents }),
+        sumsDealings: await this.#sumsDealings(id),
         random: (length) => randomBytes(length),
         advanceDelay: turnSeconds,
       },
@@ -171,6 +174,15 @@ export class CeremonyArchive {
         return running.stored?.held?.shares;
       },
     };
+  }
+
+  /** Whether a running key generation is at contracts that members of earlier versions can still take part in. */
+  async #sumsDealings(id: bigint): Promise<boolean> {
+    const { context, signingStatus, source } = this.#options;
+    const [started] = signingStatus.projection.ceremonies.get(id) ?? [];
+    if (started?.name !== "CeremonyStarted" || shapeOf(started).kind === "resharing" || this.#isOver(id)) return false;
+    const { anchor } = context.places.at(started.blockNumber).addresses;
+    return !RELEASES[await releaseOf(anchor, source.endpoint.provider)].weighsDealings;
   }
 
   #isOver(id: bigint): boolean {

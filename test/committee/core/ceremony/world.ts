@@ -22,6 +22,7 @@ import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import { EIGHT_TORSION, seeded } from "../../../base/crypto/ceremony-fixture.js";
 import { Ledger } from "./ledger.js";
+import { rogueDealing } from "./rogue-dealer.js";
 
 /** A member's deviation from the protocol. */
 export type Behaviour =
@@ -38,7 +39,11 @@ export type Behaviour =
   | "copied-key"
   | "false-complaint"
   /** Deals a constant other than its own share. */
-  | "other-constant";
+  | "other-constant"
+  /** Deals last, for an Ed25519 key of its own, and never complains. */
+  | "rogue-key"
+  /** Never complains. */
+  | "accomplice";
 
 export interface WorldSetup {
   readonly n: number;
@@ -56,6 +61,8 @@ export interface WorldSetup {
   /** Number of the first candidate, so that committees can have different members. */
   readonly firstAccount?: number;
   readonly seed: string;
+  /** As at contracts before release 5. */
+  readonly sumsDealings?: boolean;
   /** Probability in percent that a member is restarted between storing its state and sending. */
   readonly crashes?: number;
   /** Restarts a member whenever its stored state has changed, before it sends anything. */
@@ -141,8 +148,8 @@ export class World {
     return held;
   }
 
-  restart(player: Player): void {
-    player.engine = this.#start(player.account, player.stored);
+  restart(player: Player, sumsDealings?: boolean): void {
+    player.engine = this.#start(player.account, player.stored, sumsDealings);
     player.state = undefined;
     player.read = 0;
   }
@@ -187,7 +194,7 @@ export class World {
     this.ledger.activate(ready.effect, assembleSignature(blstBls, key, digest, partials).signature);
   }
 
-  #start(account: string, stored?: Uint8Array): CeremonyMember {
+  #start(account: string, stored?: Uint8Array, sumsDealings = this.#setup.sumsDealings ?? false): CeremonyMember {
     const { incumbents, incumbentShares, ceremony = 1n } = this.#setup;
     const shares = incumbentShares?.get(account);
     return new CeremonyMember(
@@ -199,6 +206,7 @@ export class World {
         contract: this.contract,
         office: { generation: 0n, epoch: 0n },
         ...(incumbents && { incumbents: shares ? { ...incumbents, shares } : incumbents }),
+        sumsDealings,
         random: this.#random,
       },
       stored && decodeState(stored),
@@ -208,7 +216,9 @@ export class World {
   /** Returns what a dishonest member sends instead. */
   #corrupt(player: Player, effect: CeremonyEffect): CeremonyEffect | undefined {
     const { behaviour } = player;
+    if (effect.name === "complain" && (behaviour === "rogue-key" || behaviour === "accomplice")) return undefined;
     if (effect.name === "deal") {
+      if (behaviour === "rogue-key") return this.#dealRogue(player, effect);
       if (behaviour === "never-deals") return undefined;
       const { kind, n, t } = player.engine.view;
       if (behaviour === "other-constant") return { ...effect, dealing: this.#dealOther(player, effect) };
@@ -225,6 +235,19 @@ export class World {
       return this.#falseComplaint(player, effect);
     }
     return effect;
+  }
+
+  #dealRogue(
+    { engine: { view } }: Player,
+    effect: Extract<CeremonyEffect, { name: "deal" }>,
+  ): CeremonyEffect | undefined {
+    if (view.dealings.size < view.seated.length - 1) return undefined;
+    const others = [...view.dealings].filter(([seat]) => seat <= view.t).map(([, dealing]) => dealing);
+    const honest = this.players.flatMap(({ account, behaviour }) =>
+      behaviour === "honest" ? (view.seatOf(account) ?? []) : [],
+    );
+    const own = parseDealing(effect.dealing, view.kind, view.n, view.t);
+    return { ...effect, dealing: encodeDealing(rogueDealing(own, others, honest)) };
   }
 
   /** Creates a valid dealing of another constant. */

@@ -4,12 +4,13 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
-import { ZeroAddress } from "ethers";
+import { ZeroAddress, id, toBeHex } from "ethers";
 
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
 import { CeremonyArchive } from "../../../../src/committee/node/office/ceremony-archive.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { expectOverwritten } from "../../../secrets.js";
+import { World } from "../../core/ceremony/world.js";
 
 describe("the stored secrets of a ceremony", () => {
   let folder: string;
@@ -56,4 +57,35 @@ describe("the stored secrets of a ceremony", () => {
     archive.close();
     expect(inMemory()).to.deep.equal([]);
   });
+});
+
+describe("a running key generation", () => {
+  after(removeScratchFolders);
+
+  for (const [release, sumsDealings] of [
+    [4, true],
+    [5, false],
+  ] as const)
+    it(`has the ${sumsDealings ? "added" : "weighted"} keys at contracts of release ${release}`, async () => {
+      const world = new World({ n: 4, behaviours: Array(4).fill("honest"), sumsDealings, seed: "release" });
+      world.run();
+      const started = {
+        name: "CeremonyStarted",
+        blockNumber: 1,
+        args: { ceremony: 1n, kind: 0n, seats: 4n, threshold: 3n },
+      };
+      const provider = { getCode: async () => id("release()"), call: async () => toBeHex(release, 32) };
+      const addresses = { anchor: ZeroAddress, ceremony: ZeroAddress };
+      const archive = new CeremonyArchive({
+        folder: await scratchFolder(),
+        sealer: { readIfPresent: async () => undefined },
+        source: { endpoint: { provider } },
+        context: { addresses, places: { at: () => ({ addresses }) } },
+        signingStatus: { projection: { ceremonies: new Map([[1n, [started]]]), officeAt: () => undefined } },
+      } as never);
+      const { member } = await archive.replayed(1n);
+      for (const event of world.ledger.events.slice(1)) if (event.name !== "Activated") member.apply(event);
+      expect(member.outcome()?.ed25519).to.have.length(32);
+      expect(member.outcome()).to.deep.equal(world.players[0]?.engine.outcome());
+    });
 });
