@@ -16,6 +16,7 @@ import type { DeviceKey } from "../../../src/base/encoding/cose-key.js";
 import type { Refusal } from "../../../src/base/encoding/refusal.js";
 import { loadWasmKeccak } from "../../../src/base/runtime/wasm-keccak.js";
 import { ed25519Holder, expectRefusal, hex, p256Holder, seed } from "./fixtures.js";
+import { IS_LONG_RUN } from "../../long-run.js";
 
 const BASE = 512;
 const KEYS = [ed25519Holder("0"), p256Holder("1"), ed25519Holder("2"), p256Holder("3")].map(({ key }) => key);
@@ -110,17 +111,17 @@ describe("manifest", () => {
     expect(() => makeTree(3).tree.path(3)).to.throw(RangeError);
   });
 
-  it("of a million devices can be built, and proves each of them", async () => {
+  const count = IS_LONG_RUN ? 1_000_000 : 100_000;
+  it(`of ${count} devices can be built, and proves each of them`, async () => {
     // As in a factory.
     await loadWasmKeccak();
-    const count = 1_000_000;
     const leaves = new Uint8Array(count * 32);
     const entry = entryAt(0);
     for (let position = 0; position < count; position++) {
       leaves.set(manifestLeaf({ ...entry, index: BASE + position }), position * 32);
     }
     const tree = new ManifestTree(leaves);
-    const position = 777_777;
+    const position = Math.floor(count * 0.777_777);
     const proof = { root: tree.root(), base: BASE, count, path: tree.path(position) };
     checkManifest({ ...entry, index: BASE + position }, proof);
     expect(proof.path.length).to.be.at.most(20 * 32);

@@ -15,6 +15,7 @@ import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { CustodianServer, keysClient, newKey, startCustodians } from "./custodian-servers.js";
 import { bundle } from "../../e2e/bundle.js";
+import { IS_LONG_RUN } from "../../long-run.js";
 
 const CHILD = fileURLToPath(new URL("custodian-child.ts", import.meta.url));
 const SOURCE = fileURLToPath(new URL("../../../src/base/runtime/atomic-file.ts", import.meta.url));
@@ -105,6 +106,8 @@ describe("a custodian that is killed", () => {
 
   for (const task of ["coordinate", "serve"] as const) {
     for (const [i, name] of [...FAILPOINTS, ...OTHERS[task]].entries()) {
+      // Both tasks replace files by the same code, so the short form gives each of them half of those places.
+      if (!IS_LONG_RUN && i < FAILPOINTS.length && i % 2 === (task === "coordinate" ? 0 : 1)) continue;
       it(`at ${name} while it ${task === "coordinate" ? "coordinates" : "takes part"} goes on with its shares`, async () => {
         const { version } = current.plan;
         ahead += 2 * REFRESH * 1_000;

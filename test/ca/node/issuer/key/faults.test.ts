@@ -10,6 +10,7 @@ import { seeded } from "../../../../base/crypto/ceremony-fixture.js";
 import { codeOf } from "../../../../errors.js";
 import { ISSUER_FAILPOINTS } from "./failpoints.js";
 import { KeyMesh, type Link, type Message, type Validator, keyMeshes, lost, newest, shareFiles } from "./key-mesh.js";
+import { IS_LONG_RUN } from "../../../../long-run.js";
 
 const KINDS: readonly Message["kind"][] = [
   "getRecords",
@@ -247,17 +248,19 @@ describe("the P-256 issuer's key with faults", () => {
     await mesh.at(1).sign();
   });
 
-  it("stays the same through 50 rotations with seeded faults", async () => {
+  const rotations = IS_LONG_RUN ? 50 : 20;
+  it(`stays the same through ${rotations} rotations with seeded faults`, async () => {
     const mesh = await open(KeyMesh.certified(7));
     const random = seeded(process.env["SWARMKEEP_SEED"] ?? "fifty rotations");
     const pick = <T>(items: readonly T[]): T => items[(random(1)[0] as number) % items.length] as T;
-    const seen = new Set<string>();
-    for (let rotation = 1; rotation <= 50; rotation++) {
+    const faults = ["down", "killed", "behind", "reverted", "skipped", ...Object.keys(FAULTS)];
+    let unseen = faults;
+    for (let rotation = 1; rotation <= rotations; rotation++) {
       const ids = mesh.validators.map(({ id }) => [id, random(1)[0] as number] as const).sort((a, b) => a[1] - b[1]);
       const committee = ids.slice(0, pick([4, 4, 4, 4, 5, 7])).map(([id]) => id);
       const bad = pick([...mesh.office, ...committee.map((id) => mesh.at(id))]);
-      const fault = pick(["down", "killed", "behind", "reverted", "skipped", ...Object.keys(FAULTS)]);
-      seen.add(fault);
+      const fault = pick(unseen.length > 0 ? unseen : faults);
+      unseen = unseen.filter((one) => one !== fault);
       if (fault === "down") await bad.kill();
       if (fault === "killed") bad.diesAt = pick(ISSUER_FAILPOINTS);
       bad.isBehind = fault === "behind";
@@ -275,7 +278,6 @@ describe("the P-256 issuer's key with faults", () => {
       [bad.diesAt, bad.isBehind, mesh.link] = [undefined, false, (_, deliver) => deliver()];
       if (!bad.isUp) await bad.start();
     }
-    expect(seen.size).to.equal(10);
     await mesh.untilHeld();
     await mesh.run(600, 20);
     for (const validator of mesh.validators)
