@@ -1,6 +1,6 @@
 /**
- * What a verifier has learnt from revocation heads and their proofs (docs/protocol/ledger.md, section 1.7). Marks are
- * plain JSON, and merging two of them loses no revocation, so several processes can share one memory.
+ * A mark records the revocation heads and proofs that a verifier has seen (docs/protocol/ledger.md, section 1.7). Marks
+ * are plain JSON, and merging two of them loses no revocation, so several processes can share one memory.
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
@@ -11,7 +11,7 @@ export interface HeadMark {
   readonly number: number;
   /** Seconds since 1970. */
   readonly issued: number;
-  /** What is known of the revocation list, as JSON. A verifier that does not store it refuses all older heads. */
+  /** The known words of the revocation list, as JSON. A verifier that does not store them refuses all older heads. */
   readonly list?: KnownList | undefined;
 }
 
@@ -63,7 +63,7 @@ export interface SeenHead {
   readonly root?: Uint8Array | undefined;
 }
 
-/** Returns what one verified head, and a proof under it, tell a verifier. */
+/** Returns the mark of one verified head, and of a proof under it. */
 export function markOfHead({ number, issued, root }: SeenHead, proof?: DeviceProof, isMessage = false): HeadMark {
   if (root === undefined) return { number, issued };
   const words = (proof === undefined ? [] : [proof]).map(({ index, word, path }) => ({
@@ -88,7 +88,7 @@ export function compareHeads(a: HeadMark, b: HeadMark): number {
   return a.issued - b.issued || a.number - b.number;
 }
 
-/** Returns a mark that knows what both know: `own` itself if `other` adds nothing. */
+/** Merges two marks. Returns `own` itself if `other` adds nothing. */
 export function mergeMarks(own: HeadMark | undefined, other: HeadMark): HeadMark {
   if (own === undefined) return other;
   const order = compareHeads(other, own);
