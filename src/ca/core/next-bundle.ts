@@ -96,7 +96,7 @@ export function nextBundle(
     if (equalBytes(markOf({ certificates: roots }).key, markOf({ certificates: rootsIn(kept.bundle) }).key)) {
       expectFacts(found, kept.trust, ["registry", "revocationList"], "that of the last bundle");
     }
-    if (!isNewer(found, kept.trust) && isValid(kept.trust, pins.now)) return kept;
+    if (!isNewer({ bundle: offered, trust: found }, kept) && isValid(kept.trust, pins.now)) return kept;
   }
   if (!isKnownHistory(found, known, pins)) expectHistorySigner(found, trusted);
 
@@ -202,13 +202,14 @@ function expectSuccession(found: MeshTrust, trusted: GenerationTrust): void {
   });
 }
 
-/** Compares generation, root history, committee list and expiry, in this order. */
-function isNewer(found: MeshTrust, known: MeshTrust): boolean {
-  const order = ({ generation, roots, committee, validity }: MeshTrust): number[] => [
+/** Compares generation, root history, committee list, certified generation and expiry, in this order. */
+function isNewer(found: Omit<TrustedBundle, "isNew">, known: TrustedBundle): boolean {
+  const order = ({ bundle, trust: { generation, roots, committee, validity } }: typeof found): number[] => [
     generation,
     roots?.generation ?? 0,
     roots?.sequence ?? 0,
     committee?.tick ?? -1,
+    newestFactsIn(bundle).generation,
     roots === undefined ? 0 : validity.notAfter,
   ];
   const before = order(known);

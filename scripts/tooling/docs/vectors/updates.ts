@@ -204,6 +204,10 @@ const successions = needing("bls", [
       HANDOVER,
     ),
   ]),
+  sequence("a certification within one tick", [
+    taking("a re-key that the root has not certified", handoverAt(SINCE), 2, HANDOVER),
+    taking("the same list, with the certificate", bundle({ ...CERTIFIED_2, successions: [TO_SECOND] }), 2, HANDOVER),
+  ]),
   sequence("a bundle without the succession", [
     rekey,
     keeping("in the handover period", bundle(CERTIFIED_2), 2, { now: SINCE + DAY - 1, ...HANDOVER }),

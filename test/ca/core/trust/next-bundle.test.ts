@@ -50,6 +50,14 @@ describe("the next trust bundle", () => {
     expect(next(last, changed(await mesh.bundle(), { crossCertificates })).trust.generation).to.equal(3);
   });
 
+  it("takes the root's certificate of new keys at the same tick", async () => {
+    await mesh.rekey({ isCertified: false });
+    const last = await mesh.bundle();
+    const certified = changed(last, { crossCertificates: decodeBundle(await mesh.world.certify()).crossCertificates });
+    expect(next(last, certified)).to.include({ bundle: certified, isNew: true });
+    expect(next(certified, last)).to.include({ bundle: certified, isNew: false });
+  });
+
   it("refuses a handover that begins more than a day after the new keys have signed their list", async () => {
     const last = await mesh.bundle();
     await mesh.rekey();
