@@ -18,7 +18,8 @@ import type { Verdict } from "./verdict.js";
 export function judgeBundle(encoded: Uint8Array, trust: Trust, mesh: Mesh, time: number): Verdict {
   const bundle = decodeBundle(encoded);
   const trial = new Trial();
-  const current = rootsIn(encoded).at(-1) as X509Certificate;
+  const roots = rootsIn(encoded);
+  const [first, current] = [roots[0] as X509Certificate, roots.at(-1) as X509Certificate];
   trial.try("Root", "its key matches this mesh's anchor", () =>
     expectRoot(verifyRootCertificate(current.encoded, nobleSignatures).key.bytes, trust),
   );
@@ -28,6 +29,9 @@ export function judgeBundle(encoded: Uint8Array, trust: Trust, mesh: Mesh, time:
     const laterRoot = isOnLedger ? sha256(current.encoded) : undefined;
     const pins = { ...mesh, rootFingerprint: sha256(bundle.root), laterRoot, groupKeys: mesh, now: time };
     next = nextBundle(undefined, encoded, pins, CHECKS);
+    // Any key can name the true root as its successor, and the verdict invites the reader to pin the first root.
+    if (bytesToHex(first.key.bytes) === (trust.firstRootKey ?? trust.rootKey)) return;
+    throw new Refusal("root-forged", "the bundle does not begin at the mesh's first root", { field: "bundle.root" });
   });
   trial.try("Generation", "its newest group keys match the ledger", () => {
     checkGeneration(next?.trust.generation ?? 0, mesh.generation);

@@ -33,6 +33,7 @@ function ledgerOf({ bundle, rootFingerprint }: BundleCase): Trust {
     registry: bytesToHex(mesh.registry),
     revocationList: bytesToHex(mesh.revocationList),
     rootKey: bytesToHex(rootsIn(bundle).at(-1)!.key.bytes),
+    firstRootKey: bytesToHex(rootsIn(bundle)[0]!.key.bytes),
     ...(mesh.roots && { laterRoot: bytesToHex(sha256(rootsIn(bundle).at(-1)!.encoded)) }),
     generations,
   };

@@ -83,14 +83,15 @@ async function trustOf(context: ViewContext): Promise<Trust> {
     }),
   );
   const meshId = textOf(newest(database, "GenesisAccepted")?.args ?? {}, "meshId");
+  const firstRootKey = readMeta(database, ROOT_KEY) ?? (await readRootKey(known.anchor, endpoint));
   return {
     chainId: status().chainId,
     meshId: meshId.slice(2),
     anchor: known.anchor.slice(2).toLowerCase(),
     registry: known.registry.slice(2).toLowerCase(),
     revocationList: known.revocations.slice(2).toLowerCase(),
-    rootKey:
-      (await laterRootKey(context)) ?? readMeta(database, ROOT_KEY) ?? (await readRootKey(known.anchor, endpoint)),
+    rootKey: (await laterRootKey(context)) ?? firstRootKey,
+    firstRootKey,
     ...(await laterRoot(context)),
     generations,
   };

@@ -40,6 +40,8 @@ export interface Trust {
   readonly revocationList: string;
   /** The root CA's P-256 key, SEC 1 compressed, from the anchor. */
   readonly rootKey: string;
+  /** The mesh's first root key, in the same form. If absent, it is `rootKey`. */
+  readonly firstRootKey?: string;
   /** SHA-256 of the root certificate in the newest renewal or replacement, if there is one. */
   readonly laterRoot?: string;
   /** Newest first; empty before the first committee. */

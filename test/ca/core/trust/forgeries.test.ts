@@ -9,7 +9,7 @@ import { TestMesh } from "../../../device/mesh-fixture.js";
 import { codeOf } from "../../../errors.js";
 import { IS_LONG_RUN } from "../../../long-run.js";
 import { NOW, seed } from "../fixtures.js";
-import { group, link, testRoot } from "../roots/root-world.js";
+import { group, link, step, testRoot } from "../roots/root-world.js";
 import { FORGERIES, ownAncestor } from "./forgeries.js";
 import { type ServedMesh, committeeListBy, servedMesh } from "./served-mesh.js";
 import { PROGRAMS, type Verifier, type VerifierKind } from "./verifiers.js";
@@ -103,6 +103,28 @@ describe("every verifier of trust bundles", () => {
     const { bundle } = await ownAncestor(mesh, group(1), [group(1)]);
     await all("the forgery", ["root-forged"], (one) => one.offer(bundle, group(1)));
     await expectFollowed(all);
+  });
+
+  it("lets no thief of group keys have the explorer advise another first root", async () => {
+    for (const isReplaced of [false, true]) {
+      if (isReplaced) await replace(mesh);
+      const { world } = mesh;
+      const [ancestor, steps] = [await testRoot("thief", 40), isReplaced ? [step(world.first, world.root, 2)] : []];
+      const explorer = await (PROGRAMS.flat().find(({ name }) => name === "the explorer") as VerifierKind).open(
+        mesh,
+        devices,
+      );
+      const bundle = await world.forge(
+        [step(ancestor, world.first), ...steps],
+        world.root,
+        group(1),
+        [group(1)],
+        [],
+        ancestor,
+      );
+      expect(await codeOf(explorer.offer(bundle, group(1)))).to.equal("root-forged");
+      await explorer.offer(await mesh.bundle(), group(1));
+    }
   });
 
   it("starts during a handover under a replaced root, and accepts the previous keys", async () => {

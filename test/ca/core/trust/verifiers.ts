@@ -246,6 +246,7 @@ function explorerOf(mesh: ServedMesh): Verifier {
         registry: hex(registry),
         revocationList: hex(revocationList),
         rootKey: hex(mesh.world.root.key.bytes),
+        firstRootKey: hex(mesh.world.first.key.bytes),
         ...(mesh.world.root !== mesh.world.first && { laterRoot: hex(sha256(mesh.world.root.certificate)) }),
         generations,
       };
