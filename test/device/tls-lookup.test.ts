@@ -34,6 +34,7 @@ import { TlsList } from "../../src/device/tls/tls-list.js";
 import { DeviceTls, type DeviceTlsOptions, peerDevice, tlsMaterial } from "../../src/device/tls/tls.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { ed25519Holder, rootHolder, signX509 } from "../ca/core/fixtures.js";
+import { codeOf } from "../errors.js";
 import { type TestDevice, makeDevice } from "./device-fixture.js";
 import { TestMesh } from "./mesh-fixture.js";
 import { SteppedClock } from "./stepped-clock.js";
@@ -235,6 +236,22 @@ describe("mutual TLS with a lookup in the revocation list", () => {
   });
 
   const derOf = (text: string): Uint8Array => parsePem(text)[0]?.der as Uint8Array;
+
+  it("refuses peers of stolen group keys after a recovery, even if it gets no new list", async () => {
+    const stop = new AbortController();
+    const clock = { now: Date.now, sleep: async () => undefined };
+    const [tls, thief] = [await open(serving, { clock, onError: () => stop.abort() }), await open(calling)];
+    const [guarded, plain] = [tls.protect(createServer(greet)), createServer(tls.serverOptions(), greet)];
+    const addresses = [await listen(guarded), await listen(plain)];
+    const outcomes = () => Promise.all(addresses.map((address) => outcome(thief.connect(address))));
+    const fingerprint = await mesh.recover();
+    for (const validator of mesh.validators) validator.misbehaviour = "dead";
+    expect(await codeOf(tls.refresh())).to.equal("too-few-validators");
+    expect(await outcomes()).to.deep.equal([String(CLIENT), String(CLIENT)]);
+    await serving?.agent.adoptBundle(mesh.bundle, fingerprint);
+    await tls.keepFresh(stop.signal, plain);
+    expect(await outcomes()).to.deep.equal(["", ""]);
+  });
 
   it("refuses a peer that a root in `ca.crt` has certified with the group key's identifier", async () => {
     const { agent, keystore } = calling as TestDevice;

@@ -31,6 +31,7 @@ import { scopeContains } from "../../base/statements/scope.js";
 import type { Agent } from "../agent.js";
 import type { SealedKeystore } from "../../ca/client/provisioning/keystore.js";
 import { type DeviceTlsEvent, type PeerLapse, type ShownCertificate, TlsConnections } from "./tls-connections.js";
+import { derOfPem, isRetiredAuthority } from "../certificates/x509-files.js";
 import { gateClients } from "./tls-gate.js";
 import { type PeerRefusal, TlsList } from "./tls-list.js";
 import {
@@ -74,7 +75,7 @@ export interface DeviceTlsOptions extends IssuerOptions {
   readonly clock?: Clock;
   /** `TLSv1.3` if not given. mbed TLS 2 and BearSSL need `TLSv1.2`. */
   readonly minVersion?: "TLSv1.2" | "TLSv1.3";
-  /** Called with errors of updates; the current data remains in use while it is valid. */
+  /** Called with errors of updates; the current data remains in use while it is valid, and its keys are accepted. */
   readonly onError?: (error: unknown) => void;
   /**
    * Reasons for which watched connections are closed; `["revoked"]` if not given. With `expired`, no connection outlasts the
@@ -237,17 +238,15 @@ export class DeviceTls {
   async #refresh(signal: AbortSignal | undefined, onFetched: () => void): Promise<void> {
     // Certificates also expire while no validator responds.
     this.#connections.check();
-    const material = completeTlsMaterial(await partialTlsMaterial(this.#options, signal), this.#material);
     const known = this.#material;
-    if (material.crl !== known.crl || material.chain !== known.chain || material.ca !== known.ca) {
-      const options = lookupOptions(material, this.#options);
-      this.#lookupContext = createSecureContext(options);
-      for (const server of this.#protected) server.setSecureContext(options);
-      this.#context = undefined;
-      this.#material = material;
-      this.#contexts++;
+    let material: TlsMaterial;
+    try {
+      material = completeTlsMaterial(await partialTlsMaterial(this.#options, signal), this.#material);
+      this.#use(material);
+    } finally {
+      this.#withdrawRetiredAnchor();
+      onFetched();
     }
-    onFetched();
     const list = await listOf(this.#options, material, signal);
     if (Buffer.compare(list, this.#list.encoded) !== 0 || material.ca !== known.ca) {
       this.#list = new TlsList(list, material.ca);
@@ -255,6 +254,29 @@ export class DeviceTls {
     }
     this.#connections.check();
     await this.#connections.checkExpired(signal);
+  }
+
+  #use(material: TlsMaterial): void {
+    const known = this.#material;
+    if (material.crl === known.crl && material.chain === known.chain && material.ca === known.ca) return;
+    const options = lookupOptions(material, this.#options);
+    this.#lookupContext = createSecureContext(options);
+    for (const server of this.#protected) server.setSecureContext(options);
+    this.#context = undefined;
+    this.#material = material;
+    this.#contexts++;
+  }
+
+  /**
+   * Replaces an authority of retired group keys with the device's own certificate, which can certify no peer. The thief
+   * of those keys could otherwise stay trusted by keeping the device from the validators.
+   */
+  #withdrawRetiredAnchor(): void {
+    const [{ agent }, { ca, chain }] = [this.#options, this.#material];
+    const { trust } = agent;
+    if (trust === undefined) return;
+    if (!isRetiredAuthority(Buffer.from(ca), trust, Math.max(agent.now(), trust.committee?.issued ?? 0))) return;
+    this.#use({ ...this.#material, ca: pem("CERTIFICATE", derOfPem(Buffer.from(chain)) as Uint8Array) });
   }
 
   /**
