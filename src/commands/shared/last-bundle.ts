@@ -2,16 +2,20 @@
 import { readdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
+import { sha256 } from "@noble/hashes/sha2.js";
+
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { makeFolder, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { waitForLock } from "../../base/runtime/lock.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { readBundleFile } from "../../ca/client/bundle-file.js";
-import { type MeshTrust, hasRoot } from "../../ca/core/bundle.js";
+import { type MeshTrust, rootsIn } from "../../ca/core/bundle.js";
 import { type TrustPins, type TrustedBundle, nextBundle, reopenBundle } from "../../ca/core/next-bundle.js";
 import { isRecoveryStep } from "../../ca/core/recovery-step.js";
-import { forgetHeads } from "../../device/revocation/head-file.js";
+import { hasSameKey } from "../../ca/core/roots/root-steps.js";
+import { forgetHeads, openHeadMemory } from "../../device/revocation/head-file.js";
 import { readVerifierMarks } from "./compat/verifier-marks.js";
 
 export interface BundleOffer {
@@ -62,7 +66,7 @@ async function decide(
   const { offered, pins, ofDevice, memory } = offer;
   const stored = await readBundleFile(path, checks, pins.rootFingerprint);
   const marks = stored === undefined ? await readVerifierMarks(memory) : undefined;
-  if (offer.isNamedByOffer && marks?.minimumGeneration === 0) await expectOnlyMesh(dirname(path), pins, checks);
+  if (offer.isNamedByOffer && marks?.minimumGeneration === 0) await expectOnlyMesh(dirname(path), offer, checks);
   const later = stored && laterOf(stored, offer, checks);
   // Without another offer, the device's bundle is only the default, and not an attempt at a rollback.
   const isDefault = offered === ofDevice && pins.recovered === undefined;
@@ -76,8 +80,17 @@ async function decide(
   );
   if (pins.recovered !== undefined) expectRecoveredDevice(offer, trust, checks);
   const before = stored?.bundle ?? ofDevice;
-  const isRecovery = isRecoveryStep(stored, offered, pins, checks);
+  const isRecovery = isRecoveryStep(stored, offered, pins, checks) || (await hasHeadOfThief(offer));
   return { bundle, trust, isRecovery, isNew: isRecovery || before === undefined || !equalBytes(bundle, before) };
+}
+
+/**
+ * Whether a recovery is confirmed while the newest head is dated ahead. The thief can have led the verifier to the
+ * recovered keys, so that the confirmation changes no bundle.
+ */
+async function hasHeadOfThief({ pins: { recovered, now }, memory }: BundleOffer): Promise<boolean> {
+  if (recovered === undefined || now === undefined) return false;
+  return ((await openHeadMemory(memory)).mark?.issued ?? 0) > now + CLOCK_SKEW_SECONDS;
 }
 
 /** A recovery would not last while the device trusts the stolen keys, since commands also follow the device's bundle. */
@@ -118,11 +131,17 @@ function laterOf(
   }
 }
 
-/** A thief of the root key could otherwise get a fresh memory by certifying another mesh id. */
-async function expectOnlyMesh(folder: string, { rootFingerprint }: TrustPins, checks: SignatureChecks): Promise<void> {
+/**
+ * A thief of the root key could otherwise get a fresh memory by certifying another mesh id. Roots are compared by key,
+ * since the pinned certificate may be a renewal that no stored bundle has.
+ */
+async function expectOnlyMesh(folder: string, { offered, pins }: BundleOffer, checks: SignatureChecks): Promise<void> {
+  const pinned = rootsIn(offered).find(({ encoded }) => equalBytes(sha256(encoded), pins.rootFingerprint));
+  // `nextBundle` reports a bundle that lacks the pinned root.
+  if (pinned === undefined) return;
   for (const name of (await readdir(folder)).filter((one) => FILE_NAME.test(one))) {
     const other = await readBundleFile(join(folder, name), checks);
-    if (other === undefined || !hasRoot(other.bundle, rootFingerprint)) continue;
+    if (other === undefined || !rootsIn(other.bundle).some((root) => hasSameKey(root, pinned))) continue;
     throw new Refusal(
       "wrong-mesh",
       `the bundle belongs to another mesh than ${join(folder, name)}, under the same root`,
