@@ -23,11 +23,12 @@ import { keysOf } from "../committee/core/succession.js";
 import { equalBytes } from "../base/crypto/bytes.js";
 import { Refusal } from "../base/encoding/refusal.js";
 import { CA_PATH } from "../ca/core/paths.js";
+import { meshDissolved } from "../committee/core/disabled-keys.js";
 import { GatherError } from "../committee/core/gather.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
 import { seconds, systemClock } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { COSE_ALG, type GroupAlgorithm } from "../base/statements/cose.js";
+import { CLOCK_SKEW_SECONDS, COSE_ALG, type GroupAlgorithm } from "../base/statements/cose.js";
 import { revocationReason } from "../base/statements/revocation-reason.js";
 import type { AnonymousCredentials } from "./attestation/anonymous.js";
 import { obtainAdmission } from "./certificates/candidacy.js";
@@ -78,8 +79,9 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const mirrors = await Promise.all(
     (options.mirrors ?? []).map(async (address) => new (await import("./mesh/mirrors.js")).Mirror(address, onWarning)),
   );
+  const machine = options.clock ?? systemClock;
   const clock: MeshClock = new MeshClock({
-    machine: options.clock ?? systemClock,
+    machine,
     transport,
     checks,
     random,
@@ -107,6 +109,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     random,
     onAnswer,
     checkClock: (trust, signal) => clock.check(trust, signal, true),
+    isDatedAhead: () => Math.max(marks.newest, seconds(clock)) > seconds(machine) + CLOCK_SKEW_SECONDS,
     async onRecovery() {
       await marks.forget();
       await dropRetiredAuthority(context);
@@ -120,6 +123,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     // The members' time responses can report a new root. Follow it now, since a device that fetches no CRLs may make no
     // other request for hours.
     await mesh.followRoots(signal);
+    if (clock.isMeshDissolved) throw meshDissolved();
     return isAnswered;
   };
   const fetched = <T>(work: () => Promise<T>): Promise<T> =>

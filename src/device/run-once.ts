@@ -23,18 +23,21 @@ export interface RunOptions extends TlsFolderOptions {
 
 /**
  * Renews if that is due, writes the files, and runs the hook. A failed renewal is only a warning while the files are valid.
- * @throws SwarmkeepError `tls-files-invalid`, `revoked`, and those of an enrolment, `writeTlsFolder` and `runHook`
+ * @throws SwarmkeepError `tls-files-invalid`, `revoked`, `mesh-dissolved`, and those of an enrolment, `writeTlsFolder`
+ * and `runHook`
  */
 export async function runOnce(options: RunOptions, signal: AbortSignal): Promise<void> {
   const { agent, folder, hook, onWarning = () => undefined } = options;
   warnOfUnkeptCrl(options);
   const restored = await restoreTlsFolder(options);
+  let dissolution: SwarmkeepError | undefined;
   try {
     const certificate = await agent.renewIfDue(signal);
     if (certificate !== undefined) options.onCertified?.(certificate);
   } catch (error) {
     if (signal.aborted || !(error instanceof SwarmkeepError) || (await agent.certificate()) === undefined) throw error;
-    onWarning(error);
+    if (error.code === "mesh-dissolved") dissolution = error;
+    else onWarning(error);
   }
   const material = await newestMaterial(options, signal, onWarning).catch(async (error: unknown) => {
     if ((await withdrawRetiredAnchor(options)) && hook !== undefined) await runHook(hook, folder, ["ca.crt"], signal);
@@ -44,6 +47,7 @@ export async function runOnce(options: RunOptions, signal: AbortSignal): Promise
   options.onEvent?.({ event: "written", files });
   if (hook !== undefined) await runHook(hook, folder, files, signal);
   if (material.isListed) throw listedWarning(options);
+  if (dissolution !== undefined) throw dissolution;
   const problem = (await problemOfKeys(options)) ?? problemOf(material, agent.now(), options.crl !== false);
   if (problem === undefined) return;
   throw new SwarmkeepError(`the files in ${folder} are not valid: ${problem}`, {

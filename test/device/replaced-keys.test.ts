@@ -69,6 +69,16 @@ describe("a device after a change of the group keys", () => {
       expect((await device.agent.head()).head.number).to.equal(mesh.headNumber);
     });
 
+  it("forgets a time that is ahead when it already trusts the recovered keys", async () => {
+    const fingerprint = await mesh.recover();
+    await device.agent.adoptBundle(mesh.bundle, fingerprint);
+    for (const validator of mesh.validators) validator.timeError = 5 * 86_400;
+    await device.agent.renewIfDue().catch(() => undefined);
+    expect(device.agent.now()).to.be.above(NOW + 86_400);
+    expect(await device.agent.adoptBundle(mesh.bundle, fingerprint)).to.equal(false);
+    expect(device.agent.now()).to.be.closeTo(NOW, 3_600);
+  });
+
   it("forgets nothing when a recovery is repeated, even with a newer bundle", async () => {
     const fingerprint = await mesh.recover();
     await device.agent.adoptBundle(mesh.bundle, fingerprint);

@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { pem } from "../../src/base/encoding/pem.js";
 import type { ClientAnswer } from "../../src/base/net/client.js";
 import { decodeError, encodeError } from "../../src/base/net/error-body.js";
 import { tooManyRequests } from "../../src/base/net/server-errors.js";
@@ -12,6 +13,8 @@ import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
 import { MeshClock } from "../../src/device/mesh/mesh-clock.js";
 import type { Transport } from "../../src/device/mesh/transport.js";
 import type { MeshTrust } from "../../src/ca/core/bundle.js";
+import { CA_PATH } from "../../src/ca/core/paths.js";
+import { meshDissolved } from "../../src/committee/core/disabled-keys.js";
 import { type Agent, createAgent } from "../../src/device/agent.js";
 import { keepRunning } from "../../src/device/keep-running.js";
 import { runOnce } from "../../src/device/run-once.js";
@@ -75,6 +78,26 @@ describe("an unattended device", () => {
     mesh.revoked.add(257);
     later(1);
     await expectFailure(once(), "revoked");
+  });
+
+  it("fails in a single pass once more than f members report that the mesh is dissolved", async () => {
+    await once();
+    const dissolve = (...seats: number[]): void => {
+      for (const seat of seats) {
+        mesh.validator(seat).onCall = ({ path }) => {
+          if (path === CA_PATH.time) throw meshDissolved();
+        };
+      }
+    };
+    dissolve(1);
+    mesh.validator(2).misbehaviour = "dead";
+    await once();
+    mesh.validator(2).misbehaviour = undefined;
+    dissolve(2, 3, 4);
+    mesh.revoked.add(999);
+    later(1);
+    await expectFailure(once(), "mesh-dissolved");
+    expect(await text("crl.pem")).to.equal(pem("X509 CRL", mesh.crl()));
   });
 
   for (const joinMethod of ["identity-key", "csr"] as const) {

@@ -12,7 +12,7 @@ import { systemClock, untilAborted } from "../../base/runtime/clock.js";
 import type { Transport } from "../mesh/transport.js";
 
 /** Maximum length of a bundle. */
-const MAXIMUM_BUNDLE_BYTES = 100_000;
+export const MAXIMUM_BUNDLE_BYTES = 100_000;
 /**
  * Milliseconds after which a validator that responded without the bundle is also asked for it: the others need time to
  * respond and to be verified.

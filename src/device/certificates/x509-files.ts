@@ -139,6 +139,7 @@ export async function keepAuthority(
   signatures: DeviceSignatures,
   now: number,
   signal: AbortSignal | undefined,
+  isRepeated = false,
 ): Promise<void> {
   const bundle = await store.bundle();
   if (bundle === undefined) return;
@@ -158,6 +159,19 @@ export async function keepAuthority(
     await store.savePemFile("ca", pem("CERTIFICATE", authority));
   } catch (error) {
     if (!(error instanceof GatherError)) throw error;
+    // After such a failure, `fetch` has looked for another bundle, in which members may have corrected the certificate.
+    const latest = decodeBundle((await store.bundle()) ?? bundle).crossCertificates.at(-1) as Uint8Array;
+    if (isRepeated || equalBytes(latest, crossCertificate)) return;
+    await inTurn(store, async () => {
+      const own = await store.pemFile("certificate");
+      const leaf = own && derOfPem(own);
+      const isCurrent =
+        leaf !== undefined &&
+        isGood(() => decodeDeviceCertificate(leaf)) &&
+        decodeDeviceCertificate(leaf).generation === mesh.trust.generation;
+      if (isCurrent) await writeX509(store, leaf, mesh.trust);
+    });
+    await keepAuthority(store, mesh, signatures, now, signal, true);
   }
 }
 

@@ -6,6 +6,7 @@ import { randomBytes } from "@noble/hashes/utils.js";
 
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
+import { RemoteError } from "../../base/net/error-body.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";
@@ -70,6 +71,7 @@ export class MeshClock implements Clock {
   #lead: number;
   #last: { readonly committee: string; readonly at: number; readonly isAnswered: boolean } | undefined;
   #corrections = 0;
+  #isMeshDissolved = false;
 
   constructor(options: MeshClockOptions) {
     this.#options = options;
@@ -92,6 +94,11 @@ export class MeshClock implements Clock {
 
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void> {
     return this.#options.machine.sleep(milliseconds, signal);
+  }
+
+  /** Whether more than f members have refused the last request for the time because the mesh is dissolved. */
+  get isMeshDissolved(): boolean {
+    return this.#isMeshDissolved;
   }
 
   /** Repeats work once if it fails, and the clock was corrected meanwhile. */
@@ -182,13 +189,14 @@ export class MeshClock implements Clock {
     if (members === undefined) return undefined;
     const drawn = members.map((member) => ({ member, place: this.#options.random?.() ?? 0 }));
     const shuffled = drawn.sort((a, b) => a.place - b.place).map(({ member }) => member);
-    const { t } = quorumOf(members.length);
+    const { f, t } = quorumOf(members.length);
     const leads: number[] = [];
     const agreedError = (): number | undefined => {
       const own = this.now() - this.#steady();
       const agreed = agreedTime(own, leads, members.length);
       return agreed === undefined ? undefined : own - agreed;
     };
+    this.#isMeshDissolved = false;
     try {
       await gather({
         members: shuffled.filter(({ endpoint }) => endpoint !== ""),
@@ -206,6 +214,7 @@ export class MeshClock implements Clock {
       return agreedError();
     } catch (error) {
       if (!(error instanceof GatherError) || isCrowded(error)) throw error;
+      this.#isMeshDissolved = error.failures.filter((one) => reportsDissolution(one.error)).length > f;
       if (spanOf(leads) > TIME_TOLERANCE) this.#options.onWarning?.(differing(leads, t));
       return undefined;
     }
@@ -233,6 +242,8 @@ export class MeshClock implements Clock {
     return time - received;
   }
 }
+
+const reportsDissolution = (error: unknown): boolean => error instanceof RemoteError && error.code === "mesh-dissolved";
 
 const spanOf = (leads: readonly number[]): number => Math.max(...leads) - Math.min(...leads);
 

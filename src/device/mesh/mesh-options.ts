@@ -24,8 +24,13 @@ export interface MeshOptions {
   readonly clock: Clock;
   /** Has the committee of a bundle correct `clock`, after an error that a wrong time would explain. */
   readonly checkClock?: (trust: MeshTrust, signal?: AbortSignal) => Promise<unknown>;
-  /** Drops what a thief of the replaced group keys can have left behind. Called twice for each recovery. */
+  /** Drops what a thief of the replaced group keys can have left behind. May be called twice for one recovery. */
   readonly onRecovery?: () => Promise<void>;
+  /**
+   * Whether the device's time, heads or lists are ahead of the machine's clock. A confirmed recovery then drops them even
+   * if it changes no keys, since the thief can have led the device to the recovered ones.
+   */
+  readonly isDatedAhead?: () => boolean;
   /** Numbers in [0, 1), to spread devices over validators. */
   readonly random: () => number;
   /** Called with each successful answer of a member. */

@@ -9,7 +9,7 @@ import { isAboutTime } from "./mesh-clock.js";
 import type { Client, ClientAnswer, ClientCredentials, ClientRequest, Trust } from "../../base/net/client.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import type { MeshTrust } from "../../ca/core/bundle.js";
-import { type TrustedBundle, nextBundle } from "../../ca/core/next-bundle.js";
+import { type TrustedBundle, nextBundle, reopenBundle } from "../../ca/core/next-bundle.js";
 import { isRecoveryStep } from "../../ca/core/recovery-step.js";
 import type { CommitteeList, CommitteeMember } from "../../ca/core/committee-list.js";
 import { Refusal } from "../../base/encoding/refusal.js";
@@ -23,6 +23,7 @@ import { type Quorum, quorumOf } from "../../base/statements/quorum.js";
 import { when } from "../../base/statements/time.js";
 import { CommitmentStore, type AheadPlan, planAhead } from "../certificates/ahead.js";
 import { Introductions } from "../certificates/introductions.js";
+import { bundleOfMembers, hasRivalCertificate, withCertificateOf } from "./cross-certificate.js";
 import { isOverloaded } from "./refusals.js";
 import { anonymousOrIdentified, noBundleFound, untilAdmitted } from "./shared-address.js";
 import { MemberTimes } from "./member-times.js";
@@ -205,12 +206,14 @@ export class Mesh {
 
   async #adopt(offered: Uint8Array, recovered?: Uint8Array): Promise<boolean> {
     const next = await this.#next(offered, recovered);
-    if (!next.isNew) return false;
-    const { store, clock, checks, onRecovery } = this.#options;
+    const { store, clock, checks, onRecovery, isDatedAhead } = this.#options;
     const now = seconds(clock);
-    const isRecovery = isRecoveryStep(this.#last, offered, { ...store.provisioning, recovered }, checks);
+    const pins = { ...store.provisioning, recovered };
+    const isRecovery =
+      recovered !== undefined && (isRecoveryStep(this.#last, offered, pins, checks) || isDatedAhead?.() === true);
     // Forget before the bundle is stored: after a crash, the repeated recovery would otherwise change nothing.
     if (isRecovery) await onRecovery?.();
+    if (!next.isNew) return false;
     await store.saveBundle(next.bundle);
     this.#last = next;
     // Concurrent requests have accepted the old keys until now.
@@ -234,11 +237,48 @@ export class Mesh {
     recovered?: Uint8Array,
     messages = 0,
   ): Promise<boolean> {
+    let isDisputed = false;
+    const take = (offered: Uint8Array): Promise<boolean> =>
+      this.#adopting.run(() => {
+        const last = this.#last;
+        const isValid = last !== undefined && seconds(this.#options.clock) <= last.trust.validity.notAfter;
+        if (!isValid || recovered || !hasRivalCertificate(offered, last)) return this.#adopt(offered, recovered);
+        isDisputed = true;
+        return this.#adopt(withCertificateOf(last.bundle, offered));
+      });
+    const isTaken = await this.#fetchBundle(take, endpoints, signal, messages);
+    const agreed = isDisputed && this.#trust?.committee ? await bundleOfMembers(this, signal) : undefined;
+    return (agreed !== undefined && (await this.#adopting.run(() => this.#takeCertificateOf(agreed)))) || isTaken;
+  }
+
+  async #takeCertificateOf(agreed: Uint8Array): Promise<boolean> {
+    const [last, { store, checks }] = [this.#last as TrustedBundle, this.#options];
+    try {
+      if (!hasRivalCertificate(agreed, last)) return false;
+      const bundle = withCertificateOf(agreed, last.bundle);
+      // The rule finds nothing newer in this bundle, but makes all its checks first.
+      await this.#next(bundle);
+      const next = reopenBundle(bundle, checks, store.provisioning.rootFingerprint);
+      await store.saveBundle(bundle);
+      this.#last = next;
+      return true;
+    } catch (error) {
+      if (error instanceof Refusal) return false;
+      throw error;
+    }
+  }
+
+  async #fetchBundle(
+    take: (bundle: Uint8Array) => Promise<boolean>,
+    endpoints: readonly string[],
+    signal: AbortSignal | undefined,
+    messages: number,
+  ): Promise<boolean> {
     const { store, transport, nearby } = this.#options;
     const listed = this.#trust?.committee === undefined ? [] : this.#ordered().map(({ endpoint }) => endpoint);
     const sources = [...new Set([...endpoints, ...listed, ...store.provisioning.validators])].filter(Boolean);
     const accept = async (bundle: Uint8Array): Promise<boolean> =>
-      (await this.adopt(bundle, recovered)) && this.#trust?.committee !== undefined;
+      (await take(bundle)) && this.#trust?.committee !== undefined;
     const attempts = sources.length === 0 ? FIRST_LOOKUPS : 1;
     const problems = nearby === undefined ? [] : await nearby.fetch(CA_PATH.bundle, accept, { signal, attempts });
     if (problems === undefined) return true;
@@ -258,7 +298,7 @@ export class Mesh {
     let taken = false;
     const found = new Error("there is a newer bundle");
     const ask = async (endpoint: string, stop: AbortSignal): Promise<void> => {
-      const isNewer = await this.adopt(await introductions.bundle(endpoint, stop), recovered);
+      const isNewer = await take(await introductions.bundle(endpoint, stop));
       taken = isNewer || taken;
       // A committee that has just taken office signs its list; some members have it earlier than others.
       if (this.#trust?.committee === undefined) throw new Error("it has no committee list yet");

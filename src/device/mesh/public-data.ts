@@ -1,20 +1,23 @@
 /** Fetches data that a device verifies itself, and can therefore take from members, mirrors or neighbours. */
 import { RemoteError } from "../../base/net/error-body.js";
 import { CA_PATH } from "../../ca/core/paths.js";
-import { GatherError, type Gathered } from "../../committee/core/gather.js";
+import { GatherError, type GatherOptions, type Gathered } from "../../committee/core/gather.js";
 import { type FetchLimits, orFromNearby } from "../nearby/nearby.js";
 import type { ClientAnswer, ClientRequest } from "../../base/net/client.js";
 import type { CommitteeMember } from "../../ca/core/committee-list.js";
 import type { MeshOptions } from "./mesh-options.js";
 import type { Question } from "./transport.js";
 
-/** The part of `Mesh` that this file uses. */
-interface Servers {
+/** The part of `Mesh` with which public data is fetched. */
+export interface Servers {
   readonly sources: Pick<MeshOptions, "nearby" | "mirrors">;
   ask<Part>(
     needed: number,
     ask: (member: CommitteeMember, signal: AbortSignal) => Promise<Part>,
-    options: { signal: AbortSignal | undefined; gathering?: { spare: number } },
+    options: { signal: AbortSignal | undefined; gathering?: { spare: number } } & Pick<
+      GatherOptions<CommitteeMember, Part>,
+      "findInvalid"
+    >,
   ): Promise<Gathered<CommitteeMember, Part>>;
   request(member: CommitteeMember, request: ClientRequest): Promise<ClientAnswer>;
   refresh(endpoints: readonly string[], signal?: AbortSignal): Promise<boolean>;

@@ -26,6 +26,11 @@ export class RollbackMarks {
     return this.#heads;
   }
 
+  /** The date of the newest head or CRL, in seconds since 1970. */
+  get newest(): number {
+    return Math.max(this.#heads.mark?.issued ?? 0, this.newestCrl.value);
+  }
+
   /** Drops the marks, and the stored CRL and proof, since a thief of the group keys can have given them any date. */
   async forget(): Promise<void> {
     const { folder, headPath, isShared } = this.#store;

@@ -8,6 +8,7 @@ import { expect } from "chai";
 
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
+import { HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
 import { decodeBundle, encodeBundle } from "../../../src/ca/core/bundle.js";
 import { writeGatewayKeys } from "../../../src/coap/folder.js";
 import { takeBundle } from "../../../src/commands/shared/last-bundle.js";
@@ -19,7 +20,7 @@ import { crossWith } from "../../ca/core/trust/forgeries.js";
 import { type ServedMesh, committeeListBy, servedMesh } from "../../ca/core/trust/served-mesh.js";
 import { commandsWith, deviceFolder } from "../../ca/core/trust/verifiers.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
-import { PASSPHRASE } from "../../device/device-fixture.js";
+import { PASSPHRASE, openTestDevice } from "../../device/device-fixture.js";
 import { TestMesh, checks } from "../../device/mesh-fixture.js";
 import { codeOf } from "../../errors.js";
 
@@ -176,6 +177,42 @@ describe("the last bundle of commands", () => {
     const forged = encodeBundle({ root: second.certificate, crossCertificates, committeeList: undefined });
     expect(await codeOf((await pinned(sha256(second.certificate))).offer(forged, thief))).to.equal("root-old");
   });
+
+  it("refuses another mesh under a renewal of its root that it has not seen", async () => {
+    await (await under(mesh.world.rootFingerprint)).offer(await mesh.bundle(), group(1));
+    await mesh.world.renew(20);
+    const [{ root }, thief] = [mesh.world, group(1, "thief")];
+    const crossCertificates = [await crossWith(root, { keys: thief.keys, meshId: seed("other") })];
+    const forged = encodeBundle({ root: root.certificate, crossCertificates, committeeList: undefined });
+    const verifier = await under(sha256(root.certificate));
+    expect(await codeOf(verifier.offer(forged, thief))).to.equal("wrong-mesh");
+    await verifier.offer(await mesh.bundle(), group(1));
+  });
+
+  for (const role of ["cert", "device"])
+    it(`forgets a thief's heads with ${role} recover after the thief has led it to the recovered keys`, async () => {
+      if (role === "device") folder = await deviceFolder(mesh, devices, "bundle");
+      const pin = role === "cert" ? ["--root", hex(mesh.world.rootFingerprint)] : [];
+      const verifier = await commandsWith(["--data", folder, ...pin], "drl show");
+      await verifier.offer(await mesh.bundle(), group(1));
+      const path = join(folder, role === "cert" ? `${MEMORY}.json` : "head.json");
+      (await openHeadMemory(path)).remember({ number: 1, issued: NOW + 1e8, root: seed("list") }, seed("head"));
+      const fingerprint = await mesh.recover();
+      // The handover is over at once, so the next true bundle drops the succession.
+      const successions = [link(group(1), group(2), NOW - HANDOVER_SECONDS)];
+      for (const changes of [{ successions }, {}]) {
+        const bundle = encodeBundle({ ...decodeBundle(await mesh.bundle()), ...changes });
+        if (role === "cert") await codeOf(verifier.offer(bundle, group(2)));
+        else {
+          const { agent } = await openTestDevice(devices, folder);
+          await agent.adoptBundle(bundle).finally(() => agent.close());
+        }
+      }
+      const bundle = await mesh.bundle();
+      expect(await recover(role, bundle, fingerprint, pin)).to.include("generation 2");
+      expect((await openHeadMemory(path)).mark).to.equal(undefined);
+      await verifier.offer(bundle, group(2));
+    });
 
   it("gives a gateway the recovered keys with `coap recover`, and only with their fingerprint", async () => {
     const facts = { ...mesh.delivery(), name: "hall-3", rootCertificate: mesh.world.first.certificate };
