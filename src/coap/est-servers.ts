@@ -18,6 +18,7 @@ import { RemoteError, printable } from "../base/net/error-body.js";
 import { EST_TYPE, clientCertHeader, parseBase64Body } from "../base/net/est-body.js";
 import { TLS_PROFILE } from "../base/net/tls-profile.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
+import { quorumOf } from "../base/statements/quorum.js";
 import type { Logger } from "../base/runtime/log.js";
 import type { GatewayFacts } from "./folder.js";
 import type { GatewayRoots } from "./gateway-roots.js";
@@ -142,13 +143,46 @@ export class EstServers implements EstUpstream {
     const ca = rootsPem(this.#trusted);
     if (this.#connections !== undefined && this.#ca === ca) return this.#connections;
     this.#ca = ca;
-    return (this.#connections = outgoingAgent("https:", {
+    return (this.#connections = this.#newAgent((certificate) => memberProblem(certificate, this.#options.meshId)));
+  }
+
+  #newAgent(problemOf: (certificate: PeerCertificate) => Error | undefined): Agent {
+    return outgoingAgent("https:", {
       ...TLS_PROFILE,
-      ca,
-      checkServerIdentity: (_, certificate) => memberProblem(certificate, this.#options.meshId),
+      ca: rootsPem(this.#trusted),
+      checkServerIdentity: (_, certificate) => problemOf(certificate),
       maxSockets: MAXIMUM_SOCKETS,
       maxCachedSessions: 0,
-    }));
+    });
+  }
+
+  /**
+   * Returns whether f + 1 validators give an answer that `agrees`, or all of them if the gateway was given fewer. They
+   * count by their certificates under the group key, so that the root key alone cannot pose as any of them.
+   */
+  async isConfirmed(path: string, agrees: (body: Uint8Array) => boolean): Promise<boolean> {
+    const { endpoints, meshId, roots } = this.#options;
+    const [authority] = await this.authorities();
+    const seats = roots?.trust?.committee?.members.length;
+    const given = new Set(endpoints.map(formatEndpoint)).size;
+    const needed = seats === undefined ? given : Math.min(given, quorumOf(seats).f + 1);
+    const accounts = new Set<string>();
+    const ask = async (endpoint: Endpoint): Promise<void> => {
+      let account = "";
+      const agent = this.#newAgent((certificate) => {
+        const problem = memberProblem(certificate, meshId);
+        if (problem !== undefined) return problem;
+        account = decodeMemberCertificate(certificate.raw).account.join();
+        return isSignedBy(certificate.raw, authority) ? undefined : new Error("its certificate is not the committee's");
+      });
+      const body = await this.#ask(endpoint, { path }, agent).finally(() => agent.destroy());
+      if (agrees(body)) accounts.add(account);
+      if (accounts.size < needed) throw new RangeError("too few validators agree so far");
+    };
+    return Promise.any(endpoints.map(ask)).then(
+      () => true,
+      () => false,
+    );
   }
 
   /** Asks a validator for a newer bundle, at most every `BUNDLE_MILLISECONDS`. @returns whether the root changed */
@@ -212,7 +246,7 @@ export class EstServers implements EstUpstream {
     });
   }
 
-  async #ask(endpoint: Endpoint, { path, posted, current }: Asked): Promise<Uint8Array> {
+  async #ask(endpoint: Endpoint, { path, posted, current }: Asked, agent = this.#agent): Promise<Uint8Array> {
     const headers = {
       ...(posted !== undefined && { "content-type": posted.type, via: "CoAP/1 gateway" }),
       ...(current !== undefined && { "client-cert": clientCertHeader(current) }),
@@ -222,7 +256,7 @@ export class EstServers implements EstUpstream {
       path,
       headers,
       body: posted?.body,
-      agent: this.#agent,
+      agent,
       maximumBytes: MAXIMUM_ANSWER_BYTES,
       milliseconds: TIMEOUT_MILLISECONDS,
       signal: this.#stop.signal,

@@ -4,12 +4,14 @@
  */
 import { equalBytes } from "../base/crypto/bytes.js";
 import { decodeCbor } from "../base/encoding/cbor.js";
+import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import { seconds, systemClock } from "../base/runtime/clock.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import {
   CHAIN_PATH,
   type ChainTrust,
   type IssuerChain,
+  haveSameRootKey,
   leafIssuer,
   underRootInForce,
   verifyIssuerChain,
@@ -21,13 +23,18 @@ import type { EstServers } from "./est-servers.js";
 import { decodeX509Certificate } from "../base/encoding/x509/x509.js";
 
 const CHAIN_MILLISECONDS = 60_000;
+/** Name of the file with the confirmed key of the P-256 root, in a gateway's folder. */
+export const GATEWAY_P256_ROOT = "p256-root-key";
+
+type Servers = Pick<EstServers, "askAny" | "isConfirmed">;
 
 /** All methods throw the same errors as `EstUpstream`. */
 export type TwinUpstream = Pick<TwinServers, "authorities" | "twinOf" | "choiceOf">;
 
 export class TwinServers {
-  readonly #servers: Pick<EstServers, "askAny">;
+  readonly #servers: Servers;
   readonly #trust: ChainTrust;
+  readonly #rootPath: string;
   #cached: { readonly until: number; readonly chain: Promise<IssuerChain> } | undefined;
   /** The highest issuer chain number seen. Older chains are rejected, since they may list a revoked issuer. */
   #sequence = 0;
@@ -37,7 +44,9 @@ export class TwinServers {
    */
   #signer = "";
 
-  constructor(servers: Pick<EstServers, "askAny">, trust: ChainTrust) {
+  /** @param rootPath file of the confirmed key of the P-256 root */
+  constructor(servers: Servers, trust: ChainTrust, rootPath: string) {
+    this.#rootPath = rootPath;
     this.#servers = servers;
     this.#trust = trust;
   }
@@ -72,10 +81,22 @@ export class TwinServers {
     });
   }
 
+  /** The root key alone can sign a chain, so a P-256 root that is new to the gateway needs other validators too. */
+  async #expectConfirmed(chain: IssuerChain): Promise<void> {
+    const [known, key] = [await readIfPresent(this.#rootPath), chain.root.key.bytes];
+    if (known !== undefined && equalBytes(known, key)) return;
+    const agrees = (body: Uint8Array): boolean =>
+      haveSameRootKey(chain, verifyIssuerChain(body, this.#trust, nativeSignatures));
+    if (!(await this.#servers.isConfirmed(underRootInForce(CHAIN_PATH.chain), agrees)))
+      throw new Error("too few of the gateway's validators confirm the P-256 root of its issuer chain");
+    await writeAtomically(this.#rootPath, key);
+  }
+
   #chain(): Promise<IssuerChain> {
     if (this.#cached !== undefined && performance.now() < this.#cached.until) return this.#cached.chain;
-    const chain = this.#servers.askAny({ path: underRootInForce(CHAIN_PATH.chain) }, (body) => {
+    const chain = this.#servers.askAny({ path: underRootInForce(CHAIN_PATH.chain) }, async (body) => {
       const found = verifyIssuerChain(body, this.#trust, nativeSignatures);
+      await this.#expectConfirmed(found);
       const signer = decodeX509Certificate(this.#trust.rootCertificate, "root").key.bytes.join();
       if (signer !== this.#signer) [this.#signer, this.#sequence] = [signer, 0];
       if (found.sequence < this.#sequence) throw new Error("its issuer chain is older than one seen before");

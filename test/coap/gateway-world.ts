@@ -67,10 +67,10 @@ export const certify: EstOptions["enrol"] = async (csr, { certificate }) => {
 };
 
 /** Returns a TLS key with a certificate of the swarm. */
-export async function credentialsOf(owner: "validator" | "device"): Promise<ServerCredentials> {
+export async function credentialsOf(owner: "validator" | "device", account?: Uint8Array): Promise<ServerCredentials> {
   const { key } = await tlsIdentity(await generateTlsKey());
   const fields = { ...lifetime, key: deviceKeyOf(createPublicKey(key)) };
-  const member = memberFields({ ...fields, hosts: { dns: [], ip: [] } });
+  const member = memberFields({ ...fields, ...(account && { account }), hosts: { dns: [], ip: [] } });
   const own =
     owner === "device" ? deviceCertificate(fields) : signX509(memberCertificateToSign(member, meshAuthority(facts)));
   return { key, chain: [own, cross] };

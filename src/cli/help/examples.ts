@@ -92,6 +92,7 @@ export const EXAMPLES: readonly string[] = [
   "validator run --mesh mesh.json",
   "validator apply --mesh mesh.json --device-folder /var/lib/swarmkeep/device",
   "validator approve --statement grant.json --yes",
+  'validator approve-p256-root "$CODE"',
   "validator declare-compromise --mesh mesh.json",
   'validator history --account "$ACCOUNT" --mesh mesh.json',
   "validator claim --mesh mesh.json",

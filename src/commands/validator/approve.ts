@@ -16,7 +16,8 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { approvalName } from "../../committee/core/open-transfer.js";
 import { approve, isApproved } from "../../committee/node/signing/approvals.js";
-import { action, readInput } from "../../terminal/command.js";
+import { approveP256Root } from "../../ca/node/issuer/chain-admission.js";
+import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { text } from "../shared/sessions.js";
 
 const COMMANDS = PROPOSAL_KINDS.map(({ command }) => command.name).join(" | ");
@@ -43,15 +44,7 @@ export function registerApprove(group: Command): void {
         const kind = kindOf(statement);
         const proposal = kind.parse(statement);
         const proposed = kind.proposed(proposal);
-        const path = context.dataFolder("validator");
-        if (!(await hasDataFolder(path))) {
-          throw new SwarmkeepError(`there is no validator in ${path}`, {
-            kind: "usage",
-            code: "no-validator",
-            advice: "Run `swarmkeep validator init` first, or give its folder with --data.",
-            details: { path },
-          });
-        }
+        const path = await validatorPath(context);
         const changes = await changesBy(kind, proposal, options);
         const digest = proposedDigest(proposed);
         const folder = await approvalsFolder(path);
@@ -65,6 +58,43 @@ export function registerApprove(group: Command): void {
         context.print({ digest, approved }, [proposed.description, ...changes, verdict].join("\n"));
       }),
     );
+}
+
+export function registerApproveP256Root(group: Command): void {
+  group
+    .command("approve-p256-root")
+    .description(
+      "approve a new key for the root of the experimental P-256 issuer, after a replacement of the first root",
+    )
+    .argument(
+      "<code>",
+      "as printed by `mesh issuer add --replace-root`; confirm it with the founder over another channel",
+    )
+    .action(
+      action(async (context: CommandContext, _: object, code: string) => {
+        if (!/^[0-9a-f]{64}$/.test(code)) {
+          throw new SwarmkeepError(`${JSON.stringify(code)} is not an approval code of 64 hexadecimal digits`, {
+            kind: "usage",
+            code: "bad-approval-code",
+            advice: "Give the code that `swarmkeep mesh issuer add --replace-root` printed.",
+          });
+        }
+        await approveP256Root(await approvalsFolder(await validatorPath(context)), code);
+        context.print({ code, approved: true }, "Approved.");
+      }),
+    );
+}
+
+/** @throws SwarmkeepError `no-validator` */
+async function validatorPath(context: CommandContext): Promise<string> {
+  const path = context.dataFolder("validator");
+  if (await hasDataFolder(path)) return path;
+  throw new SwarmkeepError(`there is no validator in ${path}`, {
+    kind: "usage",
+    code: "no-validator",
+    advice: "Run `swarmkeep validator init` first, or give its folder with --data.",
+    details: { path },
+  });
 }
 
 /**

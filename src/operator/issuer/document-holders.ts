@@ -7,6 +7,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type MeshLedger, VALIDATOR_STATES } from "../../committee/client/ledger.js";
 import { hasNoDocument, underRootInForce } from "../../ca/core/issuer/chain.js";
 import { type DocumentKind, type Signed, orderOf } from "../../ca/core/issuer/document-kinds.js";
@@ -93,6 +94,8 @@ export interface Published {
   readonly members: number;
   /** The endpoint and error of each validator that did not store the document. */
   readonly failures: readonly string[];
+  /** Whether a validator needs its operator's approval to store the document. */
+  readonly awaitsApproval: boolean;
 }
 
 /** Sends a document to all validators. Only those still in office after storing it count towards `members`. */
@@ -101,11 +104,13 @@ export async function publishDocument<T extends Signed>(
   document: T,
   currentHolders: () => Promise<readonly DocumentHolder[]>,
 ): Promise<Published> {
+  let awaitsApproval = false;
   const problemOf = async (holder: DocumentHolder): Promise<string | undefined> => {
     try {
       const stored = await holder.request(kind.path, document.encoded);
       return equalBytes(stored, document.encoded) ? undefined : `keeps version ${kind.numberOf(kind.verify(stored))}`;
     } catch (error) {
+      awaitsApproval ||= error instanceof SwarmkeepError && error.code === "not-approved";
       if (lacks("root-documents", error)) return "runs an earlier program";
       return error instanceof Error ? error.message : String(error);
     }
@@ -114,6 +119,7 @@ export async function publishDocument<T extends Signed>(
   const problems = await Promise.all(holders.map(problemOf));
   const storing = new Set(holders.filter((_, i) => problems[i] === undefined).map(({ account }) => account));
   return {
+    awaitsApproval,
     members: (await currentHolders()).filter(({ isInOffice, account }) => isInOffice && storing.has(account)).length,
     failures: problems.flatMap((problem, position) => (problem ? `${holders[position]?.endpoint}: ${problem}` : [])),
   };

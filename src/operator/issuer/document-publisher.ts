@@ -107,14 +107,23 @@ export class DocumentPublisher<T extends Signed> {
 
   /**
    * Sends a version to all validators. Once t members have stored it, every later committee gets it.
+   * @param approval the code by which the validators' operators can approve it
    * @throws SwarmkeepError `not-published`
    */
-  async publish(document: T): Promise<Published> {
+  async publish(document: T, approval?: string): Promise<Published> {
     const needed = this.#mesh.quorum.t;
     const published = await publishDocument(this.#kind, document, () => this.#mesh.currentHolders());
     if (published.members >= needed) return published;
     const { members, failures } = published;
     const problem = `only ${members} members have stored the ${this.#kind.name}, but ${needed} are needed`;
+    if (published.awaitsApproval && approval !== undefined) {
+      throw new SwarmkeepError(`${problem}: ${failures.join("; ")}`, {
+        kind: "network",
+        code: "not-published",
+        advice: `If the P-256 root is a new one, have the operators run \`swarmkeep validator approve-p256-root ${approval}\`. Then run this command again.`,
+        details: { members, needed, approval },
+      });
+    }
     throw new SwarmkeepError(`${problem}: ${failures.join("; ")}`, {
       kind: "network",
       code: "not-published",

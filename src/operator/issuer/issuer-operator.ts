@@ -20,7 +20,7 @@ import {
   haveSameRootKey,
   usableIssuers,
 } from "../../ca/core/issuer/chain.js";
-import { chainKind } from "../../ca/core/issuer/document-kinds.js";
+import { approvalCode, chainKind } from "../../ca/core/issuer/document-kinds.js";
 import {
   ISSUER_LIFETIME,
   MAXIMUM_REVISIONS,
@@ -250,7 +250,7 @@ export class IssuerOperator {
     const [keys, second] = [await mesh.keys(keeper.root), await this.#secondRoot(known)];
     const wanting = known.wanted === undefined ? await this.#want(known) : known;
     const number = wanting.lastNumber;
-    await this.#publisher.publish(wanting);
+    await this.#published(wanting, true);
     const publicKey = await this.#awaitKey(number, keys);
     return this.#published(await this.#certify(wanting, second, keys, publicKey), true);
   }
@@ -336,7 +336,7 @@ export class IssuerOperator {
   }
 
   async #published(chain: IssuerChain, isChanged: boolean): Promise<ChainChange> {
-    return { chain, isChanged, ...(await this.#publisher.publish(chain)) };
+    return { chain, isChanged, ...(await this.#publisher.publish(chain, approvalCode(chain))) };
   }
 
   async #chain(isEmergency = false): Promise<IssuerChain> {

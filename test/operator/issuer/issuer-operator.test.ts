@@ -8,6 +8,8 @@ import { pem } from "../../../src/base/encoding/pem.js";
 import type { X509Certificate } from "../../../src/base/encoding/x509/x509.js";
 import { createRootCertificate } from "../../../src/base/encoding/x509/x509-root.js";
 import { isPermittedBy } from "../../../src/base/encoding/x509/x509-root-use.js";
+import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
+import { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
 import { handoverWarnings } from "../../../src/operator/issuer/issuer-key.js";
@@ -19,7 +21,8 @@ import {
   writePublicFiles,
 } from "../../../src/operator/issuer/issuer-report.js";
 import { renewFirstRootCrl } from "../../../src/operator/issuer/root-lists.js";
-import { createIssuerChain, leafIssuer, usableIssuers } from "../../../src/ca/core/issuer/chain.js";
+import { createIssuerChain, expectContinues, leafIssuer, usableIssuers } from "../../../src/ca/core/issuer/chain.js";
+import { approvalCode, chainKind } from "../../../src/ca/core/issuer/document-kinds.js";
 import { isListed } from "../../../src/ca/core/issuer/root-crl.js";
 import { decodeIssuerRecord, encodeIssuerRecords } from "../../../src/ca/core/issuer/record.js";
 import { rootWarnings } from "../../../src/ca/core/issuer/root-deadlines.js";
@@ -260,7 +263,8 @@ describe("the operator of the P-256 issuer", () => {
     await world.operator().add();
     await cp(world.path, join(folder, "backup"), { recursive: true });
     const { issuers } = (await world.operator().renew(true)).chain;
-    const { rootCrl } = (await world.operator().revoke(1, "compromised")).chain;
+    const last = (await world.operator().revoke(1, "compromised")).chain;
+    const { rootCrl } = last;
     await rm(world.path, { recursive: true });
     await rename(join(folder, "backup"), world.path);
     Object.assign(world.trust, { wasRootStolen: true });
@@ -271,6 +275,7 @@ describe("the operator of the P-256 issuer", () => {
     expect(issuers.map(({ certificate }) => isListed(chain.rootCrl, certificate))).to.deep.equal([true, true]);
     expect(chain.rootCrl.entries[0]).to.deep.equal(rootCrl.entries[0]);
     expect(chain.rootCrl.number).to.be.above(rootCrl.number);
+    expect(() => expectContinues(chain, last), "validators need no approval").not.to.throw();
     await world.operator(keeper).renew();
     expect(numbers()).to.deep.equal([3]);
   });
@@ -296,6 +301,20 @@ describe("the operator of the P-256 issuer", () => {
     await world.operator(keeper).add({ replaceRoot: true });
     expect(numbers()).to.deep.equal([2]);
     expect(world.served().root.key).not.to.deep.equal(chain.root.key);
+  });
+
+  it("gives the code for the operators if validators need an approval of the P-256 root", async () => {
+    for (const holder of world.mesh().holders) {
+      const { request } = holder;
+      const refusal = new SwarmkeepError("not approved", { kind: "refused", code: "not-approved", advice: "" });
+      const refusing: typeof request = (path, body) => (body ? Promise.reject(refusal) : request(path));
+      Object.assign(holder, { request: refusing });
+    }
+    const { advice } = await errorOf(world.operator().add());
+    const signed = chainKind(world.trust, nativeSignatures).verify(
+      await readFile(join(world.path, "issuer-chain.cbor")),
+    );
+    expect(advice).to.include(`validator approve-p256-root ${approvalCode(signed)}`);
   });
 
   it("reports a first chain by a thief of the root key, and replaces it whatever its numbers", async () => {

@@ -21,7 +21,7 @@ import {
 } from "../../../base/encoding/x509/x509.js";
 import { meshLabel, meshName } from "../../../base/encoding/x509/x509-names.js";
 import { verifyRootCertificate } from "../../../base/encoding/x509/x509-root.js";
-import { KEY_TYPE } from "../../../base/statements/cose.js";
+import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { TAG } from "../../../base/statements/tags.js";
 import { MAXIMUM_ROOT_CRL_LENGTH, type RootCrl, isListed, verifyRootCrl } from "./root-crl.js";
@@ -146,8 +146,8 @@ export function haveSameRootKey(a: Pick<IssuerChain, "root">, b: Pick<IssuerChai
 }
 
 /**
- * Checks a chain against the one that it replaces, if the same root key has signed both. That key alone can then
- * neither exchange the P-256 root nor undo its revocations. A new root key may, since the operators have approved it.
+ * Checks a chain against the one that it replaces. The first root's key alone can then neither exchange the P-256 root,
+ * nor undo its revocations, nor withdraw an issuer.
  * @throws Refusal `root-forged` or `root-old`
  */
 export function expectContinues(next: IssuerChain, known: IssuerChain): void {
@@ -163,6 +163,16 @@ export function expectContinues(next: IssuerChain, known: IssuerChain): void {
     throw new Refusal("root-old", `CRL ${list.number} of the P-256 root is older than CRL ${knownList.number}`, {
       field: `${FIELD}.rootCrl`,
       advice: "Sign a new one with `swarmkeep mesh issuer crl`.",
+    });
+  }
+  // The P-256 root has signed these times, which are backdated. So no clock is needed to see that an issuer has expired.
+  const time = Math.max(list.thisUpdate, ...next.issuers.map(({ certificate }) => certificate.notBefore));
+  for (const { number, generation, certificate } of known.issuers) {
+    if (isListed(list, certificate) || time + CLOCK_SKEW_SECONDS > certificate.notAfter) continue;
+    if (next.issuers.some((kept) => kept.number === number && kept.generation === generation)) continue;
+    throw new Refusal("root-forged", `issuer chain ${next.sequence} withdraws issuer ${number}, which is not revoked`, {
+      field: `${FIELD}.issuers`,
+      advice: "Run the command again. If the founder has not signed this chain, the root key is stolen.",
     });
   }
 }

@@ -1,4 +1,8 @@
 /** A common interface to the two documents that roots sign: the issuer chain and the first root's CRL. */
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import { encodeCbor } from "../../../base/encoding/cbor.js";
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate, type X509Certificate } from "../../../base/encoding/x509/x509.js";
 import { underFirstKey } from "../compat/first-key-chain.js";
@@ -72,6 +76,14 @@ export function orderOf<T extends Signed>(kind: DocumentKind<T>, document: T): n
   return (
     signerOf(document) * (MAXIMUM_DOCUMENT_NUMBER + 1) + Math.min(kind.numberOf(document), MAXIMUM_DOCUMENT_NUMBER)
   );
+}
+
+/**
+ * Returns the code by which operators approve the P-256 root of a verified chain: 64 hexadecimal digits. It covers the
+ * number of the signing root key, so that a later key cannot return to that P-256 root.
+ */
+export function approvalCode(chain: IssuerChain): string {
+  return bytesToHex(sha256(encodeCbor([chain.meshId, signerOf(chain), chain.root.key.bytes])));
 }
 
 /** Returns the trust anchors for a history of root certificates, of which the last is in force. */

@@ -29,6 +29,13 @@ export type RootInForce = () => { readonly number: number; readonly isOverlap: b
  */
 export type OfferCheck<T> = (offered: T, stored: T | undefined) => void;
 
+/**
+ * Checks a verified version from a client or another validator, before it is stored.
+ * @param stored also if a replaced root key has signed it
+ * @throws SwarmkeepError
+ */
+export type Admission<T> = (offered: T, stored: T | undefined) => Promise<void>;
+
 const FIRST_ROOT: RootInForce = () => ({ number: 0, isOverlap: false });
 
 export class RootDocument<T extends Signed> {
@@ -36,7 +43,13 @@ export class RootDocument<T extends Signed> {
   readonly #kind: DocumentKind<T>;
   readonly #checkOffer: OfferCheck<T> | undefined;
 
-  private constructor(kind: DocumentKind<T>, file: string, inForce: RootInForce, checkOffer?: OfferCheck<T>) {
+  private constructor(
+    kind: DocumentKind<T>,
+    file: string,
+    inForce: RootInForce,
+    checkOffer?: OfferCheck<T>,
+    admit?: Admission<T>,
+  ) {
     this.#kind = kind;
     this.#checkOffer = checkOffer;
     const rankOf = (document: T): Rank => [orderOf(kind, document), kind.timeOf(document)];
@@ -45,10 +58,11 @@ export class RootDocument<T extends Signed> {
       name: parse(kind.file).name,
       // Decoding includes verification, which needs only the stored root certificates.
       decode: (encoded) => kind.verify(encoded),
+      ...(admit && { admit: (document: T) => admit(document, this.store.all()[0]?.record) }),
       check: (document) => {
         if (signerOf(document) < inForce().number)
           throw new Refusal("root-old", `the ${kind.name} is signed by a replaced root key`);
-        // Checked for replicated versions too: a new validator has no version yet, and so takes any from a client.
+        // Checked for replicated versions too, since the other validator may be dishonest.
         const known = this.current();
         if (known !== undefined && signerOf(known) === signerOf(document) && outranks(rankOf(document), rankOf(known)))
           kind.expectContinues?.(document, known);
@@ -70,8 +84,9 @@ export class RootDocument<T extends Signed> {
     file: string,
     inForce = FIRST_ROOT,
     checkOffer?: OfferCheck<T>,
+    admit?: Admission<T>,
   ): Promise<RootDocument<T>> {
-    const document = new RootDocument(kind, file, inForce, checkOffer);
+    const document = new RootDocument(kind, file, inForce, checkOffer, admit);
     try {
       await document.store.load();
     } catch (cause) {

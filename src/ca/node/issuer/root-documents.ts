@@ -25,7 +25,8 @@ import type { IssuingOptions } from "../issuing/issuing.js";
 import { entityTag } from "../revocation/x509-files.js";
 import { fileAnswer } from "../revocation/x509-routes.js";
 import type { ChainStore } from "./chain-store.js";
-import { RootDocument, type RootInForce } from "./root-document.js";
+import { admitChain } from "./chain-admission.js";
+import { type Admission, RootDocument, type RootInForce } from "./root-document.js";
 import type { RootStore } from "../issuing/root-store.js";
 
 export interface RootDocumentsPart {
@@ -62,13 +63,22 @@ export async function openRootDocuments(host: Host, member: Member, roots?: Root
     number: Math.max(roots?.onLedger.replaced.length ?? 0, trust.replacedRoots?.length ?? 0),
     isOverlap: nowSeconds() < (roots?.onLedger.overlapUntil ?? 0),
   });
-  const open = <T extends Signed>(kind: DocumentKind<T>, check?: (offered: T) => void): Promise<RootDocument<T>> =>
-    RootDocument.open(kind, folder.file(kind.file), inForce, (offered, known) => {
+  const open = <T extends Signed>(
+    kind: DocumentKind<T>,
+    check?: (offered: T) => void,
+    admit?: Admission<T>,
+  ): Promise<RootDocument<T>> => {
+    const checkOffer = (offered: T, known: T | undefined): void => {
       expectUnexpired(kind, offered, known, nowSeconds());
       check?.(offered);
-    });
-  const chain = await open(chainKind(trust, nativeSignatures), (offered) =>
-    expectKnownGenerations(offered, signingStatus.projection),
+    };
+    return RootDocument.open(kind, folder.file(kind.file), inForce, checkOffer, admit);
+  };
+  const admission = { kind: chainKind(trust, nativeSignatures), replication, approvals: folder.file("approvals") };
+  const chain = await open(
+    admission.kind,
+    (offered) => expectKnownGenerations(offered, signingStatus.projection),
+    (offered, known) => admitChain(admission, offered, known),
   );
   const firstRootCrl = await open(firstRootCrlKind(trust, nativeSignatures));
   replication.add(chain.store, firstRootCrl.store);

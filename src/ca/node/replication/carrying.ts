@@ -71,7 +71,7 @@ export async function mergeCarried(
       }
     }
     const present = records.flat().filter((encoded) => !isFromFuture(store, encoded, now));
-    rejected += records.flat().length - present.length + (await store.merge(present, now)).invalid;
+    rejected += records.flat().length - present.length + (await store.merge(present, now, "own")).invalid;
   }
   await rm(join(folder, CARRIED), { recursive: true, force: true });
   return rejected;

@@ -32,6 +32,12 @@ export interface RecordKind<T> {
    * @throws SwarmkeepError
    */
   check(record: T, tolerance: number): void;
+  /**
+   * Checks a record from a client or another validator with the help of other members, after `check`. A refusal fails
+   * the whole reading, since the record may be valid, and a handover must not end without it.
+   * @throws SwarmkeepError
+   */
+  admit?(record: T): Promise<void>;
   /** Whether a record's signer still has authority. If not, the record is ignored, and any valid record replaces it. */
   isInForce?(record: T): boolean;
   /** Whether a record has permanently expired at this time, in seconds since 1970. It is then deleted. */
@@ -176,6 +182,7 @@ export class RecordStore<T> {
   async put(records: readonly Uint8Array[]): Promise<(T | undefined)[]> {
     const entries = records.map((encoded) => this.#decode(encoded));
     for (const { record } of entries) this.kind.check(record, 0);
+    if (this.kind.admit) await this.#admit(entries);
     await this.#store(entries.filter(({ id, rank }) => this.wants(id, rank)));
     return entries.map(({ key }) => this.find(key)?.record);
   }
@@ -183,9 +190,10 @@ export class RecordStore<T> {
   /**
    * Stores records that another validator has. An invalid record does not keep the others out.
    * @param now seconds since 1970
-   * @throws errors of the disk
+   * @param origin `own` for records that this validator had stored before a restore
+   * @throws errors of the disk and of `admit`
    */
-  async merge(records: readonly Uint8Array[], now: number): Promise<Merged> {
+  async merge(records: readonly Uint8Array[], now: number, origin: "other" | "own" = "other"): Promise<Merged> {
     const pace = new Pace("urgent");
     /** The valid records, each with the milliseconds spent on checking it. */
     const valid = new Map<Stored<T>, number>();
@@ -209,6 +217,7 @@ export class RecordStore<T> {
       }
       wastedMilliseconds += performance.now() - began;
     }
+    if (this.kind.admit && origin === "other") await this.#admit([...valid.keys()]);
     await this.#store([...valid.keys()]);
     for (const [{ key }, milliseconds] of valid) {
       if (this.#byKey.has(key)) stored++;
@@ -229,6 +238,12 @@ export class RecordStore<T> {
       await this.#write(new Map(ended.map(({ key }) => [key, undefined])));
       for (const entry of ended) this.#set(entry, undefined);
     });
+  }
+
+  async #admit(entries: readonly Stored<T>[]): Promise<void> {
+    for (const { record } of entries) await this.kind.admit?.(record);
+    // Check again, since another version may have been stored meanwhile.
+    for (const { record } of entries) this.kind.check(record, CLOCK_SKEW_SECONDS);
   }
 
   #group(number: number): Group<T> {

@@ -60,10 +60,17 @@ export interface TermStart {
   readonly isDisputed: boolean;
 }
 
+export interface CommitteeAnswers {
+  readonly seats: number;
+  readonly hasOwnSeat: boolean;
+  /** One for each other member. */
+  readonly answers: readonly Promise<Uint8Array>[];
+}
+
 /** The interface for the parts that use records. */
 export type Replicating = Pick<
   Replication,
-  "add" | "term" | "warning" | "isPending" | "refresh" | "whenReady" | "expectReady"
+  "add" | "term" | "warning" | "isPending" | "refresh" | "whenReady" | "expectReady" | "askCommittees"
 >;
 
 export class Replication {
@@ -78,6 +85,8 @@ export class Replication {
   #isRestored: boolean;
   #sources: readonly Source[] = [];
   #inOffice: readonly Source[] = [];
+  /** The current term and the previous one. */
+  #recentTerms: readonly TermMembers[] = [];
   #stop = new AbortController();
   /** Aborted when the handover ends; undefined from then on. */
   #pending: AbortController | undefined;
@@ -137,6 +146,7 @@ export class Replication {
     const [current, previous] = terms as [TermMembers, TermMembers?];
     const [isMember, isRestored] = [current.accounts.includes(own), this.#isRestored];
     this.#term = current.number;
+    this.#recentTerms = terms.slice(0, 2);
     this.#unfinished = undefined;
     const isBehind = isRestored || (isMember && this.#readyTerm !== current.number);
     if (this.#pending === undefined) this.#pendingSince = clock.now();
@@ -207,6 +217,22 @@ export class Replication {
     const done = new AbortController();
     void Promise.all(this.#inOffice.map((source) => source.refresh())).then(() => done.abort());
     await pause(MILLISECONDS.request, done.signal, this.#options.clock);
+  }
+
+  /** Sends a GET request to the members of the current and the previous committee; to none before the first term. */
+  askCommittees(path: string, maximumAnswerBytes: number, signal: AbortSignal): CommitteeAnswers[] {
+    const own = this.#options.account.toLowerCase();
+    const others = [...new Set(this.#recentTerms.flatMap(({ accounts }) => accounts))].filter((one) => one !== own);
+    const peers = this.#options.connect(new Map(others.map((account, i) => [i + 1, account])));
+    const asked = new Map(
+      others.map((account, i) => [account, peers.get(i + 1, path, { signal, maximumAnswerBytes })]),
+    );
+    void Promise.allSettled(asked.values()).then(() => peers.close());
+    return this.#recentTerms.map(({ seats, accounts }) => ({
+      seats,
+      hasOwnSeat: accounts.includes(own),
+      answers: accounts.flatMap((account) => asked.get(account) ?? []),
+    }));
   }
 
   /** Deletes expired records, at most once a minute. @param blockTime the last finalised block's time, in seconds */

@@ -25,6 +25,7 @@ import {
   createCrossCertificate,
 } from "../../../../src/base/encoding/x509/x509-root.js";
 import { KEY_TYPE } from "../../../../src/base/statements/cose.js";
+import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { leftOutCertificates } from "../../../../src/ca/client/roots/ledger-certificates.js";
 import { decodeBundle } from "../../../../src/ca/core/bundle.js";
 import { CHAIN_PATH, type IssuerChainFields, createIssuerChain } from "../../../../src/ca/core/issuer/chain.js";
@@ -42,6 +43,13 @@ import { YEAR, cross, group, rootWorld } from "./root-world.js";
 type World = Awaited<ReturnType<typeof rootWorld>>;
 type Forgery = (world: World) => Promise<Uint8Array> | Uint8Array;
 
+/** The committee of a mesh without the P-256 issuer. */
+const WITHOUT_CHAINS = {
+  askCommittees() {
+    const none = new SwarmkeepError("there is none", { kind: "usage", code: "no-root-document", advice: "" });
+    return [{ seats: 4, hasOwnSeat: true, answers: [2, 3, 4].map(() => Promise.reject(none)) }];
+  },
+};
 const ADDRESS = new Uint8Array(20).fill(7);
 const DOMAIN = meshDomain(meshLabel(meshId));
 const { keys } = group(1);
@@ -209,7 +217,11 @@ describe("validators whose root key is stolen", () => {
   it("keep their CRL and issuer chain when offered expired ones, or an issuer of an unknown generation", async () => {
     const world = await rootWorld();
     const host = { folder: { file: (name: string) => join(world.folder, name) }, mesh: world.mesh };
-    const member = { replication: { add: () => undefined }, nowSeconds: () => NOW, signingStatus: world };
+    const member = {
+      replication: { ...WITHOUT_CHAINS, add: () => undefined },
+      nowSeconds: () => NOW,
+      signingStatus: world,
+    };
     const { routes } = await openRootDocuments(host as never, member as never, world.roots);
     const offer = async (path: string, { encoded: body }: { readonly encoded: Uint8Array }) =>
       routes.find((one) => one.method === "POST" && one.path === path)?.handle({ body } as never);
@@ -231,11 +243,11 @@ describe("validators whose root key is stolen", () => {
     await offer(CHAIN_PATH.chain, await chain(good, 2));
   });
 
-  it("keep their P-256 root and its newest CRL, whether a client or another validator offers the chain", async () => {
+  it("keep their P-256 root, its issuers and its newest CRL, whether a client or another validator offers the chain", async () => {
     const world = await rootWorld();
     const host = { folder: { file: (name: string) => join(world.folder, name) }, mesh: world.mesh };
     const stores: RecordStore<unknown>[] = [];
-    const replication = { add: (...added: typeof stores) => stores.push(...added) };
+    const replication = { ...WITHOUT_CHAINS, add: (...added: typeof stores) => stores.push(...added) };
     const member = { replication, nowSeconds: () => NOW, signingStatus: world };
     const { chain } = await openRootDocuments(host as never, member as never, world.roots);
     const made = async (sequence: number, rootSeed = 2) =>
@@ -250,6 +262,8 @@ describe("validators whose root key is stolen", () => {
       "its own issuer under the true root": { issuers: own.issuers },
       "its own CRL": { rootCrl: own.rootCrl },
       "an earlier CRL": { rootCrl: earlier.rootCrl },
+      "no issuer": { issuers: [] },
+      "the issuer in another generation": { issuers: good.issuers.map((one) => ({ ...one, generation: 0 })) },
     };
     for (const [name, fields] of Object.entries(forgeries)) {
       const { encoded } = await createIssuerChain({ ...good, sequence: 3, ...fields }, world.root.sign);

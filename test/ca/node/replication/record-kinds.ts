@@ -6,6 +6,7 @@ import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { encodeEstRequest } from "../../../../src/est/core/est-request.js";
+import { retry } from "../../../../src/base/runtime/retry.js";
 import { CHAIN_PATH } from "../../../../src/ca/core/issuer/chain.js";
 import {
   FLEET_ISSUER_PATH,
@@ -94,10 +95,14 @@ const KINDS = {
       isInForce: ({ issuers }) => (issuers.ofDevice(BASE)?.issued ?? 0) >= issued,
     };
   },
-  chain: async (_, sequence) => ({
-    send: post(CHAIN_PATH.chain, (await madeChain({ meshId, now: NOW, sequence })).chain.encoded),
-    isInForce: ({ documents }) => (documents.chain.current()?.sequence ?? 0) >= sequence,
-  }),
+  async chain(_, sequence) {
+    const send = post(CHAIN_PATH.chain, (await madeChain({ meshId, now: NOW, sequence })).chain.encoded);
+    return {
+      // A validator asks the members about its first chain. If messages are lost, the founder repeats its command.
+      send: (validator) => retry(() => send(validator), { attempts: 50, delayAfter: () => 0 }),
+      isInForce: ({ documents }) => (documents.chain.current()?.sequence ?? 0) >= sequence,
+    };
+  },
   async rootCrl(_, number) {
     const fields = { number, thisUpdate: NOW, nextUpdate: NOW + 30 * 86_400, entries: [] };
     const isCurrent = (list: Uint8Array) => verifyRootCrl(list, root.certificate, nativeSignatures).number >= number;

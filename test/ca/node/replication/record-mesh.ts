@@ -20,6 +20,8 @@ import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { hostNameRoutes } from "../../../../src/ca/node/names/host-name-routes.js";
 import { EstService } from "../../../../src/est/node/service.js";
 import { FleetIssuers } from "../../../../src/ca/node/issuer/fleet-issuers.js";
+import { CHAIN_PATH, type IssuerChain } from "../../../../src/ca/core/issuer/chain.js";
+import type { RootDocument } from "../../../../src/ca/node/issuer/root-document.js";
 import { openRootDocuments } from "../../../../src/ca/node/issuer/root-documents.js";
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import { RECORD_PATHS } from "../../../../src/ca/node/replication/carrying.js";
@@ -59,6 +61,8 @@ export class RecordMesh {
   readonly running = new Map<number, RecordValidator>();
   /** Validators that behave as those of Swarmkeep 0.3.0: they have no routes for replication, and read nobody. */
   readonly older = new Set<number>();
+  /** The roots under which the validators verify documents. */
+  readonly trust = { ...trust };
   readonly warnings: string[] = [];
   committee: readonly number[] = [];
   network = (call: Call): Promise<Uint8Array> => call.answer();
@@ -119,7 +123,8 @@ export class RecordMesh {
     const path = folder.file(RECORD_PATHS.fleetIssuers);
     const issuers = await FleetIssuers.open({ ...issuing, path, separator: context.separators.fleets, projection });
     replication.add(revoked.store, issuers.store);
-    const documents = await openRootDocuments({ folder, mesh: trust as never }, issuing);
+    const documents = await openRootDocuments({ folder, mesh: this.trust as never }, issuing);
+    const chainRecords = (documents.chain as RootDocument<IssuerChain>).store;
     const limited = () => undefined;
     const routes = [
       ...replication.routes,
@@ -129,13 +134,26 @@ export class RecordMesh {
       ...hostNameRoutes({ book: est.hostNames, pages: est.naming.pages, limited }),
     ] as CalledRoute[];
     const request = (target: string, body?: Uint8Array) => callRoute(routes, body ? "POST" : "GET", target, body);
-    return Object.assign(state, { number, folder, issued, replication, est, revoked, issuers, documents, request });
+    return Object.assign(state, {
+      number,
+      folder,
+      issued,
+      replication,
+      est,
+      revoked,
+      issuers,
+      documents,
+      chainRecords,
+      request,
+    });
   }
 
   #call(from: number, to: number, path: string, body?: Uint8Array): Promise<Uint8Array> {
     const target = this.older.has(to) && path.startsWith(CA_PATH.replicationSummary) ? "/unknown" : path;
     const answer = () => this.running.get(to)?.request(target, body) ?? Promise.reject(away());
-    return this.older.has(from) ? Promise.reject(away()) : this.network({ from, to, path, answer });
+    // The stand-in for an older validator runs today's check of a first chain, which asks the others.
+    const isReading = body !== undefined || !path.startsWith(CHAIN_PATH.chain);
+    return this.older.has(from) && isReading ? Promise.reject(away()) : this.network({ from, to, path, answer });
   }
 
   /** Lets validators read the block in which the current committee took office. Starts those that do not run. */

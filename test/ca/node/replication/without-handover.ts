@@ -13,6 +13,7 @@ export function withoutHandover(refresh = async (): Promise<unknown> => undefine
     warning: undefined,
     isPending: false,
     add: () => undefined,
+    askCommittees: () => [],
     refresh: () => refresh().then(done),
 
     whenReady: done,
