@@ -83,17 +83,16 @@ export class DelegatedOperations {
     const { blinded, unblind } = blindPeer(peerPoint(publicKey), random);
     return this.#order(record, blinded, signal, async (result) => {
       const parts = partsOf(record, result, decodeMultiplyAnswer);
+      const peer = peerPoint(blinded);
+      if (![...parts].every(([seat, one]) => verifyPartialSecret(verificationKeyOf(record, seat), peer, one)))
+        throw wrongResult();
       const combined = combineSecret(parts);
       const secret = combined && unblind(combined);
-      const opened = secret && (await open(secret));
-      secret?.fill(0);
-      if (opened !== undefined) return opened;
-      const peer = peerPoint(blinded);
-      const isRight = [...parts].every(([seat, one]) =>
-        verifyPartialSecret(verificationKeyOf(record, seat), peer, one),
-      );
-      if (isRight) return undefined;
-      throw wrongResult();
+      try {
+        return secret && (await open(secret));
+      } finally {
+        secret?.fill(0);
+      }
     });
   }
 

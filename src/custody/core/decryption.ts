@@ -7,7 +7,7 @@ import { type PartialSecret, combineSecret, edwardsPoint, verifyPartialSecret } 
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { expectKind } from "./plan.js";
 import { type KeyRecord, verificationKeyOf } from "./record.js";
-import { shareHolders, wrongPart } from "./share-holders.js";
+import { wrongPart } from "./share-holders.js";
 import { type PartRounds, ShareParts } from "./share-parts.js";
 
 export interface DecryptionRounds<T> extends PartRounds<PartialSecret> {
@@ -34,9 +34,8 @@ export function peerPoint(publicKey: Uint8Array): Uint8Array {
 }
 
 /**
- * Combines the shared secret and returns the result of `open`. Partial results are verified only if `open` fails. If
- * one is wrong, the operation is repeated without it. If all are right, the data was encrypted to another key, and the
- * result is undefined.
+ * Combines the shared secret from verified parts, and returns the result of `open`: undefined if the data was encrypted
+ * to another key.
  * @param publicKey the other party's X25519 key
  * @throws SwarmkeepError `custody-point`, `custody-kind`, `custody-too-few`; the signal's abort reason
  */
@@ -46,26 +45,17 @@ export async function decryptWithShares<T>(
   { open, ...rounds }: DecryptionRounds<T>,
 ): Promise<T | undefined> {
   expectKind(record.plan, "x25519");
-  const peer = peerPoint(publicKey);
-  const shares = new ShareParts(record, rounds);
-  for (;;) {
-    const partials = await shares.collect();
-    const secret = combineSecret(partials);
-    const opened = secret && (await open(secret));
+  const secret = combineSecret(await collectSecrets(record, publicKey, rounds));
+  try {
+    return secret && (await open(secret));
+  } finally {
     secret?.fill(0);
-    if (opened !== undefined) return opened;
-    const wrong = shareHolders(record).filter(({ seat }) => {
-      const partial = partials.get(seat);
-      return partial !== undefined && !verifyPartialSecret(verificationKeyOf(record, seat), peer, partial);
-    });
-    if (wrong.length === 0) return undefined;
-    for (const holder of wrong) shares.leaveOut(holder, wrongPart(holder));
   }
 }
 
 /**
- * Collects `threshold` partial secrets by seat, verifying each proof. Used by a coordinating custodian, which has no
- * ciphertext to test the result against.
+ * Collects `threshold` partial secrets by seat, verifying each proof. A ciphertext that opens proves nothing, since a
+ * custodian can make one for the false secret that its wrong part yields.
  */
 export function collectSecrets(
   record: KeyRecord,

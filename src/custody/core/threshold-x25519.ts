@@ -93,8 +93,8 @@ export function verifyPartialSecret(verificationKey: Uint8Array, peer: Uint8Arra
 }
 
 /**
- * Interpolates the shared secret from the parts of t shares, by seat, 32 bytes. It is not verified: only decryption
- * with it shows whether it is right, and `verifyPartialSecret` identifies invalid parts.
+ * Interpolates the shared secret from the parts of t shares, by seat, 32 bytes. It is right only if each part has passed
+ * `verifyPartialSecret`.
  * @returns undefined if a part is not a point of the subgroup
  */
 export function combineSecret(partials: ReadonlyMap<number, PartialSecret>): Uint8Array | undefined {

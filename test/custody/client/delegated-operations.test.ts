@@ -150,6 +150,17 @@ describe("a custodian that coordinates for a client", () => {
     expect(await ordering.decrypt(records.x25519, x25519.getPublicKey(sender), () => undefined)).to.equal(undefined);
   });
 
+  it("cannot have a false secret tried on a ciphertext", async () => {
+    let forgeries = 1;
+    intercept((result) => {
+      const [first, second] = result as [DelegatedResult[number], DelegatedResult[number]];
+      return forgeries-- > 0 ? [{ ...first, part: second.part }, second] : result;
+    });
+    const sender = x25519.utils.randomSecretKey();
+    const opened = await ordering.decrypt(records.x25519, x25519.getPublicKey(sender), (one) => one.slice());
+    expect(opened).to.deep.equal(x25519.getSharedSecret(sender, x25519PublicKey(records.x25519)));
+  });
+
   it("is followed by the next one if it is away or forges a result, and leaves out custodians that lie", async () => {
     let forgeries = 0;
     intercept((result) => {

@@ -5,7 +5,12 @@ import { x25519 } from "@noble/curves/ed25519.js";
 import { expect } from "chai";
 
 import { equalBytes } from "../../../src/base/crypto/bytes.js";
-import { type PartialSecret, edwardsPoint, multiplyByShare } from "../../../src/custody/core/threshold-x25519.js";
+import {
+  type PartialSecret,
+  combineSecret,
+  edwardsPoint,
+  multiplyByShare,
+} from "../../../src/custody/core/threshold-x25519.js";
 import { x25519PublicKey } from "../../../src/custody/core/age-format.js";
 import { decryptWithShares } from "../../../src/custody/core/decryption.js";
 import type { KeyRecord } from "../../../src/custody/core/record.js";
@@ -67,6 +72,14 @@ describe("decryption with a key in shares", () => {
     }
   });
 
+  it("opens no ciphertext that a custodian has made for a false secret, which its part then yields", async () => {
+    const forged = { ...partOf(2), point: edwardsPoint(x25519.getPublicKey(random(32))) };
+    const change = (right: PartialSecret, seat: number): PartialSecret => (seat === 2 ? forged : right);
+    const expected = combineSecret(new Map([1, 2, 3].map((seat) => [seat, change(partOf(seat), seat)]))) as Uint8Array;
+    const { outcome, left } = await decrypt({ change, expected });
+    expect([outcome, left]).to.deep.equal([undefined, [2]]);
+  });
+
   it("names the missing and dishonest custodians if too few honest ones are left", async () => {
     const change = (one: PartialSecret, seat: number): PartialSecret => {
       if (seat === 3) throw new Error("gone");
@@ -76,7 +89,7 @@ describe("decryption with a key in shares", () => {
     expect(outcome).to.have.property("code", "custody-too-few");
     expect(outcome)
       .to.have.property("details")
-      .that.deep.includes({ missing: ["127.0.0.1:4002", "127.0.0.1:4000"] });
+      .that.deep.includes({ missing: ["127.0.0.1:4000", "127.0.0.1:4002"] });
   });
 
   it("blames no custodian if a file is encrypted to another key", async () => {
