@@ -8,8 +8,10 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
+import { type Caller, expectFirstVote, idsOf, isSameClient } from "./caller.js";
 import { type KeyPlan, decodePlan, encodePlan, termsOf } from "./plan.js";
 import type { KeyPolicy } from "./policy.js";
+import { isPin } from "./users.js";
 
 /** A requested change, as a custodian stores it. */
 export interface RequestedChange {
@@ -21,6 +23,14 @@ export interface RequestedChange {
   readonly users: readonly Uint8Array[];
   /** End of the delay, in seconds since 1970. It is set anew when the last approval arrives. */
   readonly due: number;
+}
+
+/** A requested change with the clients behind its votes, which only the custodian knows. */
+export interface KeptChange extends RequestedChange {
+  /** Those of `users` that have aliases. */
+  readonly voters?: readonly Caller[];
+  /** Approvers that the change removes, and that have asked to cancel it. */
+  readonly objectors?: readonly Caller[];
 }
 
 type Parties = Pick<KeyPlan, "customer" | "policy">;
@@ -93,7 +103,7 @@ export function changeDigest(plan: KeyPlan): Uint8Array {
   return sha256(termsOf(plan));
 }
 
-export function requestedChange(known: readonly RequestedChange[], plan: KeyPlan): RequestedChange | undefined {
+export function requestedChange<T extends RequestedChange>(known: readonly T[], plan: KeyPlan): T | undefined {
   const terms = termsOf(plan);
   return known.find((change) => equalBytes(termsOf(decodePlan(change.plan)), terms));
 }
@@ -105,28 +115,33 @@ export function missingApprovals({ users }: Pick<RequestedChange, "users">, befo
 }
 
 /**
- * Records that `user` requests a change. An approver can back only one change at a time, so its previous request is
+ * Records that a caller requests a change. An approver can back only one change at a time, so its previous request is
  * withdrawn.
  * @returns `known` itself if the request is already recorded
- * @throws SwarmkeepError `custody-approver`
+ * @throws SwarmkeepError `custody-approver`, `custody-second-vote`
  */
 export function requestChange(
-  known: readonly RequestedChange[],
+  known: readonly KeptChange[],
   plan: KeyPlan,
-  user: Uint8Array,
+  caller: Caller,
   before: KeyPlan,
   nowSeconds: number,
-): readonly RequestedChange[] {
+): readonly KeptChange[] {
+  const { user, aliases = [] } = caller;
   expectApprover(before, user);
   const same = requestedChange(known, plan);
   if (same !== undefined && isAmong(same.users, user)) return known;
+  const { users = [], voters = [] } = same ?? {};
+  const standing = voters.filter((one) => isAmong(users, one.user));
+  expectFirstVote([...users.map((one) => ({ user: one })), ...standing], caller);
   const others = known
     .filter((change) => change !== same)
     .map((change) => ({ ...change, users: change.users.filter((one) => !equalBytes(one, user)) }))
-    .filter(({ users }) => users.length > 0);
+    .filter((change) => change.users.length > 0);
   const isRunning = same !== undefined && missingApprovals(same, before) === 0;
   const due = isRunning ? same.due : nowSeconds + before.policy.deletionDelay;
-  return [...others, { plan: encodePlan(plan), users: [...(same?.users ?? []), user], due }];
+  const votes = { users: [...users, user], voters: aliases.length === 0 ? standing : [...standing, caller] };
+  return [...others, { ...same, plan: encodePlan(plan), ...votes, due }];
 }
 
 /**
@@ -143,15 +158,22 @@ export function expectApprover(plan: KeyPlan, user: Uint8Array): void {
 }
 
 /**
- * Whether a user or approver of a key can cancel a change. A user cannot cancel its own removal. An approver cannot
- * either, unless the change removes another approver too. Otherwise one stolen client could prevent its own removal for
- * ever.
+ * Returns what remains of a change after a user or approver has asked to cancel it; undefined if it is cancelled.
+ *
+ * A user cannot cancel its own removal. An approver cannot either, unless the change removes another client too.
+ * Otherwise one stolen client could prevent its own removal for ever. A removed account or device may be that same
+ * client, so it counts as another one only once it has asked through another client.
  */
-export function canCancel(change: RequestedChange, user: Uint8Array, before: KeyPlan): boolean {
+export function afterCancelling(change: KeptChange, caller: Caller, before: KeyPlan): KeptChange | undefined {
   const next = decodePlan(change.plan);
-  if (!isAmong(approversOf(before), user)) return isAmong(membersOf(next), user);
+  const { user } = caller;
+  if (!isAmong(approversOf(before), user)) return isAmong(membersOf(next), user) ? undefined : change;
   const removed = approversOf(before).filter((one) => !isAmong(approversOf(next), one));
-  return removed.length !== 1 || !isAmong(removed, user);
+  if (!isAmong(removed, user)) return undefined;
+  const objectors = (change.objectors ?? []).filter((one) => !equalBytes(one.user, user));
+  const hasOtherPin = removed.some((one) => isPin(one) && !isAmong(idsOf(caller), one));
+  if (hasOtherPin || objectors.some((one) => !isSameClient(one, caller))) return undefined;
+  return removed.length === 1 ? change : { ...change, objectors: [...objectors, caller] };
 }
 
 /** Whether a quorum has approved another customer for the key. */

@@ -9,6 +9,7 @@ import { type Reader, bytes, list, nullable, text, tuple, uint } from "../../bas
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
+import { type Caller, encodeCaller, expectFirstVote, isSameClient, readCaller } from "./caller.js";
 import { MAXIMUM_USERS } from "./policy.js";
 
 /** Requests and approvals expire after a day. */
@@ -32,7 +33,12 @@ export interface ApprovalSubject {
 export interface OperationRequest extends ApprovalSubject {
   /** Seconds since 1970. */
   readonly asked: number;
-  readonly approvals: readonly { readonly user: Uint8Array; readonly time: number }[];
+  readonly approvals: readonly {
+    readonly user: Uint8Array;
+    /** The other ids of the approver's client, which only custodians know. */
+    readonly aliases?: readonly Uint8Array[];
+    readonly time: number;
+  }[];
   /** Seats of the shares that have already used these approvals. */
   readonly spent: readonly number[];
 }
@@ -44,26 +50,36 @@ const SUBJECT = {
   user: bytes(32),
   digest: bytes(32),
 };
+const readVote = tuple({ caller: readCaller, time: uint() });
+const readApproval: Reader<OperationRequest["approvals"][number]> = (value, field) => {
+  const { caller, time } = readVote(value, field);
+  return { ...caller, time };
+};
 const readRequests = list(
   tuple<OperationRequest>({
     ...SUBJECT,
     asked: uint(),
-    approvals: list(tuple({ user: bytes(32), time: uint() }), 0, MAXIMUM_USERS),
+    approvals: list(readApproval, 0, MAXIMUM_USERS),
     spent: list(uint(MAXIMUM_COMMITTEE), 0, MAXIMUM_COMMITTEE),
   }),
   0,
   (MAXIMUM_USERS + 1) * REQUESTS_OF_EACH,
 );
-const LIMITS: CborLimits = { maximumLength: 1 << 20, maximumDepth: 4 };
+const LIMITS: CborLimits = { maximumLength: 1 << 21, maximumDepth: 4 };
 /** Size in bytes of the longest list of requests. */
 export const REQUESTS_ANSWER_BYTES = LIMITS.maximumLength;
+
+/** Removes the aliases, which responses do not have. */
+export function withoutAliases(requests: readonly OperationRequest[]): readonly OperationRequest[] {
+  return requests.map((one) => ({ ...one, approvals: one.approvals.map(({ user, time }) => ({ user, time })) }));
+}
 
 /** Encodes requests, both for responses and for the custodian's storage. */
 export function encodeOperationRequests(requests: readonly OperationRequest[]): Uint8Array {
   const rows = requests.map(({ asked, approvals, spent, ...subject }): CborValue => [
     ...subjectValue(subject),
     asked,
-    approvals.map(({ user, time }) => [user, time]),
+    approvals.map((one) => [encodeCaller(one), one.time]),
     [...spent],
   ]);
   return encodeCbor(rows);
@@ -142,15 +158,15 @@ export function openRequests(
 
 /**
  * Adds an approval. Creates the request if it is unknown, since the user may have sent it only to other custodians.
- * @throws SwarmkeepError `approval-own`
+ * @throws SwarmkeepError `approval-own`, `custody-second-vote`
  */
 export function withApproval(
   known: readonly OperationRequest[],
   subject: ApprovalSubject,
-  approver: Uint8Array,
+  approver: Caller,
   nowSeconds: number,
 ): readonly OperationRequest[] {
-  if (equalBytes(subject.user, approver)) {
+  if (equalBytes(subject.user, approver.user)) {
     throw new SwarmkeepError("a user cannot approve its own request", {
       kind: "refused",
       code: "approval-own",
@@ -160,14 +176,22 @@ export function withApproval(
   return withRequest(known, subject, nowSeconds).map((one) => {
     if (!isSameSubject(one, subject)) return one;
     // If the operation has already run, its approvals are used up, so start counting afresh.
-    const others = one.spent.length > 0 ? [] : one.approvals.filter(({ user }) => !equalBytes(user, approver));
-    return { ...one, approvals: [...others, { user: approver, time: nowSeconds }], spent: [] };
+    const others = one.spent.length > 0 ? [] : one.approvals.filter(({ user }) => !equalBytes(user, approver.user));
+    expectFirstVote([{ user: subject.user }, ...others], approver);
+    return { ...one, approvals: [...others, { ...approver, time: nowSeconds }], spent: [] };
   });
 }
 
-/** Counts a request's approvals, ignoring those of users that have since been removed from the key. */
-export function approvalsOf(request: OperationRequest | undefined, users: readonly Uint8Array[]): number {
-  const approvals = request?.approvals ?? [];
+/**
+ * Counts a request's approvals, ignoring those of users that have since been removed from the key, and those that the
+ * requester's own client gave as another user.
+ */
+export function approvalsOf(
+  request: OperationRequest | undefined,
+  users: readonly Uint8Array[],
+  requester: Caller,
+): number {
+  const approvals = (request?.approvals ?? []).filter((one) => !isSameClient(one, requester));
   return approvals.filter(({ user }) => users.some((one) => equalBytes(one, user))).length;
 }
 

@@ -253,17 +253,16 @@ export interface CustodyStatus {
   readonly changes: readonly RequestedChange[];
 }
 
-const readChange = tuple<RequestedChange>({
+export const readChange = tuple<RequestedChange>({
   plan: encodedPlan,
   users: list(bytes(32), 1, MAXIMUM_USERS + 1),
   due: uint(),
 });
 
-/** Reads requested changes from a status response or a stored key. */
-export const readChanges: Reader<readonly RequestedChange[]> = (value, field) =>
+const readChanges: Reader<readonly RequestedChange[]> = (value, field) =>
   list(readChange, 0, MAXIMUM_USERS + 1)(asChangeList(value), field);
 
-export function changesValue(changes: readonly RequestedChange[]): CborValue {
+function changesValue(changes: readonly RequestedChange[]): CborValue {
   return changes.map(({ plan, users, due }) => [plan, [...users], due]);
 }
 

@@ -28,6 +28,11 @@ export function accountUser(address: Uint8Array): Uint8Array {
   return concatBytes(ACCOUNT, address);
 }
 
+/** Whether an id is the pin of a client's key. Only two different pins are certain to be two clients. */
+export function isPin(user: Uint8Array): boolean {
+  return [DEVICE, ACCOUNT].every((prefix) => !equalBytes(user.subarray(0, prefix.length), prefix));
+}
+
 /** Formats a user id in the syntax that `parseUser` reads. */
 export function describeUser(user: Uint8Array): string {
   if (equalBytes(user.subarray(0, DEVICE.length), DEVICE)) {

@@ -11,13 +11,14 @@ import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { tlsKeyPin } from "../../base/net/tls-identity.js";
+import { type Caller, idsOf } from "../core/caller.js";
 import { accountUser, decodeGrant, deviceUser, expectValidGrant, grantText, invalidGrant } from "../core/users.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type CallerOptions, expectClientKey } from "../../committee/node/published.js";
 import { callerOf } from "../../ca/node/published.js";
 
-/** Returns the user id for a certificate. The caller must check that the client holds the certificate's private key. */
-export type Identify = (certificate: Uint8Array | undefined) => Uint8Array;
+/** Returns the ids for a certificate. The caller must check that the client holds the certificate's private key. */
+export type Identify = (certificate: Uint8Array | undefined) => Caller;
 
 /**
  * Identifies devices by their mesh certificates, which must be valid and unrevoked, and all other clients by their TLS
@@ -27,7 +28,8 @@ export type Identify = (certificate: Uint8Array | undefined) => Uint8Array;
 export function identifier(calling?: CallerOptions): Identify {
   return (certificate) => {
     const caller = calling && callerOf(calling, { certificate, pskIdentity: undefined });
-    return caller?.kind === "device" ? deviceUser(caller.index) : pinOf(certificate);
+    const pin = pinOf(certificate);
+    return caller?.kind === "device" ? { user: deviceUser(caller.index), aliases: [pin] } : { user: pin };
   };
 }
 
@@ -35,10 +37,10 @@ export function identifier(calling?: CallerOptions): Identify {
  * Identifies clients with self-signed certificates by their pins.
  * @throws SwarmkeepError `ledger-away` for any other certificate, whose revocation cannot be checked without the ledger
  */
-export function identifyWithoutLedger(certificate: Uint8Array | undefined): Uint8Array {
+export function identifyWithoutLedger(certificate: Uint8Array | undefined): Caller {
   const shown = certificate && decodeX509Certificate(certificate, "client");
   if (shown !== undefined && !equalBytes(shown.issuer, shown.subject)) throw ledgerAway();
-  return pinOf(certificate);
+  return { user: pinOf(certificate) };
 }
 
 export function ledgerAway(): SwarmkeepError {
@@ -72,14 +74,16 @@ const accounts = new BoundedMap<string, Uint8Array>(1_024);
  * client's grant recovers to an unrelated address that no policy names.
  * @throws SwarmkeepError `custody-grant`; Refusal `malformed`
  */
-export function grantingAccount(encoded: Uint8Array, client: Uint8Array, nowSeconds: number): Uint8Array {
+export function grantingAccount(encoded: Uint8Array, caller: Caller, nowSeconds: number): Caller {
+  const client = caller.user;
   const grant = decodeGrant(encoded);
   expectValidGrant(grant, nowSeconds);
-  return accounts.remember(bytesToHex(client) + bytesToHex(encoded), () => {
+  const user = accounts.remember(bytesToHex(client) + bytesToHex(encoded), () => {
     try {
       return accountUser(fromHex0x(verifyMessage(grantText(client, grant.until), toHex0x(grant.signature))));
     } catch {
       throw invalidGrant("has an invalid signature");
     }
   });
+  return { user, aliases: idsOf(caller) };
 }

@@ -15,8 +15,8 @@ import { type ErasingOptions, delayStart, erasureTime } from "../../base/runtime
 import { type AuditAnswer, type AuditedAction, decodeAuditRequest, signHead } from "../core/audit.js";
 import {
   acceptedFrom,
+  afterCancelling,
   approversOf,
-  canCancel,
   changeDigest,
   expectApproved,
   expectApprover,
@@ -25,7 +25,8 @@ import {
   requestChange,
   requestedChange,
 } from "../core/approval.js";
-import { type OperationRequest, decodeApproveRequest } from "../core/operation-approval.js";
+import type { Caller } from "../core/caller.js";
+import { type OperationRequest, decodeApproveRequest, withoutAliases } from "../core/operation-approval.js";
 import { checkReceipts } from "../core/ceremony.js";
 import { type MessageSigner, STEP, type Step } from "../core/message.js";
 import { type KeyPlan, decodePlan, hasCustomerNonce, isEcdsa, needsApproval, positionOf } from "../core/plan.js";
@@ -284,12 +285,6 @@ export class Custodian {
     return { records: withoutRivals(kept).map(({ record }) => recordDigest(record)), deletion, changes };
   }
 
-  /** Whether a key names a client as its customer, or as a user or an approver. */
-  async isMember(keyId: Uint8Array, client: Uint8Array): Promise<boolean> {
-    const kept = await readKey(this.#options.vault, bytesToHex(keyId));
-    return kept !== undefined && isUser(kept, client);
-  }
-
   /**
    * Whether the caller is a current, standby or former custodian of the key. A former one may still hold a competing
    * version.
@@ -306,9 +301,10 @@ export class Custodian {
   /**
    * Records an approver's request for a change, or cancels the recorded requests and the runs that have begun.
    * @returns when it can be carried out at the earliest, in seconds since 1970; 0 if it can be now, and once cancelled
-   * @throws SwarmkeepError `custody-approver`, `custody-approvers`, `custody-own-removal`
+   * @throws SwarmkeepError `custody-approver`, `custody-approvers`, `custody-own-removal`, `custody-second-vote`
+   * @param aliases the caller's other ids, as in `delete` and `approve`
    */
-  change(body: Uint8Array, user: Uint8Array): Promise<number> {
+  change(body: Uint8Array, user: Uint8Array, aliases: readonly Uint8Array[] = []): Promise<number> {
     const { keyId, plan: encoded } = decodeChangeRequest(body);
     const { vault } = this.#options;
     const id = bytesToHex(keyId);
@@ -316,7 +312,7 @@ export class Custodian {
       const kept = await vault.key(id);
       const isAsking = encoded !== null && isNextCustomer(kept, user);
       if (kept === undefined || !(isUser(kept, user) || isAsking)) throw versionUnknown();
-      if (encoded === null) return this.#cancelChanges(id, kept, user);
+      if (encoded === null) return this.#cancelChanges(id, kept, { user, aliases });
       const plan = decodePlan(encoded);
       const before = expectHeld(plan, kept)?.record.plan;
       if (before === undefined || !needsApproval(plan, before)) return 0;
@@ -324,7 +320,7 @@ export class Custodian {
       const known = kept.changes ?? [];
       // A prospective customer that is not an approver adds no approval. It only learns when the change is due.
       const isNew = equalBytes(user, plan.customer) && !isAmong(approversOf(before), user);
-      const changes = isNew ? known : requestChange(known, plan, user, before, this.nowSeconds());
+      const changes = isNew ? known : requestChange(known, plan, { user, aliases }, before, this.nowSeconds());
       if (changes !== known) {
         await vault.keep(id, { ...kept, changes });
         await this.#record("request-change", user, plan, changeDigest(plan));
@@ -333,15 +329,13 @@ export class Custodian {
     });
   }
 
-  async #cancelChanges(id: string, kept: KeptKey, user: Uint8Array): Promise<0> {
+  async #cancelChanges(id: string, kept: KeptKey, caller: Caller): Promise<0> {
     const { vault } = this.#options;
     const { plan } = (kept.versions[0] as HeldKey).record;
     const { changes: known = [] } = kept;
-    const changes = known.filter((change) => !canCancel(change, user, plan));
-    if (changes.length < known.length) {
-      await vault.keep(id, { ...kept, changes });
-      await this.#record("cancel-changes", user, plan);
-    }
+    const changes = known.flatMap((change) => afterCancelling(change, caller, plan) ?? []);
+    if (known.some((change) => !changes.includes(change))) await vault.keep(id, { ...kept, changes });
+    if (changes.length < known.length) await this.#record("cancel-changes", caller.user, plan);
     await vault.runs.erase(id, (run) => run.isOpen && requestedChange(changes, run.plan) === undefined);
     if (changes.length > 0) throw ownRemoval();
     return 0;
@@ -353,7 +347,7 @@ export class Custodian {
    * @returns when it is deleted, in seconds since 1970; 0 once cancelled
    * @throws SwarmkeepError `custody-unapproved` until a quorum of approvers has approved it
    */
-  delete(body: Uint8Array, user: Uint8Array): Promise<number> {
+  delete(body: Uint8Array, user: Uint8Array, aliases: readonly Uint8Array[] = []): Promise<number> {
     const { keyId, cancel } = decodeDeleteRequest(body);
     const id = bytesToHex(keyId);
     const { vault } = this.#options;
@@ -365,7 +359,7 @@ export class Custodian {
       if (cancel === (kept.deletion === 0)) return kept.deletion;
       const use = approvedUse(
         { record },
-        { seat: 0, action: "delete", user, digest: recordDigest(record) },
+        { seat: 0, action: "delete", user, aliases, digest: recordDigest(record) },
         this.nowSeconds(),
       );
       if (!cancel && use !== undefined) await vault.approvals.spend(id, use);
@@ -379,7 +373,11 @@ export class Custodian {
   }
 
   /** Approves an operation of another user, if one is given. Returns all that await approval. */
-  approve(body: Uint8Array, user: Uint8Array): Promise<readonly OperationRequest[]> {
+  approve(
+    body: Uint8Array,
+    user: Uint8Array,
+    aliases: readonly Uint8Array[] = [],
+  ): Promise<readonly OperationRequest[]> {
     const { keyId, record, subject } = decodeApproveRequest(body);
     const id = bytesToHex(keyId);
     const { vault } = this.#options;
@@ -391,10 +389,10 @@ export class Custodian {
         if (!isUser(kept, subject.user) || !equalBytes(subject.record, record)) throw versionUnknown();
         if (subject.action === "delete") expectApprover(held.record.plan, user);
         else expectUser(held.record.plan.policy, user);
-        await vault.approvals.approve(id, subject, user, this.nowSeconds());
+        await vault.approvals.approve(id, subject, { user, aliases }, this.nowSeconds());
         await this.#record("approve", user, held.record.plan, subject.digest);
       }
-      return vault.approvals.open(id, record, this.nowSeconds());
+      return withoutAliases(await vault.approvals.open(id, record, this.nowSeconds()));
     });
   }
 

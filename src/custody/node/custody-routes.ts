@@ -4,12 +4,11 @@
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { malformed } from "../../base/encoding/refusal.js";
-import { SwarmkeepError } from "../../base/statements/errors.js";
 import { encodeAuditAnswer } from "../core/audit.js";
 import { ECDSA_BODY_BYTES } from "../core/ecdsa-requests.js";
-import { decodeApproveRequest, encodeOperationRequests } from "../core/operation-approval.js";
+import { encodeOperationRequests } from "../core/operation-approval.js";
 import { ENVELOPE_BYTES, decodeEnvelope, encodeDelegatedResult } from "../core/delegated-request.js";
-import { COMMIT_BODY_BYTES, RUN_BODY_BYTES, decodeChangeRequest, encodeCustodyStatus } from "../core/requests.js";
+import { COMMIT_BODY_BYTES, RUN_BODY_BYTES, encodeCustodyStatus } from "../core/requests.js";
 import { RECORD_REQUEST_BYTES, encodeComplete } from "../core/succession.js";
 import { REPORT_BYTES } from "../core/signed-part.js";
 import { encodeSubkeys } from "../core/subkeys.js";
@@ -52,21 +51,18 @@ export function custodyRoutes(
   const ofUsers = requestsOfUsers(custodian);
   const answers = new Map<string, Answer>([
     ...ofUsers,
-    [CUSTODY_PATH.run, (body, user) => custodian.run(body, user)],
-    [CUSTODY_PATH.finish, (body, user) => custodian.finish(body, user).then(() => encodeCbor(null))],
-    [CUSTODY_PATH.held, async (_, user) => encodeHoldings(custodian.holdings.list(user))],
-    [CUSTODY_PATH.label, async (body, user) => encodeLabelMessage(await custodian.holdings.label(body, user))],
-    [CUSTODY_PATH.ordered, (body, user) => custodian.orders.perform(decodeEnvelope(body), user, identify)],
+    [CUSTODY_PATH.run, (body, { user }) => custodian.run(body, user)],
+    [CUSTODY_PATH.finish, (body, { user }) => custodian.finish(body, user).then(() => encodeCbor(null))],
+    [CUSTODY_PATH.held, async (_, { user }) => encodeHoldings(custodian.holdings.list(user))],
+    [CUSTODY_PATH.label, async (body, { user }) => encodeLabelMessage(await custodian.holdings.label(body, user))],
+    [CUSTODY_PATH.ordered, (body, { user }) => custodian.orders.perform(decodeEnvelope(body), user, identify)],
     [
       CUSTODY_PATH.granted,
       async (encoded, client) => {
         const { authority, path, body } = decodeEnvelope(encoded);
         const answer = ofUsers.get(path);
         if (answer === undefined) throw malformed("envelope.path", "is not a request that an account can make");
-        const account = grantingAccount(authority, client, custodian.nowSeconds());
-        const keyId = votedKey(path, body);
-        if (keyId !== undefined && (await custodian.isMember(keyId, client))) throw secondVote();
-        return answer(body, account);
+        return answer(body, grantingAccount(authority, client, custodian.nowSeconds()));
       },
     ],
   ]);
@@ -84,35 +80,22 @@ export function custodyRoutes(
   ];
 }
 
-/** Returns the key's id if a request is a vote: it requests or cancels a change, or gives an approval. */
-function votedKey(path: string, body: Uint8Array): Uint8Array | undefined {
-  if (path === CUSTODY_PATH.change) return decodeChangeRequest(body).keyId;
-  if (path !== CUSTODY_PATH.approve) return undefined;
-  const { keyId, subject } = decodeApproveRequest(body);
-  return subject === null ? undefined : keyId;
-}
-
-function secondVote(): SwarmkeepError {
-  return new SwarmkeepError("the key names this client itself, so it cannot approve or cancel as an account", {
-    kind: "refused",
-    code: "custody-second-vote",
-    advice: "Run `swarmkeep keys identify --own`, or have the account authorise a client that the key does not name.",
-  });
-}
-
 /** Requests that any user of a key can make, by their paths. */
 function requestsOfUsers(custodian: Custodian): ReadonlyMap<string, Answer> {
   return new Map<string, Answer>([
     ...[...operationHandlers(custodian.operations)].map(([path, { answer }]) => [path, answer] as const),
-    [CUSTODY_PATH.report, (body, user) => custodian.report(body, user).then(() => encodeCbor(null))],
-    [CUSTODY_PATH.record, async (body, user) => encodeComplete(await custodian.newestRecord(body, user))],
-    [CUSTODY_PATH.beacon, (body, user) => custodian.beacons.answer(body, user)],
-    [CUSTODY_PATH.status, async (body, user) => encodeCustodyStatus(await custodian.status(body, user))],
-    [CUSTODY_PATH.subkeys, async (body, user) => encodeSubkeys(await custodian.subkeys.list(body, user))],
-    [CUSTODY_PATH.copy, (body, user) => custodian.directories.answer(body, user)],
-    [CUSTODY_PATH.change, async (body, user) => encodeCbor(await custodian.change(body, user))],
-    [CUSTODY_PATH.approve, async (body, user) => encodeOperationRequests(await custodian.approve(body, user))],
-    [CUSTODY_PATH.audit, async (body, user) => encodeAuditAnswer(await custodian.audit(body, user))],
-    [CUSTODY_PATH.delete, async (body, user) => encodeCbor(await custodian.delete(body, user))],
+    [CUSTODY_PATH.report, (body, { user }) => custodian.report(body, user).then(() => encodeCbor(null))],
+    [CUSTODY_PATH.record, async (body, { user }) => encodeComplete(await custodian.newestRecord(body, user))],
+    [CUSTODY_PATH.beacon, (body, { user }) => custodian.beacons.answer(body, user)],
+    [CUSTODY_PATH.status, async (body, { user }) => encodeCustodyStatus(await custodian.status(body, user))],
+    [CUSTODY_PATH.subkeys, async (body, { user }) => encodeSubkeys(await custodian.subkeys.list(body, user))],
+    [CUSTODY_PATH.copy, (body, { user }) => custodian.directories.answer(body, user)],
+    [CUSTODY_PATH.change, async (body, { user, aliases }) => encodeCbor(await custodian.change(body, user, aliases))],
+    [
+      CUSTODY_PATH.approve,
+      async (body, { user, aliases }) => encodeOperationRequests(await custodian.approve(body, user, aliases)),
+    ],
+    [CUSTODY_PATH.audit, async (body, { user }) => encodeAuditAnswer(await custodian.audit(body, user))],
+    [CUSTODY_PATH.delete, async (body, { user, aliases }) => encodeCbor(await custodian.delete(body, user, aliases))],
   ]);
 }

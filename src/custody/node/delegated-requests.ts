@@ -22,6 +22,7 @@ import {
   encodeEnvelope,
   delegatedRequestToSign,
 } from "../core/delegated-request.js";
+import type { Caller } from "../core/caller.js";
 import { positionOf } from "../core/plan.js";
 import { expectUser } from "../core/policy.js";
 import type { KeyRecord } from "../core/record.js";
@@ -94,7 +95,7 @@ export class DelegatedRequests {
     if (certificate === undefined || !equalBytes(certificate, order.certificate))
       throw invalidRequest("is of another client");
     if (!equalBytes(sha256(input), order.input)) throw invalidRequest("is for another operation");
-    const user = this.#userOf(order, identity.pin, identify);
+    const { user } = this.#callerOf(order, identity.pin, identify);
     const record = await this.#record(order);
     // Check the user first, so that strangers cannot make this custodian open connections.
     expectUser(record.plan.policy, user);
@@ -123,10 +124,10 @@ export class DelegatedRequests {
     const handler = this.#handlers.get(path);
     if (handler === undefined) throw invalidRequest("permits nothing but its operation");
     const order = decodeDelegatedRequest(authority);
-    const user = this.#userOf(order, coordinator, identify);
+    const caller = this.#callerOf(order, coordinator, identify);
     // Round two needs no further checks here, because it requires a session from a checked round one.
     const subject = handler.subjectOf?.(body);
-    if (subject === undefined) return handler.answer(body, user, coordinator);
+    if (subject === undefined) return handler.answer(body, caller, coordinator);
     const { keyId, record, seat, message } = subject;
     const isOrdered = equalBytes(keyId, order.keyId) && equalBytes(record, order.record);
     if (!isOrdered || !equalBytes(sha256(message), order.input)) throw invalidRequest("is for another operation");
@@ -134,10 +135,10 @@ export class DelegatedRequests {
     if (positionOf(plan, coordinator) === undefined)
       throw invalidRequest("names a coordinator that is not a custodian");
     this.#use(order, seat, order.attempts);
-    return handler.answer(body, user, coordinator);
+    return handler.answer(body, caller, coordinator);
   }
 
-  #userOf(order: SignedDelegatedRequest, coordinator: Uint8Array, identify: Identify): Uint8Array {
+  #callerOf(order: SignedDelegatedRequest, coordinator: Uint8Array, identify: Identify): Caller {
     const { certificate, grant, time, signature } = order;
     const now = this.#now();
     if (!equalBytes(order.coordinator, coordinator)) throw invalidRequest("names another coordinator");

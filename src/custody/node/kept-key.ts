@@ -5,7 +5,7 @@
  * replace a failed peer with one on standby.
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
-import type { RequestedChange } from "../core/approval.js";
+import type { KeptChange } from "../core/approval.js";
 import { type KeyPlan, hasCustomerNonce, supersedes } from "../core/plan.js";
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
@@ -16,7 +16,7 @@ export interface KeptKey {
   /** When the key is deleted, in seconds since 1970; 0 if no deletion was requested. */
   readonly deletion: number;
   /** Requested changes of custodians or policy. */
-  readonly changes?: readonly RequestedChange[];
+  readonly changes?: readonly KeptChange[];
   /**
    * The version that the customer picked among rivals and listed on the ledger. Kept only until the rivals are erased.
    */

@@ -242,7 +242,7 @@ export function ownRemoval(): SwarmkeepError {
     {
       kind: "refused",
       code: "custody-own-removal",
-      advice: "Have an approver that stays run `swarmkeep keys rotate NAME --cancel`.",
+      advice: "Have another approver run `swarmkeep keys rotate NAME --cancel` on its own client.",
     },
   );
 }

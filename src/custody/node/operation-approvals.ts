@@ -17,6 +17,7 @@ import {
   withApproval,
   withRequest,
 } from "../core/operation-approval.js";
+import type { Caller } from "../core/caller.js";
 import { recordDigest } from "../core/record.js";
 import type { HeldKey } from "../core/run.js";
 import { eraseFile } from "../../base/runtime/atomic-file.js";
@@ -25,6 +26,7 @@ import type { Sealer } from "../../base/runtime/sealed-file.js";
 /** A use of one share that needs approval. `seat` is 0 for a deletion. */
 export interface ApprovedUse {
   readonly subject: ApprovalSubject;
+  readonly caller: Caller;
   readonly seat: number;
   /** Number of approvals required. */
   readonly needed: number;
@@ -62,14 +64,14 @@ export class OperationApprovals {
   /** Returns all open requests, or throws if this use lacks approvals. */
   async #approved(
     id: string,
-    { subject, seat, needed, users, nowSeconds }: ApprovedUse,
+    { subject, caller, seat, needed, users, nowSeconds }: ApprovedUse,
   ): Promise<readonly OperationRequest[]> {
     const known = await this.open(id, subject.record, nowSeconds);
     const isOpen = (one: OperationRequest): boolean => isSameSubject(one, subject) && !one.spent.includes(seat);
     // Drop a request that this share has already used: repeating the operation needs fresh approvals.
     const others = known.filter((one) => isOpen(one) || !isSameSubject(one, subject));
     const requests = withRequest(others, subject, nowSeconds);
-    const missing = needed - approvalsOf(requests.find(isOpen), users);
+    const missing = needed - approvalsOf(requests.find(isOpen), users, caller);
     if (missing <= 0) return requests;
     if (!known.some(isOpen)) await this.#write(id, requests);
     throw awaitingApprovals(subject.action, missing);
@@ -79,7 +81,7 @@ export class OperationApprovals {
    * Records an approval of an operation.
    * @param approver another user of the key
    */
-  async approve(id: string, subject: ApprovalSubject, approver: Uint8Array, nowSeconds: number): Promise<void> {
+  async approve(id: string, subject: ApprovalSubject, approver: Caller, nowSeconds: number): Promise<void> {
     await this.#write(id, withApproval(await this.#read(id), subject, approver, nowSeconds));
   }
 
@@ -108,7 +110,7 @@ export class OperationApprovals {
 /** Returns the approval requirement of an operation, or undefined if it needs no approval. */
 export function approvedUse(
   { record }: Pick<HeldKey, "record">,
-  { seat, ...subject }: Omit<ApprovalSubject, "record"> & { readonly seat: number },
+  { seat, aliases = [], ...subject }: Omit<ApprovalSubject, "record"> & Caller & { readonly seat: number },
   nowSeconds: number,
 ): ApprovedUse | undefined {
   const { plan } = record;
@@ -117,7 +119,8 @@ export function approvedUse(
       ? [approvalsFor("deletion", plan), approversOf(plan)]
       : [plan.policy.approvals ?? 0, plan.policy.users];
   if (needed === 0) return undefined;
-  return { subject: { ...subject, record: recordDigest(record) }, seat, needed, users, nowSeconds };
+  const caller = { user: subject.user, aliases };
+  return { subject: { ...subject, record: recordDigest(record) }, caller, seat, needed, users, nowSeconds };
 }
 
 function purpose(id: string): string {

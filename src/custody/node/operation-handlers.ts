@@ -3,6 +3,7 @@
  * a session, and round two uses the share.
  */
 import { decodeEcdsaRequest } from "../../base/crypto/ecdsa/messages.js";
+import type { Caller } from "../core/caller.js";
 import { decodeShareStep, encodeStepAnswer } from "../core/ecdsa-requests.js";
 import {
   type CommitRequest,
@@ -18,31 +19,32 @@ import type { ShareOperations } from "./share-operations.js";
 
 export interface OperationHandler {
   /**
-   * Handles a request of `user`, and returns the encoded response.
+   * Handles a request of `caller`, and returns the encoded response.
    * @param coordinator pin of the custodian that sends the request on the user's behalf, if any
    */
-  answer(body: Uint8Array, user: Uint8Array, coordinator?: Uint8Array): Promise<Uint8Array>;
+  answer(body: Uint8Array, caller: Caller, coordinator?: Uint8Array): Promise<Uint8Array>;
   /** Extracts the share and the input from a first-round request. */
   subjectOf?(body: Uint8Array): CommitRequest | undefined;
 }
 
 export function operationHandlers(operations: ShareOperations): ReadonlyMap<string, OperationHandler> {
   const second = (round: "sign" | "multiply" | "evaluate" | "signBls"): OperationHandler => ({
-    answer: async (body, user) => encodeSignedPart(await operations[round](body, user)),
+    answer: async (body, { user }) => encodeSignedPart(await operations[round](body, user)),
   });
   const first = (
     round: "begin" | "beginEvaluation" | "beginBls",
     subjectOf: (body: Uint8Array) => CommitRequest,
   ): OperationHandler => ({
-    answer: async (body, user) => encodeSession(await operations[round](body, user)),
+    answer: async (body, { user, aliases }) => encodeSession(await operations[round](body, user, aliases)),
     subjectOf,
   });
   const commit: OperationHandler = {
-    answer: async (body, user) => encodeCommitAnswer(await operations.commit(body, user)),
+    answer: async (body, { user, aliases }) => encodeCommitAnswer(await operations.commit(body, user, aliases)),
     subjectOf: decodeCommitRequest,
   };
   const ecdsa: OperationHandler = {
-    answer: async (body, user, coordinator) => encodeStepAnswer(await operations.ecdsa(body, user, coordinator)),
+    answer: async (body, { user, aliases }, coordinator) =>
+      encodeStepAnswer(await operations.ecdsa(body, user, coordinator, aliases)),
     subjectOf: orderedNonce,
   };
   return new Map([

@@ -14,6 +14,7 @@ import { FrostNonces } from "../../base/crypto/frost.js";
 import { evaluateByShare } from "../core/threshold-oprf.js";
 import { multiplyByShare } from "../core/threshold-x25519.js";
 import type { AuditedAction } from "../core/audit.js";
+import type { Caller } from "../core/caller.js";
 import { type Share, wipeShares } from "../core/dealings.js";
 import { peerPoint } from "../core/decryption.js";
 import { expectBlinded } from "../core/derivation.js";
@@ -64,10 +65,11 @@ export interface ShareOperationsOptions {
   readonly nowMilliseconds: () => number;
 }
 
-interface ShareUse {
+type Aliases = readonly Uint8Array[];
+
+interface ShareUse extends Caller {
   readonly held: Pick<HeldKey, "record">;
   readonly seat: number;
-  readonly user: Uint8Array;
 }
 
 /** A share that the policy allows to take part in an operation. */
@@ -149,10 +151,11 @@ export class ShareOperations {
   /**
    * Round one of an Ed25519 signature: commits a share to nonces for a message.
    * @param user pin of the caller's TLS key, as in all methods
+   * @param aliases the caller's other ids, whose approvals do not count
    */
-  async commit(body: Uint8Array, user: Uint8Array): Promise<CommitAnswer> {
+  async commit(body: Uint8Array, user: Uint8Array, aliases: Aliases = []): Promise<CommitAnswer> {
     const request = decodeCommitRequest(body);
-    const admitted = await this.#admit("ed25519", request, user);
+    const admitted = await this.#admit("ed25519", request, { user, aliases });
     const nonces = FrostNonces.draw(request.seat, admitted.share.ed25519, random);
     const session = this.#open(request.message, { ...admitted, nonces });
     const { hiding, binding } = nonces.commitment;
@@ -172,9 +175,9 @@ export class ShareOperations {
    * Round one of a decryption.
    * @throws SwarmkeepError `custody-point` for a key outside the prime-order subgroup, before any share is read
    */
-  async begin(body: Uint8Array, user: Uint8Array): Promise<Uint8Array> {
+  async begin(body: Uint8Array, user: Uint8Array, aliases: Aliases = []): Promise<Uint8Array> {
     const { publicKey, ...request } = decodeBeginRequest(body);
-    return this.#begin("x25519", { ...request, message: peerPoint(publicKey) }, user);
+    return this.#begin("x25519", { ...request, message: peerPoint(publicKey) }, { user, aliases });
   }
 
   /** Round two: the share's part of the shared secret, with its proof. */
@@ -188,10 +191,10 @@ export class ShareOperations {
    * Round one of the pseudo-random function.
    * @throws SwarmkeepError `custody-point` for bytes that are not an element of the group, before any share is read
    */
-  async beginEvaluation(body: Uint8Array, user: Uint8Array): Promise<Uint8Array> {
+  async beginEvaluation(body: Uint8Array, user: Uint8Array, aliases: Aliases = []): Promise<Uint8Array> {
     const { element, ...request } = decodeBlindedRequest(body);
     expectBlinded(element);
-    return this.#begin("prf", { ...request, message: element }, user);
+    return this.#begin("prf", { ...request, message: element }, { user, aliases });
   }
 
   /** Round two: the share's evaluation, with its proof. */
@@ -202,8 +205,8 @@ export class ShareOperations {
   }
 
   /** Round one of a BLS signature. */
-  async beginBls(body: Uint8Array, user: Uint8Array): Promise<Uint8Array> {
-    return this.#begin("bls", decodeCommitRequest(body), user);
+  async beginBls(body: Uint8Array, user: Uint8Array, aliases: Aliases = []): Promise<Uint8Array> {
+    return this.#begin("bls", decodeCommitRequest(body), { user, aliases });
   }
 
   /** Round two: the share's part of the signature. */
@@ -220,15 +223,22 @@ export class ShareOperations {
    *   is bound to the user and coordinator that requested it.
    * @throws SwarmkeepError from `Member.answer` and from the policy checks
    */
-  async ecdsa(body: Uint8Array, user: Uint8Array, coordinator: Uint8Array = user): Promise<StepAnswer> {
+  async ecdsa(
+    body: Uint8Array,
+    user: Uint8Array,
+    coordinator: Uint8Array = user,
+    aliases: Aliases = [],
+  ): Promise<StepAnswer> {
     const step = decodeShareStep(body);
     const { kind, value } = decodeEcdsaRequest(step.request);
     const caller = bytesToHex(user) + bytesToHex(coordinator);
     if (kind === "termKey") return { answer: await this.#termKey(step, user, caller), proof: null };
-    if (kind === "dealNonce") return { answer: await this.#dealNonce(step, value, user, caller), proof: null };
+    if (kind === "dealNonce")
+      return { answer: await this.#dealNonce(step, value, { user, aliases }, caller), proof: null };
     const signer = this.#signers.find(step);
     if (signer === undefined) throw unknownSession();
-    if (kind === "sign") return { answer: await this.#useNonce(signer, step, value, user, caller), proof: null };
+    if (kind === "sign")
+      return { answer: await this.#useNonce(signer, step, value, { user, aliases }, caller), proof: null };
     const answer = await signer.answer(caller, step.request);
     return { answer, proof: kind === "account" ? signer.proofOf(value, answer) : null };
   }
@@ -247,13 +257,13 @@ export class ShareOperations {
     });
   }
 
-  async #dealNonce(step: ShareStep, order: NonceRequest, user: Uint8Array, caller: string): Promise<Uint8Array> {
+  async #dealNonce(step: ShareStep, order: NonceRequest, client: Caller, caller: string): Promise<Uint8Array> {
     const input = decodeEcdsaInput(order.subject);
     const digest = digestOf(input);
     // If only a digest was sent, the kind of message is unknown. Check the policy against an empty message, which
     // passes only if the key may sign anything.
     const message = "message" in input ? input.message : new Uint8Array();
-    const { held, share } = await this.#admit("ecdsa", { ...step, message }, user, digest);
+    const { held, share } = await this.#admit("ecdsa", { ...step, message }, client, digest);
     try {
       const signer = await this.#signers.of(held.record, step);
       this.#signers.expectRoom(held.record);
@@ -267,14 +277,14 @@ export class ShareOperations {
     signer: EcdsaSigner,
     step: ShareStep,
     request: Request<"sign">,
-    user: Uint8Array,
+    client: Caller,
     caller: string,
   ): Promise<Uint8Array> {
     const nonce = signer.take(caller, request.session);
     if (nonce === undefined) throw unknownSession();
     const { record, seat } = signer;
     const { digest, seats } = nonce;
-    const operation = { kind: "ecdsa", held: { record }, seat, user, digest, id: bytesToHex(step.keyId) } as const;
+    const operation = { kind: "ecdsa", held: { record }, seat, ...client, digest, id: bytesToHex(step.keyId) } as const;
     const answer = await this.#recordRefusal(operation, async () => {
       if (this.#withdrawn.has(bytesToHex(step.record))) throw versionUnknown(record.plan.version);
       await this.#countUse(operation, digest);
@@ -298,8 +308,8 @@ export class ShareOperations {
     this.#withdrawn.set(bytesToHex(recordDigest(record)), this.#now() + WITHDRAWN_SECONDS);
   }
 
-  async #begin(kind: KeyKind, request: CommitRequest, user: Uint8Array): Promise<Uint8Array> {
-    return this.#open(request.message, await this.#admit(kind, request, user));
+  async #begin(kind: KeyKind, request: CommitRequest, client: Caller): Promise<Uint8Array> {
+    return this.#open(request.message, await this.#admit(kind, request, client));
   }
 
   #open(message: Uint8Array, pending: Pending): Uint8Array {
@@ -310,7 +320,7 @@ export class ShareOperations {
   async #admit(
     kind: OperationKind,
     { keyId, record, seat, message }: CommitRequest,
-    user: Uint8Array,
+    { user, aliases = [] }: Caller,
     digest: Uint8Array = sha256(message),
   ): Promise<Admitted> {
     const { vault } = this.#options;
@@ -329,9 +339,9 @@ export class ShareOperations {
       if (plan.policy.dailyLimit !== 0) {
         expectWithinQuota(plan.policy, await vault.used(id, seat, this.#day(), held.shares.size));
       }
-      const use = this.#approvedUse({ held, seat, user }, digest);
+      const use = this.#approvedUse({ held, seat, user, aliases }, digest);
       if (use !== undefined) await vault.inTurn(id, () => vault.approvals.expect(id, use));
-      return { held, seat, share, user };
+      return { held, seat, share, user, aliases };
     });
   }
 
@@ -403,9 +413,9 @@ export class ShareOperations {
     });
   }
 
-  #approvedUse({ held, seat, user }: ShareUse, digest: Uint8Array): ApprovedUse | undefined {
+  #approvedUse({ held, seat, user, aliases = [] }: ShareUse, digest: Uint8Array): ApprovedUse | undefined {
     const action = ACTION[held.record.plan.kind];
-    return approvedUse(held, { seat, action, user, digest }, this.#now());
+    return approvedUse(held, { seat, action, user, aliases, digest }, this.#now());
   }
 
   #now(): number {

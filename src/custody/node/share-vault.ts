@@ -23,9 +23,8 @@ import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, bytes, extendedTuple, list, tuple, uint } from "../../base/encoding/reader.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { KeyedQueues } from "../../base/runtime/work-queue.js";
-import type { RequestedChange } from "../core/approval.js";
+import type { KeptChange } from "../core/approval.js";
 import { type KeyRecord, decodeRecord, encodeRecord } from "../core/record.js";
-import { changesValue, readChanges } from "../core/requests.js";
 import { type HeldKey, decodeHeld, encodeHeld } from "../core/run.js";
 import type { CompleteRecord } from "../core/succession.js";
 import { eraseFile, readIfPresent, replaceErasing, writeAtomically } from "../../base/runtime/atomic-file.js";
@@ -35,6 +34,7 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { AuditLogs } from "./audit-logs.js";
 import { withoutUnerased } from "./compat/withheld-versions.js";
+import { keptChangesValue, readKeptChanges } from "./kept-changes.js";
 import { type KeptKey, newestComplete, rivalsOf, versionOf } from "./kept-key.js";
 import { OperationApprovals } from "./operation-approvals.js";
 import { type KnownRun, RunFiles } from "./run-files.js";
@@ -70,12 +70,12 @@ export interface KnownKey {
 type StoredKey = {
   versions: Uint8Array[];
   deletion: number;
-  changes?: readonly RequestedChange[];
+  changes?: readonly KeptChange[];
   chosen?: Uint8Array;
 };
 const STORED = { versions: list(bytes(1, 1 << 17), 1, MAXIMUM_VERSIONS + HANDOVER_VERSIONS), deletion: uint() };
-const readUnchosen = extendedTuple(STORED, { changes: readChanges });
-const readChosen = tuple({ ...STORED, changes: readChanges, chosen: bytes(1, 32_768) });
+const readUnchosen = extendedTuple(STORED, { changes: readKeptChanges });
+const readChosen = tuple({ ...STORED, changes: readKeptChanges, chosen: bytes(1, 32_768) });
 const readKept: Reader<StoredKey> = (value, field) =>
   (Array.isArray(value) && value.length > 3 ? readChosen : readUnchosen)(value, field);
 const KEPT_LIMITS = { maximumLength: 1 << 21, maximumDepth: 4 };
@@ -204,7 +204,7 @@ export class ShareVault {
     const { versions, deletion, changes = [] } = kept;
     const chosen = rivalsOf(kept).length === 0 ? undefined : kept.chosen;
     const encoded = versions.map(encodeHeld);
-    const requests = changes.length === 0 && chosen === undefined ? [] : [changesValue(changes)];
+    const requests = changes.length === 0 && chosen === undefined ? [] : [keptChangesValue(changes)];
     const secret = encodeCbor([encoded, deletion, ...requests, ...(chosen ? [encodeRecord(chosen)] : [])]);
     await replaceErasing(join(this.#keys, id + SEALED), this.#sealer.seal(keyPurpose(id), secret));
     for (const one of [secret, ...encoded]) one.fill(0);

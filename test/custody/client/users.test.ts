@@ -1,33 +1,29 @@
 /** Devices and accounts as users of a key. */
-import { generateKeyPairSync } from "node:crypto";
+import { type KeyObject, createPublicKey, generateKeyPairSync } from "node:crypto";
 import { mkdir, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 import { Wallet, getBytes } from "ethers";
 
+import { equalBytes } from "../../../src/base/crypto/bytes.js";
 import { DerReader } from "../../../src/base/encoding/der.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 import { readSubjectPublicKeyInfo } from "../../../src/base/encoding/public-key-info.js";
 import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
-import { encodeEnvelope } from "../../../src/custody/core/delegated-request.js";
-import { encodeApproveRequest } from "../../../src/custody/core/operation-approval.js";
-import { CUSTODY_PATH } from "../../../src/custody/core/paths.js";
-import { encodePlan } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, recordDigest } from "../../../src/custody/core/record.js";
-import { encodeChangeRequest } from "../../../src/custody/core/requests.js";
-import { custodyRoutes } from "../../../src/custody/node/custody-routes.js";
 import {
   GRANT_SECONDS,
   accountUser,
   describeUser,
   deviceUser,
-  encodeGrant,
   grantText,
   parseUser,
 } from "../../../src/custody/core/users.js";
 import { Projection } from "../../../src/ledger/projection.js";
+import { approveOperation } from "../../../src/custody/client/approvals.js";
 import { auditKey } from "../../../src/custody/client/audit.js";
 import type { AccountGrant, ClientSettings } from "../../../src/custody/client/client-settings.js";
 import { CustodianClient } from "../../../src/custody/client/custodian-client.js";
@@ -51,6 +47,7 @@ describe("users of a key in custody", () => {
   let path: string;
   let owner: Awaited<ReturnType<typeof keysClient>>;
   let other: typeof owner;
+  let third: typeof owner;
   let servers: CustodianServer[] = [];
   let record: KeyRecord;
   const projection = new Projection();
@@ -69,11 +66,17 @@ describe("users of a key in custody", () => {
     return direct;
   }
 
-  /** Writes the files of `device run` with a new key. */
-  async function deviceFolder(index: number, changes: object = {}, isEd25519 = true): Promise<string> {
-    const { publicKey, privateKey } = isEd25519
-      ? generateKeyPairSync("ed25519")
-      : generateKeyPairSync("ec", { namedCurve: "P-256" });
+  /** Writes the files of `device run` with a new key, unless one is given. */
+  async function deviceFolder(
+    index: number,
+    changes: object = {},
+    isEd25519 = true,
+    given?: KeyObject,
+  ): Promise<string> {
+    const privateKey =
+      given ??
+      (isEd25519 ? generateKeyPairSync("ed25519") : generateKeyPairSync("ec", { namedCurve: "P-256" })).privateKey;
+    const publicKey = createPublicKey(privateKey);
     const key = readSubjectPublicKeyInfo(new DerReader(publicKey.export({ format: "der", type: "spki" }), "key"));
     const authority = meshAuthority({ meshId, keys: trust.keys, crlUrl: undefined });
     const certificate = signX509(deviceCertificateToSign(certificateFields({ index, key, ...changes }), [], authority));
@@ -84,12 +87,12 @@ describe("users of a key in custody", () => {
     return folder;
   }
 
-  function grant(seconds: number, signer = wallet): AccountGrant {
+  function grant(seconds: number, signer = wallet, { folder } = other): AccountGrant {
     const until = Math.floor(Date.now() / 1_000) + seconds;
     return {
       address: signer.address,
       until,
-      signature: signer.signMessageSync(grantText(other.folder.identity.pin, until)),
+      signature: signer.signMessageSync(grantText(folder.identity.pin, until)),
     };
   }
 
@@ -97,6 +100,7 @@ describe("users of a key in custody", () => {
     path = await scratchFolder();
     owner = await keysClient(join(path, "owner"));
     other = await keysClient(join(path, "other"));
+    third = await keysClient(join(path, "third"));
     servers = await startCustodians(path, 3, [owner.pin]);
     const ledger = {
       projection,
@@ -113,7 +117,7 @@ describe("users of a key in custody", () => {
     record = await createKey(owner, "deploy", newKey(servers, 2, pin, { users }));
   });
   after(async () => {
-    for (const one of [owner, other, ...opened]) one?.close();
+    for (const one of [owner, other, third, ...opened]) one?.close();
     for (const one of servers) await one.stop();
     await removeScratchFolders();
   });
@@ -165,37 +169,111 @@ describe("users of a key in custody", () => {
     }
   });
 
-  it("have no second vote as an account if the key names their client too", async () => {
-    const [{ pin }, own] = [owner.folder.identity, other.folder.identity.pin];
-    const users = [pin, own, accountUser(getBytes(wallet.address))];
-    const key = await createKey(owner, "both", newKey(servers, 2, pin, { users, approvers: users }));
-    const { keyId } = key.plan;
-    const digest = recordDigest(key);
-    const next = { ...key.plan, version: key.plan.version + 1, previous: digest };
-    const plan = encodePlan({ ...next, policy: { ...next.policy, deletionDelay: next.policy.deletionDelay + 1 } });
-    const approval = (action: "sign" | "delete" | null): Uint8Array =>
-      encodeApproveRequest({ keyId, record: digest, subject: action && { record: digest, action, user: pin, digest } });
-    const votes = [
-      [CUSTODY_PATH.change, encodeChangeRequest({ keyId, plan })],
-      [CUSTODY_PATH.change, encodeChangeRequest({ keyId, plan: null })],
-      [CUSTODY_PATH.approve, approval("sign")],
-      [CUSTODY_PATH.approve, approval("delete")],
-    ] as const;
-    const custodian = servers[0]?.custodian ?? expect.fail("no custodian");
-    const asAccount = async (client: Uint8Array, route: string, body: Uint8Array): Promise<unknown> => {
-      const until = custodian.nowSeconds() + 3_600;
-      const authority = encodeGrant({ until, signature: getBytes(wallet.signMessageSync(grantText(client, until))) });
-      const granted = custodyRoutes(custodian, undefined, () => client).find(
-        (one) => one.path === CUSTODY_PATH.granted,
-      );
-      return granted?.handle({ body: encodeEnvelope({ authority, path: route, body }), peer: {} } as never);
-    };
-    for (const [route, body] of votes) {
-      for (const named of [pin, own])
-        expect(await codeOf(asAccount(named, route, body))).to.equal("custody-second-vote");
-      expect(await codeOf(asAccount(new Uint8Array(32).fill(1), route, body)), "an unnamed client").to.equal(WORKED);
+  describe("with several identities on one client", () => {
+    const second = Wallet.createRandom();
+    const idOf = ({ address }: typeof wallet): Uint8Array => accountUser(getBytes(address));
+    let keys = 0;
+
+    /** A way in which a client presents itself. */
+    interface Identity {
+      readonly id: Uint8Array;
+      readonly settings: ClientSettings;
+      readonly client: typeof other;
     }
-    expect(await codeOf(asAccount(own, CUSTODY_PATH.approve, approval(null))), "listing").to.equal(WORKED);
+    const byPin = (client = other): Identity => ({ id: client.folder.identity.pin, settings: {}, client });
+    const byGrant = (signer = wallet, client = other): Identity => ({
+      id: idOf(signer),
+      settings: { account: grant(3_600, signer, client) },
+      client,
+    });
+    /** A device whose certificate has the client's own key. */
+    const byDevice = async (): Promise<Identity> => {
+      const device = await deviceFolder(DEVICE, {}, false, other.folder.identity.key);
+      return { id: deviceUser(DEVICE), settings: { device }, client: other };
+    };
+    const as = ({ settings, client }: Identity): CustodianClient => clientAs(settings, client);
+
+    /** Creates a key that names both identities, with the owner and two further approvers. */
+    async function keyOf(both: readonly Identity[], approvals: number) {
+      const { pin } = owner.folder.identity;
+      const users = [pin, ...both.map(({ id }) => id)];
+      const approvers = [...users, third.folder.identity.pin, new Uint8Array(32).fill(1)];
+      const key = await createKey(owner, `key-${keys++}`, newKey(servers, 2, pin, { users, approvers, approvals }));
+      const { keyId, custodians, policy, version } = key.plan;
+      const [digest, target] = [recordDigest(key), custodians[0] ?? expect.fail("no custodian")];
+      const next = { ...key.plan, version: version + 1, previous: digest };
+      const kept = (id: Uint8Array): boolean => !both.some((one) => equalBytes(one.id, id));
+      const removal = { ...next, policy: { ...policy, approvals: 0, users: [pin], approvers: approvers.filter(kept) } };
+      return {
+        key,
+        change: (by: Identity) => codeOf(as(by).change(target, keyId, removal)),
+        cancel: (by: Identity) => codeOf(as(by).change(target, keyId, undefined)),
+        voters: async () => (await owner.custodians.status(target, keyId)).changes[0]?.users.length ?? 0,
+        approve: (by: Identity, user: Uint8Array, action: "sign" | "delete" = "sign") => {
+          const subject = { record: digest, action, user, digest: action === "sign" ? sha256(MESSAGE) : digest };
+          return codeOf(approveOperation({ ...owner, custodians: as(by) }, key, subject));
+        },
+      };
+    }
+
+    const pairs: Record<string, () => Promise<[Identity, Identity]>> = {
+      "two accounts": async () => [byGrant(), byGrant(second)],
+      "an account and a pin": async () => [byGrant(), byPin()],
+      "a pin and a device": async () => [byPin(), await byDevice()],
+      "a device and an account": async () => [await byDevice(), byGrant()],
+    };
+
+    it("count once towards a change, a deletion or an operation, also after a restart", async () => {
+      for (const [name, pair] of Object.entries(pairs)) {
+        const [one, two] = await pair();
+        const { key, change, voters, approve } = await keyOf([one, two], 2);
+        const { pin } = owner.folder.identity;
+        const votes = async (by: Identity) => [
+          await change(by),
+          await approve(by, pin),
+          await approve(by, pin, "delete"),
+        ];
+        expect(await votes(one), name).to.deep.equal([WORKED, WORKED, WORKED]);
+        await servers[0]?.stop();
+        await servers[0]?.start();
+        expect(await votes(two), name).to.deep.equal(Array(3).fill("custody-second-vote"));
+        expect([await voters(), await codeOf(owner.custodians.sign(key, MESSAGE))], name).to.deep.equal([
+          1,
+          "custody-unapproved",
+        ]);
+      }
+    });
+
+    it("cannot approve their own operation, before or after they ask for it", async () => {
+      for (const [name, pair] of Object.entries(pairs)) {
+        const [one, two] = await pair();
+        const { key, approve } = await keyOf([one, two], 1);
+        for (const coordinator of ["client", "custodian"] as const) {
+          await approve(two, one.id);
+          const signing = clientAs({ ...one.settings, coordinator }).sign(key, MESSAGE);
+          expect(await codeOf(signing), `${name}, ${coordinator}`).to.equal("custody-unapproved");
+        }
+        await approve(byPin(owner), one.id);
+        expect(await codeOf(as(one).sign(key, MESSAGE)), name).to.equal(WORKED);
+      }
+    });
+
+    it("cannot cancel the change that removes all of them", async () => {
+      for (const [name, pair] of Object.entries(pairs)) {
+        const [one, two] = await pair();
+        const { change, cancel, voters } = await keyOf([one, two], 0);
+        for (const by of [owner, third]) expect(await change(byPin(by))).to.equal(WORKED);
+        for (const by of [one, two, one]) expect(await cancel(by), name).to.equal("custody-own-removal");
+        expect(await voters(), name).to.equal(2);
+      }
+    });
+
+    it("count separately on two clients, which together can cancel their removal", async () => {
+      const [one, two] = [byGrant(), byGrant(second, third)];
+      const { change, cancel, voters } = await keyOf([one, two], 0);
+      expect([await change(one), await change(two), await voters()]).to.deep.equal([WORKED, WORKED, 2]);
+      expect([await cancel(one), await cancel(two), await voters()]).to.deep.equal(["custody-own-removal", WORKED, 0]);
+    });
   });
 
   it("can cancel a deletion as an account, and create no key", async () => {
