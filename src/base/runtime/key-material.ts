@@ -41,6 +41,14 @@ const BY_NAME: readonly Rule[] = [
   [/([\\/.]|^)passphrase$/, PASSPHRASE, "plain"],
 ];
 
+/** Secrets within text files that commands may rewrite, such as a mesh file. */
+const IN_TEXT: readonly Rule[] = [
+  // Providers put their tokens in the user name, the path or the query.
+  [/"rpc":\s*[[{]?\s*(?:"[^"]*"[\s,:]*)*?"\w+:\/\/[^"/?@]*(?:[@?]|\/[^"])/, "a URL that may have a token"],
+  [/\w:\/\/[^\s"/:@]*:[^\s"/@]+@/, "a URL with a password"],
+  [/(?<![\w-])([0-9a-hjkmnp-tv-z]{5}-){5}[0-9a-hjkmnp-tv-z](?![\w-])/, "one-time codes"],
+];
+
 /**
  * Describes the key material in a regular file; undefined if it is missing, empty, or has none that can be recognised.
  */
@@ -56,7 +64,10 @@ export async function keyMaterialIn(path: string): Promise<string | undefined> {
 /** Describes the unencrypted secret in a file that begins with `start`; undefined if none can be recognised. */
 export function plainSecretOf(path: string, start: Buffer): string | undefined {
   const [, material, form] = ruleFor(path, start) ?? [];
-  return form === "plain" ? material : undefined;
+  if (form === "plain") return material;
+  if (material !== undefined || start.includes(0)) return undefined;
+  const text = start.toString("latin1");
+  return IN_TEXT.find(([pattern]) => pattern.test(text))?.[1];
 }
 
 function ruleFor(path: string, start: Buffer): Rule | undefined {

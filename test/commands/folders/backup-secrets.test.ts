@@ -21,6 +21,7 @@ import { openKeys, prepareBackups } from "../../../src/custody/client/key-folder
 import { newRecoveryFile } from "../../../src/custody/client/recovery-files.js";
 import { prepareTokens } from "../../../src/custody/vault/tokens.js";
 import { openKeys as openValidatorKeys } from "../../../src/daemon/settings.js";
+import { makeCode } from "../../../src/fleet/enrolment-code.js";
 import { announceReady } from "../../../src/local/ready-file.js";
 import { storedRole } from "../../../src/terminal/compat/founder-role.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
@@ -243,6 +244,28 @@ describe("a stolen backup", function () {
     expectNoSecret(gunzipSync(await readFile(file)), [token]);
     expect((await restore(PASSPHRASE)).code).to.equal(0);
     for (const name of names) expect(await readFile(join(target, name), "utf8")).to.equal(token);
+  });
+
+  it("reveals no token or password in a URL, and no one-time code", async () => {
+    await make("registrar", folder);
+    const [token, code] = [randomBytes(16).toString("hex"), makeCode()];
+    const mesh = JSON.parse(await readFile(join(folder, "mesh.json"), "utf8"));
+    const meshWith = (url: string): string => JSON.stringify({ ...mesh, rpc: [...mesh.rpc, url] }, undefined, 2);
+    const files = {
+      "mesh.json": meshWith(`https://node.example/v2/${token}`),
+      "query.json": meshWith(`wss://[2001:db8::1]:8546?key=${token}`),
+      "user.json": meshWith(`https://${token}@node.example`),
+      "state.json": JSON.stringify({ rpc: { url: `https://node.example/${token}` } }),
+      environment: `HTTPS_PROXY=http://swarmkeep:${token}@proxy.example:3128\n`,
+      "codes.csv": `serial,index,code\nA1,256,${code}\n`,
+    };
+    expect(JSON.parse((await backUp()).stdout).sealed, "a URL without a secret").to.deep.equal([]);
+    for (const [name, content] of Object.entries(files)) await writeFile(join(folder, name), content);
+    expect(JSON.parse((await backUp()).stdout).sealed).to.have.members(Object.keys(files));
+    expectNoSecret(gunzipSync(await readFile(file)), [token, code]);
+    expect((await restore(PASSPHRASE)).code).to.equal(0);
+    for (const [name, content] of Object.entries(files))
+      expect(await readFile(join(target, name), "utf8")).to.equal(content);
   });
 
   it("is refused if its encrypted secrets were swapped", async () => {
