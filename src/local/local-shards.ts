@@ -9,12 +9,22 @@ import { openMaster } from "../shards/client/registrar/shard-master.js";
 import { versionInForce } from "../shards/client/registrar/shard-recovery.js";
 import { fleetsIn } from "../shards/client/registrar/shard-retention.js";
 import { generateShards } from "../shards/client/registrar/shard-runs.js";
-import { generatorTurns, isDue } from "../shards/client/registrar/shard-service.js";
+import { eraseDueKeys, generatorTurns, isDue } from "../shards/client/registrar/shard-service.js";
 import type { LocalMesh } from "./local-mesh.js";
 
 /** Returns the fleets for which the registrar has generated shards. */
 export async function fleetsWithShards({ folder }: RegistrarFolder): Promise<readonly number[]> {
   return existsSync(folder.file("shards")) ? fleetsIn(folder.file("shards")) : [];
+}
+
+/** Erases the keys of a fleet's versions whose retention is over. */
+export function eraseShardKeys(
+  { running }: LocalMesh,
+  registrar: RegistrarFolder,
+  fleetId: number,
+  say: (text: string) => void,
+): Promise<void> {
+  return eraseDueKeys(registrar, fleetId, (ending) => say(describeEnding(ending)), running.stop.signal);
 }
 
 /** Rotates a fleet's shards if that is overdue. @returns a message for the user if they were rotated */

@@ -1,4 +1,4 @@
-/** The option and the warnings of `shards generate` and `shards run` about the retention of keys. */
+/** The option and the warnings of the generator's commands about the retention of keys. */
 import { parseDuration } from "../../base/runtime/option-values.js";
 import { when } from "../../base/statements/time.js";
 import type { CommandContext } from "../../terminal/command.js";
@@ -13,13 +13,11 @@ export function parseRetention(text: string): number {
 
 /** Returns the warning in lines, with its remedy. */
 export function describeEnding({ fleetId, erasedNow, erasedNext, notBefore }: RetentionEnding): string {
-  const later = notBefore === undefined ? "the next rotation" : `a rotation after ${when(notBefore)}`;
+  const later = notBefore === undefined ? "the next rotation" : `after ${when(notBefore)}, the registrar`;
   const named = (versions: readonly number[]): string =>
     `${versions.length === 1 ? "version" : "versions"} ${versions.join(", ")} of fleet ${fleetId}`;
   const lines = [
-    ...(erasedNow.length === 0
-      ? []
-      : [`this rotation destroys the last way to open data sealed under ${named(erasedNow)}`]),
+    ...(erasedNow.length === 0 ? [] : [`the last key that opens data sealed under ${named(erasedNow)} is erased now`]),
     ...(erasedNext.length === 0
       ? []
       : [`${later} may destroy the last way to open data sealed under ${named(erasedNext)}`]),

@@ -12,11 +12,13 @@ import { checkHolders, replaceHolders } from "../../shards/client/registrar/shar
 import { type VersionInForce, versionInForce } from "../../shards/client/registrar/shard-recovery.js";
 import { FIRST_SETTINGS, type SettingsChanges, nextSettings } from "../../shards/client/registrar/shard-settings.js";
 import { createMaster, createTokenMaster, openMaster } from "../../shards/client/registrar/shard-master.js";
+import { eraseDue } from "../../shards/client/registrar/erasure.js";
 import { noVersion } from "../../shards/client/registrar/shard-retention.js";
 import { type Generator, countOf, generateShards } from "../../shards/client/registrar/shard-runs.js";
 import {
   type GeneratorTurn,
   type ShardEvent,
+  eraseDueKeys,
   generatorTurns,
   keepShards,
 } from "../../shards/client/registrar/shard-service.js";
@@ -43,7 +45,7 @@ import { withRegistrar, withSharedRegistrar } from "../shared/sessions.js";
 import { YES } from "../shared/terminal.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf, printKeyEvent } from "../fleet/channel-keys.js";
 import { keepKeys } from "../../fleet/channel-keys/service.js";
-import { DEVICE, confirmDevices, namedDevice } from "../fleet/named-devices.js";
+import { DEVICE, confirmDevices, namedDevice, warn } from "../fleet/named-devices.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import { registerVerify } from "./verify.js";
 
@@ -91,7 +93,7 @@ export function registerGeneratorCommands(group: Command): void {
     .action(action(check));
   group
     .command("invalidate")
-    .description("end a version of a fleet's shards permanently; the master can rebuild it until the next is generated")
+    .description("end a version of a fleet's shards permanently")
     .requiredOption("--fleet <number>", "number of the fleet")
     .requiredOption("--version <number>", "version of the shards")
     .action(action(invalidate));
@@ -192,12 +194,15 @@ async function withTurns(
   });
 }
 
+/** Runs one step, and then erases the keys that are due, even if the step has failed. */
 function withGenerator(
   context: CommandContext,
   fleetId: number,
   work: (generator: Generator) => Promise<void>,
 ): Promise<void> {
-  return withTurns(context, fleetId, (turn) => turn(work));
+  const erase = (generator: Generator): Promise<void> =>
+    eraseDue(generator, fleetId, (ending) => warnOfEnding(context, ending));
+  return withTurns(context, fleetId, (turn) => turn((generator) => work(generator).finally(() => erase(generator))));
 }
 
 async function init(context: CommandContext, options: TokenOptions): Promise<void> {
@@ -394,9 +399,14 @@ function nameOf({ fleet, version }: VersionOptions) {
 
 async function invalidate(context: CommandContext, options: VersionOptions): Promise<void> {
   const name = nameOf(options);
-  await withRegistrarOnLedger(context, async (on) => {
+  await withRegistrarOnLedger(context, async (on, registrar) => {
     await invalidateShards(on, name);
     context.print({ ...name, invalidated: true }, `version ${name.version} of fleet ${name.fleetId} is invalidated`);
+    // The invalidation needs neither the master nor the fleet's lock, and stands without them.
+    await eraseDueKeys(registrar, name.fleetId, (ending) => warnOfEnding(context, ending)).catch((error: unknown) => {
+      const message = `no keys were erased, so run \`swarmkeep shards check --fleet ${name.fleetId}\`: ${asSwarmkeepError(error).message}`;
+      warn(context, message);
+    });
   });
 }
 

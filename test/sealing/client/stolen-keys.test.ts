@@ -1,6 +1,6 @@
 /** Thieves of each secret of shards and sealing, with everything that the holders ever stored unless a test says otherwise. */
 import { createReadStream } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -9,14 +9,16 @@ import { getBytes, hexlify } from "ethers";
 import { backUp } from "../../../src/commands/folders/backup.js";
 import { restore } from "../../../src/commands/folders/restore.js";
 import { hmac } from "../../../src/base/runtime/kdf.js";
+import { writeMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { openDeviceKeys } from "../../../src/sealing/keys/device-keys.js";
 import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
-import { openSealed, openWith } from "../../../src/sealing/keys/sealed-data.js";
+import { contextAt, openSealed, openWith } from "../../../src/sealing/keys/sealed-data.js";
 import { type Run, storedChain } from "../../../src/shards/client/registrar/shard-folder.js";
 import { readRetention } from "../../../src/shards/client/registrar/shard-retention.js";
+import { keepShards } from "../../../src/shards/client/registrar/shard-service.js";
 import { decodeHolders } from "../../../src/shards/core/shard-map.js";
 import { deviceRoot, deviceShardKeys, keyStream, nextChain } from "../../../src/shards/keys/derivation.js";
-import { messageKeys } from "../../../src/shards/keys/deterministic-aead.js";
+import { messageKeys, seal } from "../../../src/shards/keys/deterministic-aead.js";
 import type { ShardEntry } from "../../../src/shards/keys/entry.js";
 import { splitKeys, unwrapKeys } from "../../../src/shards/keys/envelope.js";
 import { type FleetKey, decodeFleetKey, openingKey, stepChain } from "../../../src/shards/keys/fleet-key.js";
@@ -27,9 +29,10 @@ import { openShard } from "../../../src/shards/keys/shard.js";
 import { joinPieces, splitStream, streamLength } from "../../../src/shards/keys/splitting.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { meshId } from "../../ca/core/fixtures.js";
+import { PASSPHRASE, swarmkeep } from "../../cli/command-line.js";
 import { expectFailure } from "../../device/device-fixture.js";
-import { expectNoSecret } from "../../secrets.js";
-import { type SealingWorld, openSealingWorld, textOf } from "./sealing-world.js";
+import { expectNoSecret, expectOverwritten } from "../../secrets.js";
+import { DAY, type SealingWorld, openSealingWorld, textOf } from "./sealing-world.js";
 
 describe("stolen secrets of shards and sealing", () => {
   let world: SealingWorld;
@@ -96,6 +99,33 @@ describe("stolen secrets of shards and sealing", () => {
     return [key, chain, ...secrets, ...secrets.map((secret) => openingKey(key, { version, secret }, world.index))];
   }
 
+  const byMaster = (data: Uint8Array): Promise<string> => world.withMaster((master) => textOf(master.open([data])));
+
+  /** Whether the master and the stored chain give the seed of an entry, which every one-time signature shows. */
+  const isRebuiltFromFolder = (entry: ShardEntry): Promise<boolean> =>
+    world.withGenerator(async ({ source, sealer, folder }) => {
+      const { device, version, salt, sharing } = entry;
+      const context = { meshId, device, version };
+      const { chain } = await storedChain(sealer, folder, { fleetId: 1, subject: 0, version });
+      const pieces = await splitStream(await keyStream(source, context, chain, salt, streamLength(sharing)), sharing);
+      return isSeedOf(entry, await joinPieces(new Map(pieces.entries()), sharing, context));
+    });
+
+  async function expectErased(data: Uint8Array, version: number): Promise<void> {
+    await expectFailure(byMaster(data), "not-retained");
+    const { key } = await world.withGenerator((generator) => readRetention({ ...generator, meshId }, 1, 0));
+    await expectFailure(openedBy(secretsIn(key, version), data), "not-sealed");
+  }
+
+  /** Runs one step of `shards run`, at the chain's time. */
+  async function daemonStep(): Promise<void> {
+    const stop = new AbortController();
+    const now = 1_000 * (await world.holders.mesh.on.networkHelpers.time.latest());
+    const clock = { now: () => now, sleep: async () => stop.abort() };
+    const options = { changes: { fleetId: 1 }, clock, intervalSeconds: 1, onEvent: () => undefined };
+    await keepShards({ ...options, turn: world.withGenerator }, stop.signal);
+  }
+
   it("gives all holders together no device root, seed, piece of a seed or opening key", async () => {
     const run = await world.generate();
     const { data } = await world.seal("data");
@@ -153,13 +183,73 @@ describe("stolen secrets of shards and sealing", () => {
             return joinPieces(new Map((await splitStream(stream, sharing)).entries()), sharing, context);
           }),
         );
-      expect((await seedsOf(current)).map((seed) => isSeedOf(current, seed))).to.deep.equal([true, false, false]);
+      expect((await seedsOf(current)).map((seed) => isSeedOf(current, seed))).to.deep.equal([false, false, false]);
       expect((await seedsOf(old)).some((seed) => isSeedOf(old, seed))).to.equal(false);
 
       const { key } = await readRetention({ ...generator, meshId }, 1, 0);
       expect(await openedBy(secretsIn(key, 2), recent.data)).to.equal("recent");
       await expectFailure(openedBy([...secretsIn(key, 1), ...(await seedsOf(old))], data), "not-sealed");
     });
+  });
+
+  it("gives the master and the registrar's folder no signing key of the newest version, and still opens its data", async () => {
+    const run = await world.generate();
+    const { entry } = await rebuilt(await rootOf(world.index), run);
+    const bare = await world.shards.withMessageKeys((keys, epoch, budget) =>
+      seal(keys, contextAt(epoch, {}), Buffer.from("bare"), budget),
+    );
+    expect(await isRebuiltFromFolder(entry)).to.equal(false);
+    expect(await byMaster(bare)).to.equal("bare");
+  });
+
+  it("erases the chain that earlier software kept of the newest version, and still opens its data", async () => {
+    const path = join(world.registrar, "shards", "chain-1-0.sealed");
+    let kept = Buffer.alloc(0);
+    world.holders.onDelivery = async () => void (kept = kept.length > 0 ? kept : await readFile(path));
+    const run = await world.generate();
+    await writeFile(path, kept);
+    await rm(join(world.registrar, "shards", "1-0-1", "envelopes.bin"), { force: true });
+    const { entry } = await rebuilt(await rootOf(world.index), run);
+    const bare = await world.shards.withMessageKeys((keys, epoch, budget) =>
+      seal(keys, contextAt(epoch, {}), Buffer.from("bare"), budget),
+    );
+    expect([await isRebuiltFromFolder(entry), await byMaster(bare)]).to.deep.equal([true, "bare"]);
+    await expectOverwritten(path, daemonStep);
+    expect([await isRebuiltFromFolder(entry), await byMaster(bare)]).to.deep.equal([false, "bare"]);
+  });
+
+  it("erases a key after its retention and its notice, although no rotation succeeds", async () => {
+    for (const retainSeconds of [2 * DAY, 0]) {
+      const { version } = await world.generate({ retainSeconds });
+      const { data } = await world.seal("old");
+      world.holders.onDelivery = () => Promise.reject(new Error("away"));
+      const days = retainSeconds === 0 ? [2, 6, 2] : [2, 2];
+      for (const passed of days) {
+        expect(await byMaster(data)).to.equal("old");
+        await world.passOnChain(passed * DAY);
+        await daemonStep();
+      }
+      await expectErased(data, version);
+      world.holders.onDelivery = () => undefined;
+      expect(await world.generate()).to.include({ version: version + 1, retainSeconds });
+    }
+  });
+
+  it("erases the key of a version without retention when a command invalidates it, and no other key", async () => {
+    await world.generate();
+    const lasting = await world.seal("lasting");
+    await world.generate({ retainSeconds: 0 });
+    const { data } = await world.seal("brief");
+    const meshFile = join(world.registrar, "mesh.json");
+    await writeMeshFile(meshFile, world.holders.file);
+    for (const version of ["1", "2"]) {
+      const words = ["shards", "invalidate", "--fleet", "1", "--version", version, "--data", world.registrar];
+      const { code, stderr } = await swarmkeep(words, { SWARMKEEP_PASSPHRASE: PASSPHRASE });
+      expect([code, stderr.includes("version 2 of fleet 1 is erased")], stderr).to.deep.equal([0, version === "2"]);
+    }
+    await writeMeshFile(meshFile, { ...world.holders.file, meshId });
+    await expectErased(data, 2);
+    expect(await byMaster(lasting.data)).to.equal("lasting");
   });
 
   it("gives a delegated key no shard and no one-time signing key", async () => {

@@ -1,7 +1,7 @@
 /**
  * Warns before the registrar erases its last key for a version's sealed data, and records the warnings in
- * `shards/notices-FLEET.json`. Keys are erased during a rotation, the generation of the fleet's next version, but never
- * during the one that first warns about them. If the file is lost, the notice period starts again.
+ * `shards/notices-FLEET.json`. Keys are erased during a rotation, the generation of the fleet's next version, or by
+ * `eraseDue`, but never in the step that first warns about them. If the file is lost, the notice period starts again.
  */
 import { join } from "node:path";
 
@@ -55,8 +55,7 @@ const NOTICE = v.looseObject({
 type Notice = v.InferOutput<typeof NOTICE>;
 
 /**
- * Versions whose sealed data the registrar can no longer decrypt after this rotation (`erasedNow`) or a later one
- * (`erasedNext`).
+ * Versions whose sealed data the registrar can no longer decrypt from now on (`erasedNow`), or soon (`erasedNext`).
  */
 export interface RetentionEnding {
   readonly fleetId: number;
@@ -80,7 +79,8 @@ async function readNotices(path: string): Promise<readonly Notice[]> {
 /**
  * Warns of the versions whose retention ends soon, and then records that. The caller holds the fleet's lock.
  * @param run the version that is about to be generated
- * @returns the versions that this rotation may erase
+ * @param options `isOnlyNews`: repeats no warning, for a caller that runs every few seconds
+ * @returns the versions that may be erased
  */
 export async function giveNotice(
   folder: string,
@@ -88,6 +88,7 @@ export async function giveNotice(
   versions: readonly Pick<RetainedVersion, "version" | "until">[],
   now: ChainMoment,
   warn: (ending: RetentionEnding) => void,
+  { isOnlyNews = false } = {},
 ): Promise<readonly number[]> {
   const path = pathOf(folder, run.fleetId);
   const given = new Map((await readNotices(path)).map((notice) => [notice.version, notice]));
@@ -95,9 +96,10 @@ export async function giveNotice(
   const notices = versions
     .filter(({ until }) => until <= nextRotation + NOTICE_SECONDS)
     .map(({ version, until }): Notice => {
-      // With `--retain 0` the user has agreed to erasure at the next rotation, so no notice period applies.
-      if (until === WHILE_IN_FORCE) return { version, time: 0, since: 0, block: 0 };
       const earlier = given.get(version);
+      // Keep a notice that began with the version's expiry, in case this rotation fails.
+      if (until === WHILE_IN_FORCE && earlier !== undefined && version < run.version) return earlier;
+      if (until === WHILE_IN_FORCE) return { version, time: 0, since: 0, block: 0 };
       // Extend an existing notice if necessary: the exact end of retention is known only after the version has started.
       if (earlier !== undefined && earlier.time > 0) return { ...earlier, time: Math.max(earlier.time, until) };
       // A new version has no data yet, so its retention may be shorter than the notice period.
@@ -105,10 +107,15 @@ export async function giveNotice(
       return { version, time, since: now.time, block: now.block };
     });
   if (notices.length === 0) return [];
+  // With `--retain 0` the user has agreed to erasure with the version, so no notice period applies.
+  const agreed = new Set(versions.filter(({ until }) => until === WHILE_IN_FORCE).map(({ version }) => version));
   const isOver = ({ version, time, since, block }: Notice): boolean =>
-    version < run.version && time <= now.time && time - since <= (now.block - block) * now.blockSeconds;
+    version < run.version &&
+    (agreed.has(version) || (time <= now.time && time - since <= (now.block - block) * now.blockSeconds));
   const waiting = notices.filter((notice) => !isOver(notice));
   const erasedNow = notices.filter(isOver).map(({ version }) => version);
+  const isKnown = ({ version, since }: Notice): boolean => given.get(version)?.since === since;
+  if (isOnlyNews && erasedNow.length === 0 && notices.every(isKnown)) return [];
   const notBefore = waiting.toSorted((a, b) => a.time - b.time)[0]?.time ?? 0;
   warn({
     fleetId: run.fleetId,

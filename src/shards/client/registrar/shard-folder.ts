@@ -2,9 +2,10 @@
  * Files of the shard generator in the registrar's folder, beside the master (shard-master.ts):
  *
  * ```
- * shards/chain-FLEET-SUBJECT.sealed      newest version and chain of the ratchet
+ * shards/chain-FLEET-SUBJECT.sealed      newest version, and its chain while that is generated
  * shards/FLEET-SUBJECT-VERSION/run.json  parameters and progress of a version
  * shards/FLEET-SUBJECT-VERSION/devices.bin  a record for each device
+ * shards/FLEET-SUBJECT-VERSION/envelopes.bin  wrapped message keys (shard-retention.ts)
  * ```
  *
  * All records of a version have the same length, so that each can be read alone:
@@ -33,7 +34,8 @@ const chainPath = (folder: string, { fleetId, subject }: MapName): string =>
   join(folder, `chain-${fleetId}-${subject}.sealed`);
 
 /**
- * Returns a map's current ratchet state ("chain"), or zeros with version 0 if there is none. The caller must erase it.
+ * Returns a map's current ratchet state ("chain"), or zeros with version 0 if there is none. The chain is empty
+ * once its version is generated. The caller must erase it.
  */
 export async function storedChain(
   sealer: Sealer,
@@ -60,7 +62,7 @@ export async function chainFor(
 ): Promise<Uint8Array> {
   const wanted = name.version;
   const { version, chain: previous } = await storedChain(sealer, folder, name);
-  if (version === wanted) return previous;
+  if (version === wanted && previous.length > 0) return previous;
   // Mix in randomness. Otherwise the master secret alone would reproduce every chain and, with the salts, past
   // versions' keys.
   const mixed = hmac(previous, randomBytes(KEY_LENGTH));
@@ -81,6 +83,11 @@ export async function chainFor(
   await replaceErasing(chainPath(folder, name), sealer.seal(CHAIN_PURPOSE, content));
   wipe(content, mixed);
   return chain;
+}
+
+/** Overwrites the stored chain. Its version stays, so that no earlier one is generated again. */
+export async function eraseChain(sealer: Sealer, folder: string, name: MapName): Promise<void> {
+  await replaceErasing(chainPath(folder, name), sealer.seal(CHAIN_PURPOSE, u64(name.version)));
 }
 
 /** Parameters of a version. */

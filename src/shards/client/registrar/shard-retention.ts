@@ -4,12 +4,14 @@
  * ```
  * retained-FLEET.sealed        the chain, and the secret and end of each retained version
  * envelopes-FLEET-VERSION.bin  each device's wrapped message keys, if the version's data lacks them
+ * FLEET-0-VERSION/envelopes.bin  the same for other versions, to open data without a label while their entries are kept
  * ```
  */
+import { existsSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { readIfPresent, replaceErasing } from "../../../base/runtime/atomic-file.js";
+import { readIfPresent, replaceErasing, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { u64, wipe } from "../../../base/runtime/kdf.js";
@@ -19,6 +21,7 @@ import { decodeEntry } from "../../keys/entry.js";
 import {
   type FleetKey,
   MAXIMUM_KEY_BYTES,
+  ROW_LENGTH,
   type Retained,
   type RetainedVersion,
   decodeRetained,
@@ -32,7 +35,7 @@ import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../keys/retention.js";
 import { wrapKeys } from "../../keys/envelope.js";
 import { joinPieces, splitStream, streamLength } from "../../keys/splitting.js";
 import { adoptedVersion, recomputedChain, writeMissingRows } from "../compat/no-opening-keys.js";
-import { type Run, keptRuns, readEntries, removeRun, runFolder, storedChain } from "./shard-folder.js";
+import { type Run, eraseChain, keptRuns, readEntries, removeRun, runFolder, storedChain } from "./shard-folder.js";
 
 const NO_ROWS = new Uint8Array();
 
@@ -54,7 +57,9 @@ const retainedPath = (folder: string, fleetId: number): string => join(folder, `
 const purposeOf = (fleetId: number): string => `retained versions of fleet ${fleetId}`;
 const rowsPath = (folder: string, fleetId: number, version: number): string =>
   join(folder, `envelopes-${fleetId}-${version}.bin`);
-const endOf = (run: Run): number => run.validFrom + run.validSeconds + run.graceSeconds;
+const runRowsPath = (folder: string, run: Run): string => join(runFolder(folder, run), "envelopes.bin");
+/** Returns the scheduled end of a version's grace period. */
+export const endOf = (run: Run): number => run.validFrom + run.validSeconds + run.graceSeconds;
 
 /** Returns the fleets of which the folder has a version. */
 export async function fleetsIn(folder: string): Promise<readonly number[]> {
@@ -68,9 +73,14 @@ export async function fleetsIn(folder: string): Promise<readonly number[]> {
  * in memory: those without opening keys, and those newer than a file restored from a backup. The caller must erase the
  * key.
  * @param now seconds since 1970
+ * @returns also whether the key file has all versions
  * @throws SwarmkeepError `sealed-file-damaged`
  */
-export async function readRetention(access: RetentionAccess, fleetId: number, now: number): Promise<Retention> {
+export async function readRetention(
+  access: RetentionAccess,
+  fleetId: number,
+  now: number,
+): Promise<Retention & { readonly isStored: boolean }> {
   const { sealer, folder, source, meshId } = access;
   const runs = (await keptRuns(folder, fleetId)).filter((run) => run.subject === 0 && run.isOnLedger);
   const next = (runs.at(-1)?.version ?? 0) + 1;
@@ -91,7 +101,7 @@ export async function readRetention(access: RetentionAccess, fleetId: number, no
   }
   const sorted = [...versions.values()].sort((a, b) => a.version - b.version);
   const key = { ...retained, versions: sorted, fleetId, key: await masterPart(source, meshId, fleetId) };
-  return { key, runs };
+  return { key, runs, isStored: sorted.length === stored.versions.length };
 }
 
 async function readStored(sealer: Sealer, folder: string, fleetId: number): Promise<Retained | undefined> {
@@ -168,15 +178,17 @@ export async function withRows(
 
 /**
  * Rebuilds each device's seed from the master and the salt in its entry, and keeps only the keys that encrypt its
- * sealed data.
+ * sealed data. Once the chain is erased, returns the rows that were stored for all devices.
  */
 async function rowsOf(access: RetentionAccess, key: FleetKey, run: Run, only?: number): Promise<Uint8Array> {
   const { folder, source, meshId } = access;
   const { version } = run;
   const retained = secretOf(key, version);
   const chain = await chainOf(access, run);
-  if (chain === undefined) return NO_ROWS;
-  const rows: Uint8Array[] = [];
+  if (chain === undefined)
+    return (await readIfPresent(runRowsPath(folder, run), run.generated * ROW_LENGTH)) ?? NO_ROWS;
+  const rows = Buffer.alloc((only === undefined ? run.generated : 1) * ROW_LENGTH);
+  let length = 0;
   for await (const encoded of readEntries(runFolder(folder, run), run)) {
     const { device, salt, sharing } = decodeEntry(encoded);
     if (device !== (only ?? device)) continue;
@@ -185,20 +197,43 @@ async function rowsOf(access: RetentionAccess, key: FleetKey, run: Run, only?: n
     const pieces = await splitStream(stream, sharing);
     const seed = await joinPieces(new Map(pieces.entries()), sharing, context);
     const [keys, opening] = [messageKeys(seed), openingKey(key.key, retained, device)];
-    rows.push(u64(device), wrapKeys(opening, keys));
+    rows.set(Buffer.concat([u64(device), wrapKeys(opening, keys)]), length);
+    length += ROW_LENGTH;
     keys.wipe();
     wipe(stream, seed, opening, ...pieces);
   }
   wipe(chain);
-  return Buffer.concat(rows);
+  return rows.subarray(0, length);
 }
 
-/** Returns a version's ratchet state, or undefined if a later version has overwritten it. */
+/** Returns a version's ratchet state, or undefined if it is erased. */
 async function chainOf({ sealer, folder, source, meshId }: RetentionAccess, run: Run): Promise<Uint8Array | undefined> {
   const stored = await storedChain(sealer, folder, run);
-  if (stored.version === run.version) return stored.chain;
+  if (stored.version === run.version && stored.chain.length > 0) return stored.chain;
   wipe(stored.chain);
   return recomputedChain(source, meshId, run);
+}
+
+/**
+ * Erases the chain of a version whose shards are all delivered, or that of an earlier version. The master can then no
+ * longer derive its seeds. Data without a label needs them, so the version's rows are stored first.
+ */
+export async function retireChain(access: RetentionAccess, key: FleetKey, run: Run): Promise<void> {
+  const { sealer, folder } = access;
+  const { version, chain } = await storedChain(sealer, folder, run);
+  wipe(chain);
+  // Without opening keys, the chain follows from the master alone.
+  if (version === 0 || version > run.version || chain.length === 0 || run.retainSeconds === undefined) return;
+  const path = runRowsPath(folder, run);
+  // A finished run that is submitted again has drawn a chain that none of its shards use.
+  if (version === run.version && key.versions.some((one) => one.version === version) && !existsSync(path))
+    await writeAtomically(path, await rowsOf(access, key, run));
+  await eraseChain(sealer, folder, { ...run, version });
+}
+
+/** Removes the rows in a version's folder. */
+export async function removeRows(folder: string, run: Run): Promise<void> {
+  await rm(runRowsPath(folder, run), { force: true });
 }
 
 export function secretOf({ versions }: Retained, version: number): RetainedVersion {
@@ -229,14 +264,20 @@ export async function beginVersion(access: RetentionAccess, run: Run, now: numbe
 }
 
 /**
- * Erases versions with their entries and rows. The secrets go last, so that an interrupted erasure is repeated when the
- * next version is generated.
+ * Erases versions with their entries and rows. The secrets go last, so that an interrupted erasure is repeated.
+ * @param newest keeps its entries and settings, which the next version continues, unless they give its keys
  */
-export async function eraseVersions(access: RetentionAccess, key: FleetKey, erased: readonly number[]): Promise<void> {
+export async function eraseVersions(
+  access: RetentionAccess,
+  key: FleetKey,
+  erased: readonly number[],
+  newest?: Run,
+): Promise<void> {
   if (erased.length === 0) return;
   const { fleetId } = key;
   for (const version of erased) {
-    await removeRun(access.folder, { fleetId, subject: 0, version });
+    if (version === newest?.version && newest.retainSeconds !== undefined) await removeRows(access.folder, newest);
+    else await removeRun(access.folder, { fleetId, subject: 0, version });
     await rm(rowsPath(access.folder, fleetId, version), { force: true });
   }
   const versions = key.versions.filter(({ version }) => !erased.includes(version));

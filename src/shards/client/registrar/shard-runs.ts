@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { decodeHolders, encodeHolders } from "../../core/shard-map.js";
+import { LedgerError } from "../../../ledger/errors.js";
 import type { TransactionSender } from "../../../ledger/sender.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
@@ -51,7 +52,7 @@ import {
   reachableHolders,
   registeredHolders,
 } from "./shard-holders.js";
-import { beginVersion, eraseVersions, secretOf } from "./shard-retention.js";
+import { beginVersion, eraseVersions, removeRows, retireChain, secretOf } from "./shard-retention.js";
 import { type RootRecipient, rootRecipients } from "./shard-roots.js";
 import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
 
@@ -90,7 +91,8 @@ export async function devicesOf(ledger: MeshLedger, fleetId: number): Promise<[n
 }
 
 /**
- * Creates the next version of a fleet's map, or continues an interrupted one. The caller holds the fleet's lock.
+ * Creates the next version of a fleet's map, or continues an interrupted one. If that has other settings but may be on
+ * its way to the ledger, it is finished first. The caller holds the fleet's lock.
  * @param onEnding called before any shard is created, if retained versions are erased now or soon
  * @throws SwarmkeepError `holder-away`, `too-few-holders`, `no-such-fleet`, `bad-order`, `delegated-key-outdated`,
  * errors from the ledger; ShardError `bad-scheme`
@@ -106,6 +108,7 @@ export async function generateShards(
   const name = { fleetId: order.fleetId, subject: 0, version };
   const path = runFolder(folder, name);
   let run = await resumable(path, order);
+  const isEarlierOrder = run !== undefined && !hasSettings(run, order);
   run ??= await newRun(generator, order, version);
   const access = { sealer, folder, source, meshId: ledger.mesh.meshId };
   const now = await readChainMoment(ledger.endpoint);
@@ -119,11 +122,19 @@ export async function generateShards(
   let chain: Uint8Array | undefined;
   try {
     await saveRun(path, run);
+    if (run.generated === 0) await removeRows(folder, run);
     chain = await chainFor(sealer, folder, source, ledger.mesh.meshId, name);
     run = await generateAll({ generator, path, entries, holders, chain, key }, run);
+    await retireChain(access, key, run);
     run = await placeAll({ generator, path, entries, holders }, run);
     run = await saveRun(path, { ...run, validFrom: await blockTime(ledger.endpoint) });
-    await putOnLedger(generator, run);
+    const sent = run;
+    await putOnLedger(generator, sent).catch(async (error: unknown) => {
+      // The ledger refuses this map, so another attempt may replace it.
+      if (error instanceof LedgerError && error.code === "reverted" && !sent.isOnLedger)
+        await saveRun(path, { ...sent, validFrom: 0 });
+      throw error;
+    });
     run = await saveRun(path, { ...run, isOnLedger: true });
     await eraseVersions(access, key, erased);
   } finally {
@@ -134,7 +145,7 @@ export async function generateShards(
   }
   const own = (await keptRuns(folder)).filter(({ fleetId, subject }) => fleetId === run.fleetId && subject === 0);
   for (const old of own.slice(0, -KEPT_VERSIONS)) await removeRun(folder, old);
-  return run;
+  return isEarlierOrder ? generateShards(generator, order, onEnding) : run;
 }
 
 function checkSettings(order: ShardSettings): void {
@@ -158,13 +169,19 @@ function checkSettings(order: ShardSettings): void {
 
 /**
  * Returns the interrupted run of a version if it has the same settings and all its holders respond; otherwise its
- * shards are created again.
+ * shards are created again. A run whose map may have been sent is always returned: that transaction can still be mined,
+ * and new shards would not match it.
  */
 async function resumable(path: string, order: ShardSettings): Promise<Run | undefined> {
   const run = await readRun(path);
-  if (run === undefined || !isDeepStrictEqual(run, { ...run, ...order })) return undefined;
+  if (run === undefined || run.validFrom !== 0) return run;
+  if (!hasSettings(run, order)) return undefined;
   const holders = decodeHolders(fromHex0x(run.holders));
   return (await reachableHolders(holders)).length === holders.length ? run : undefined;
+}
+
+function hasSettings(run: Run, { retainSeconds = run.retainSeconds, ...order }: ShardSettings): boolean {
+  return isDeepStrictEqual(run, { ...run, ...order }) && retainSeconds === run.retainSeconds;
 }
 
 async function newRun({ ledger }: Generator, order: ShardSettings, version: number): Promise<Run> {

@@ -1,7 +1,7 @@
 /**
  * Automatic rotation and maintenance of shards. Creates the next version before the current one ends, or immediately if
  * that was shortened or invalidated or devices joined the fleet. Challenges holders to return sample shards, and
- * replaces one that fails twice in a row.
+ * replaces one that fails twice in a row. Erases keys whose retention is over, also while rotations fail.
  */
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { Allowance } from "../../../ledger/spending/allowance.js";
@@ -10,8 +10,10 @@ import { type Clock, pause, seconds, systemClock } from "../../../base/runtime/c
 import type { KeySource } from "../../keys/derivation.js";
 import { type RegistrarFolder, batchesFolder } from "../../../fleet/registrar-folder.js";
 import { withLedger, withSender } from "../../../committee/client/ledger.js";
+import { eraseDue } from "./erasure.js";
 import { withFleetLock } from "./fleet-lock.js";
-import type { Run } from "./shard-folder.js";
+import { type Run, keptRuns } from "./shard-folder.js";
+import { openMaster } from "./shard-master.js";
 import { checkHolders, replaceHolders } from "./shard-keeping.js";
 import { type VersionInForce, versionInForce } from "./shard-recovery.js";
 import type { RetentionEnding } from "./erasure-notices.js";
@@ -63,6 +65,22 @@ export function generatorTurns(
     );
 }
 
+/** Opens the master and runs `eraseDue`, if the folder has versions of the fleet. @param signal ends the wait for the lock */
+export async function eraseDueKeys(
+  registrar: RegistrarFolder,
+  fleetId: number,
+  warn: (ending: RetentionEnding) => void,
+  signal?: AbortSignal,
+): Promise<void> {
+  if ((await keptRuns(registrar.folder.file("shards"), fleetId)).length === 0) return;
+  const source = await openMaster(registrar);
+  try {
+    await generatorTurns(registrar, source, fleetId)((generator) => eraseDue(generator, fleetId, warn), signal);
+  } finally {
+    await source.close();
+  }
+}
+
 export interface ServiceOptions {
   readonly turn: GeneratorTurn;
   /** Settings of new versions that differ from those of the version in force. */
@@ -85,9 +103,12 @@ interface Watch {
  */
 export async function keepShards(options: ServiceOptions, signal: AbortSignal): Promise<void> {
   const watch: Watch = { version: 0, isReported: false, failures: new Map() };
+  const warn = (ending: RetentionEnding): void => options.onEvent({ event: "retention-ending", ending });
+  const step = (generator: Generator): Promise<void> =>
+    look(generator, options, watch, warn).finally(() => eraseDue(generator, options.changes.fleetId, warn));
   while (!signal.aborted) {
     try {
-      await options.turn((generator) => look(generator, options, watch), signal);
+      await options.turn(step, signal);
     } catch (error) {
       if (!signal.aborted) options.onEvent({ event: "failed", error });
     }
@@ -95,7 +116,12 @@ export async function keepShards(options: ServiceOptions, signal: AbortSignal): 
   }
 }
 
-async function look(generator: Generator, { changes, clock, onEvent }: ServiceOptions, watch: Watch): Promise<void> {
+async function look(
+  generator: Generator,
+  { changes, clock, onEvent }: ServiceOptions,
+  watch: Watch,
+  warn: (ending: RetentionEnding) => void,
+): Promise<void> {
   const { fleetId } = changes;
   const { failures } = watch;
   const inForce = await versionInForce(generator, fleetId);
@@ -105,7 +131,6 @@ async function look(generator: Generator, { changes, clock, onEvent }: ServiceOp
     (await isDue(generator, fleetId, seconds(clock))) ||
     (await hasGrown(generator, inForce))
   ) {
-    const warn = (ending: RetentionEnding): void => onEvent({ event: "retention-ending", ending });
     return onEvent({
       event: "rotated",
       run: await generateShards(generator, nextSettings(inForce?.order, changes), warn),

@@ -115,6 +115,19 @@ describe("the daemon of a fleet's shards", () => {
     expect(namesOf(await serve(await world.turns(1, world.path, 10n ** 18n), 1, SMALL))).to.deep.equal(["rotated"]);
   });
 
+  it("submits a finished version again if its map may have been sent, whatever the new settings", async () => {
+    const turn = await world.turns(1);
+    const pending: Call[] = [];
+    const send = (call: Call): Promise<never> => (pending.push(call), Promise.reject(new Error("killed")));
+    const killed: GeneratorTurn = (work) => turn((own) => work({ ...own, sender: { send } as never }));
+    await serve(killed, 1, SMALL).catch(() => undefined);
+    const delivered = world.stores.map((store) => new Map(store));
+    await serve(killed, 1, { ...SMALL, oneTimeKeys: 2 }).catch(() => undefined);
+    expect(pending).to.have.length(2);
+    expect(world.stores, "the first transaction can still be mined").to.deep.equal(delivered);
+    expect(await world.generate({ ...SMALL, oneTimeKeys: 2 })).to.include({ version: 2, oneTimeKeys: 2 });
+  });
+
   it("recovers the version in force in an old backup, checks its holders, and continues with its settings", async () => {
     await world.generate(SMALL);
     const old = await backup();
