@@ -119,7 +119,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
   holder: [/^holder\.json$/],
   registrar: [
     /^batches\/[^/]+\/(batch\.json|devices\.bin|inventory\.bin|devices\/\d+\/provisioning\.json)$/,
-    /^shards\/[\d-]+\/(devices\.bin|run\.json)$/,
+    /^shards\/[\d-]+\/(devices\.bin|envelopes\.bin|run\.json)$/,
     /^shards\/replaced-\d+\.txt$/,
   ],
   keys: [
