@@ -96,7 +96,10 @@ export class Renewals {
     }
     if (!issued.identifiers.some((name) => names.includes(name)))
       throw badRequest("the certificate to replace has none of the names");
-    if (!isOrdered() && !certificates.named(id).some((one) => one.replaces === id && owns(one))) return;
+    // A member can attach a withheld order to an earlier certificate for the same names.
+    const isSuccessor = (one: Issued): boolean =>
+      one.replaces === id && owns(one) && one.x509.notBefore >= issued.x509.notBefore;
+    if (!isOrdered() && !certificates.named(id).some(isSuccessor)) return;
     throw new HttpError("another order replaces this certificate", {
       status: 409,
       kind: "usage",

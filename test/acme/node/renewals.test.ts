@@ -1,12 +1,21 @@
 /** Renewals of ACME clients: the suggested time, the certificate that an order replaces, requested times, and the quota. */
 import { X509Certificate } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { expect } from "chai";
 
-import { RECORD_KIND, encodeCertificateRecord, encodeRecordExchange } from "../../../src/acme/core/records.js";
+import {
+  RECORD_KIND,
+  decodeCertificateRecord,
+  encodeCertificateRecord,
+  encodeRecordExchange,
+  encodeRecordList,
+} from "../../../src/acme/core/records.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
-import { certificateNamed } from "../../../src/acme/node/records/certificate-store.js";
+import { type Issued, certificateNamed } from "../../../src/acme/node/records/certificate-store.js";
+import { ACME_FOLDER } from "../../../src/acme/node/records/folder.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { NOW, p256Holder } from "../../ca/core/fixtures.js";
 import { AcmeMesh, DOMAIN, binding, identifierOf } from "./acme-mesh.js";
@@ -94,8 +103,84 @@ describe("ACME renewals", () => {
     ];
     const body = encodeRecordExchange({ kind: RECORD_KIND.certificate, epoch: 1, name: new Uint8Array(32), records });
     await mesh.call(4, 2, CA_PATH.acmeRecord, body);
+    for (const record of records) expect(mesh.at(2).records.certificates.verified(record)).to.equal(undefined);
     expect(await windowAt(2, identifierOf(new X509Certificate(changed).toString()))).to.equal("404 malformed");
     expect((await user.at(mesh.at(2)).order(NAMES, { replaces })).outcome).to.equal("201");
+  });
+
+  describe("with a member that attaches an order of the account to a certificate", () => {
+    const recordAt = (number: number, chain: string) =>
+      mesh.at(number).records.certificates.get(certificateNamed(identifierOf(chain)).id);
+    const recordOf = (chain: string, order: Uint8Array | null): Uint8Array =>
+      encodeCertificateRecord({ fleetId: 1, certificate: new X509Certificate(chain).raw, order });
+    const orderReplacing = (chain: string): Promise<Buffer> =>
+      user.sign(mesh.at(1).directory.newOrder, {
+        identifiers: NAMES.map((value) => ({ type: "dns", value })),
+        replaces: identifierOf(chain),
+      });
+    const outcomeAt = async (number: number, chain: string): Promise<string> =>
+      (await user.at(mesh.at(number)).order(NAMES, { replaces: identifierOf(chain) })).outcome;
+
+    /** Member 4 sends a record to the others, and reports it in each exchange of certificates. */
+    async function plant(record: Uint8Array): Promise<void> {
+      const exchange = { kind: RECORD_KIND.certificate, epoch: 1, name: new Uint8Array(32), records: [record] };
+      for (const to of [1, 2, 3]) await mesh.call(4, to, CA_PATH.acmeRecord, encodeRecordExchange(exchange));
+      mesh.lies.set(4, async (path, honest) => (path === CA_PATH.acmeRecord ? encodeRecordList([record]) : honest()));
+    }
+
+    /** Returns a certificate whose record member 3 lacks. */
+    async function missed(names: readonly string[], more: object = {}): Promise<string> {
+      mesh.away.add(3);
+      const chain = await user.certificate(names, more);
+      mesh.away.clear();
+      mesh.world.now++;
+      return chain;
+    }
+
+    for (const which of ["replaced", "earlier", "unrelated"] as const) {
+      it(`are not blocked by a withheld order on the ${which} certificate`, async () => {
+        const [earlier, replaced] = [await missed(NAMES), await missed(NAMES)];
+        const chain = { earlier, replaced, unrelated: await missed([`other.${DOMAIN}`]) }[which];
+        await plant(recordOf(chain, await orderReplacing(replaced)));
+        for (const number of [1, 2, 3]) expect(await outcomeAt(number, replaced), `at ${number}`).to.equal("201");
+      });
+    }
+
+    it("keep a stored record against the report of one member, also in the next committee", async () => {
+      const [first, second] = [await user.certificate(NAMES), await user.certificate(NAMES)];
+      const record = recordOf(second, await orderReplacing(first));
+      const { certificates } = mesh.at(4).records;
+      certificates.add(certificates.verified(record) as Issued);
+      await plant(record);
+      expect(await outcomeAt(2, first)).to.equal("201");
+      await mesh.rotate([5, 6, 7, 8]);
+      expect(await outcomeAt(5, first)).to.equal("201");
+    });
+
+    it("learn a replacement from more than f members, after one has sent the record without its order", async () => {
+      const first = await user.certificate(NAMES);
+      await plant(recordOf(await missed(NAMES, { replaces: identifierOf(first) }), null));
+      expect(await outcomeAt(3, first)).to.equal("409 alreadyReplaced");
+    });
+
+    it("store an order without padding", async () => {
+      const first = await user.certificate(NAMES);
+      const second = await missed(NAMES, { replaces: identifierOf(first) });
+      const { encoded } = recordAt(1, second) as Issued;
+      const order = decodeCertificateRecord(encoded).order as Uint8Array;
+      await plant(recordOf(second, Buffer.concat([order, Buffer.alloc(50_000, " ")])));
+      expect(recordAt(3, second)?.encoded.length).to.equal(encoded.length);
+    });
+
+    it("load a stored record without an order that does not fit its certificate", async () => {
+      const chain = await user.certificate(NAMES);
+      const file = join(mesh.at(2).folder, ACME_FOLDER.certificates, `${recordAt(1, chain)?.id}.cbor`);
+      const nameless = await user.sign(mesh.at(1).directory.newOrder, { replaces: "AAEC.AAEC" });
+      for (const order of [await orderReplacing(chain), nameless]) {
+        await mesh.restart(2, () => writeFile(file, recordOf(chain, order)));
+        expect(recordAt(2, chain)?.digest).to.equal(recordAt(1, chain)?.digest);
+      }
+    });
   });
 
   it("at each start with the same key leave half of the quota, and go on when others have spent it", async () => {

@@ -7,15 +7,16 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { addressText } from "../../../base/encoding/ip-address.js";
 import { SUBJECT_ALT_NAME, readAlternativeNames } from "../../../base/encoding/x509/x509-extensions.js";
 import { type ErasingOptions, erasureTime } from "../../../base/runtime/witnessed-time.js";
-import { refused } from "../../../base/statements/errors.js";
+import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { decodeAcmeAccount } from "../../core/acme.js";
-import { RECORD_KIND, decodeCertificateRecord } from "../../core/records.js";
+import { RECORD_KIND, decodeCertificateRecord, encodeCertificateRecord } from "../../core/records.js";
 import { type ServerCertificate, decodeServerCertificate } from "../../../ca/core/x509/server-certificate.js";
 import { checkSignedBySwarm } from "../../../ca/core/x509/x509-authority.js";
-import { accountIn, badRequest, isSignedBy, jwsIn, payloadOf } from "../jws.js";
+import { namesOf } from "../identifiers.js";
+import { type Jws, accountIn, badRequest, canonicalJws, isSignedBy, jwsIn, payloadOf } from "../jws.js";
 import type { GrantChecks } from "../grants.js";
 import type { AccountStore } from "./account-store.js";
-import { type Held, type Room, AcmeRecordStore, digestOf } from "./record-store.js";
+import { type Held, type Room, type Votes, AcmeRecordStore, digestOf } from "./record-store.js";
 
 const IDENTIFIER = /^([A-Za-z0-9_-]{1,86})\.([A-Za-z0-9_-]{1,28})$/;
 
@@ -91,14 +92,20 @@ export class AcmeCertificateStore extends AcmeRecordStore<Issued> {
     return x509.notAfter < this.#checks().now;
   }
 
-  protected mergeReports(own: Issued | undefined, reports: readonly Issued[]): void {
-    const best = reports.find(({ replaces }) => replaces !== undefined) ?? reports[0];
+  /**
+   * The committee's signature does not cover the order, so one member can attach or remove it. A stored record gains an
+   * order only from more than f reports, and never loses it.
+   */
+  protected mergeReports(own: Issued | undefined, reports: readonly Issued[], { f }: Votes): void {
+    const confirmed = reports.filter((one) => reports.filter(({ replaces }) => replaces === one.replaces).length > f);
+    const candidates = own === undefined && confirmed.length === 0 ? reports : confirmed;
+    const best = candidates.find(({ replaces }) => replaces !== undefined) ?? candidates[0];
     if (best !== undefined && (own === undefined || (own.replaces === undefined && best.replaces !== undefined)))
       this.add(best);
   }
 
-  protected read(encoded: Uint8Array, isOwn: boolean): Issued {
-    const { fleetId, certificate, order } = decodeCertificateRecord(encoded);
+  protected read(record: Uint8Array, isOwn: boolean): Issued {
+    const { fleetId, certificate, order } = decodeCertificateRecord(record);
     const { x509, generation, index, account } = decodeServerCertificate(certificate);
     const jws = order === null ? undefined : jwsIn(order);
     if (!isOwn) {
@@ -120,12 +127,14 @@ export class AcmeCertificateStore extends AcmeRecordStore<Issued> {
         if (!isOwners) throw badRequest("the order is not signed by the account of the certificate");
       }
     }
-    const replaces = jws && certificateNamed(payloadOf(jws)["replaces"]).id;
     const { dns, ip } = readAlternativeNames(
       x509.extensions.get(bytesToHex(SUBJECT_ALT_NAME)) ?? new Uint8Array(),
       "names",
     );
     const [id, identifiers] = [idOf(x509.serial), [...dns, ...ip.map(addressText)].sort()];
+    const replaces = jws && replacedBy(jws, id, identifiers);
+    const kept = jws === undefined || replaces === undefined ? null : canonicalJws(jws);
+    const encoded = encodeCertificateRecord({ fleetId, certificate, order: kept });
     const names = [id, seriesOf(account, identifiers), ...(replaces === undefined ? [] : [replaces])];
     return {
       id,
@@ -140,5 +149,20 @@ export class AcmeCertificateStore extends AcmeRecordStore<Issued> {
       identifiers,
       replaces,
     };
+  }
+}
+
+/**
+ * Returns the record ID of the certificate that an order replaces.
+ * @returns undefined if the order cannot have led to the certificate with this ID and these names
+ */
+function replacedBy(order: Jws, id: string, identifiers: readonly string[]): string | undefined {
+  try {
+    const payload = payloadOf(order);
+    const replaced = certificateNamed(payload["replaces"]).id;
+    return replaced !== id && namesOf(payload["identifiers"]).join() === identifiers.join() ? replaced : undefined;
+  } catch (error) {
+    if (error instanceof SwarmkeepError) return undefined;
+    throw error;
   }
 }
