@@ -16,6 +16,9 @@ export const TABLES = ["claims", "certificates", "refusals"] as const satisfies 
 /** Lower-case hexadecimal digits. */
 export type Entry = string;
 
+/** The number of hex digits in a claim that identify the serial. The digest of the signed bytes follows them. */
+export const SERIAL_DIGITS = 32;
+
 /** Upper bound of all indexes, including those that members use for their own certificates. */
 export const END_OF_INDEXES = 2 ** 48 - 1;
 

@@ -5,9 +5,9 @@
  * that only dishonest members name.
  */
 import { type Clock, pause } from "../../base/runtime/clock.js";
-import { type Entry, digits, hearsayOf, isHearsay, isMark, withoutWay } from "./entries.js";
+import { type Entry, SERIAL_DIGITS, digits, hearsayOf, isHearsay, isMark, withoutWay } from "./entries.js";
 import { type DeviceRange, MAXIMUM_PAGE_BYTES, type RecordPage } from "./pages.js";
-import { agreedByMoreThan } from "../../base/statements/quorum.js";
+import type { Quorum } from "../../base/statements/quorum.js";
 
 /** Milliseconds that remaining members have to answer once enough have. */
 export const GRACE_MILLISECONDS = 4_000;
@@ -173,12 +173,35 @@ export function witnessesOf(reports: readonly Entries[]): Map<Entry, number> {
   );
 }
 
-/** Returns the entries that more than f members report, ascending. */
-export function confirmed(reports: readonly Entries[], f: number): Entry[] {
-  return agreedByMoreThan(
-    f,
-    reports.flatMap(({ entries }) => entries),
-  ).sort();
+/** The digest of a serial that is used, but perhaps for other bytes than those reported. No message has it. */
+const UNKNOWN_DIGEST = "0".repeat(64);
+
+/**
+ * Returns a claim for each serial that more than f of n members report, ascending. A repeated request for the claimed
+ * bytes is signed again, so a digest is kept only if its rivals are too few to have been signed, even with all members
+ * that have not reported.
+ */
+export function confirmedClaims(reports: readonly Entries[], { n, f }: Pick<Quorum, "n" | "f">): Entry[] {
+  const serials = new Map<string, Entry[]>();
+  for (const { entries } of reports) {
+    let last = "-";
+    // An honest member has one claim for a serial.
+    for (const entry of entries) {
+      if (entry.startsWith(last)) continue;
+      last = entry.slice(0, SERIAL_DIGITS);
+      if (serials.get(last)?.push(entry) === undefined) serials.set(last, [entry]);
+    }
+  }
+  const confirmed: Entry[] = [];
+  for (const [serial, claims] of serials) {
+    if (claims.length <= f) continue;
+    const isUndisputed = (claim: Entry): boolean => {
+      const count = claims.filter((other) => other === claim).length;
+      return count === claims.length || (count > f && claims.length - count + n - reports.length <= f);
+    };
+    confirmed.push(claims.find(isUndisputed) ?? serial + UNKNOWN_DIGEST);
+  }
+  return confirmed.sort();
 }
 
 /**

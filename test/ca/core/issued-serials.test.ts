@@ -3,17 +3,21 @@ import fc from "fast-check";
 
 import { type IssuedRecord, isChainWhole } from "../../../src/ca/core/claims.js";
 import { claimEntry, claimOf } from "../../../src/ca/record/entries.js";
-import { confirmed } from "../../../src/ca/record/merging.js";
+import { confirmedClaims } from "../../../src/ca/record/merging.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
 
 function record(index: number, byte: number): IssuedRecord {
   return { index, period: 7, k: 0, digest: new Uint8Array(32).fill(byte) };
 }
 
-/** Pages have no entry twice, which their decoder checks. */
-function inheritedSerials(reports: readonly (readonly IssuedRecord[])[], f: number): IssuedRecord[] {
-  const pages = reports.map((report) => ({ entries: [...new Set(report.map(claimEntry))] }));
-  return confirmed(pages, f).map(claimOf);
+/** Pages are ascending and have no entry twice, which their decoder checks. */
+function inheritedSerials(
+  reports: readonly (readonly IssuedRecord[])[],
+  f: number,
+  n = reports.length,
+): IssuedRecord[] {
+  const pages = reports.map((report) => ({ entries: [...new Set(report.map(claimEntry))].sort() }));
+  return confirmedClaims(pages, { n, f }).map(claimOf);
 }
 
 describe("used serials in a handover", () => {
@@ -30,7 +34,7 @@ describe("used serials in a handover", () => {
         const { f } = quorumOf(n);
         const honest = [...Array(n).keys()].filter((member) => !faulty.includes(member));
         const reports = honest.map((member) => (signers.includes(member) ? [record(1, 1)] : []));
-        expect(inheritedSerials(reports, f)).to.deep.equal([record(1, 1)]);
+        expect(inheritedSerials(reports, f, n)).to.deep.equal([record(1, 1)]);
       }),
     );
   });
@@ -47,14 +51,50 @@ describe("used serials in a handover", () => {
     const reports = fc.array(fc.array(one, { maxLength: 30 }), { minLength: 1, maxLength: 8 });
     fc.assert(
       fc.property(reports, fc.integer({ min: 0, max: 3 }), (drawn, f) => {
-        const names = drawn.map((report) => new Set(report.map(({ index, byte }) => `${index} ${byte}`)));
+        const names = drawn.map((report) => new Set(report.map(({ index }) => `${index}`)));
         const expected = [...new Set(names.flatMap((report) => [...report]))].filter(
           (name) => names.filter((report) => report.has(name)).length > f,
         );
         const given = drawn.map((report) => report.map(({ index, byte }) => record(index, byte)));
-        const found = inheritedSerials(given, f).map(({ index, digest }) => `${index} ${digest[0]}`);
+        const found = inheritedSerials(given, f).map(({ index }) => `${index}`);
         expect(found.toSorted()).to.deep.equal(expected.toSorted());
       }),
+    );
+  });
+
+  it("keeps the signed digest beside f other ones, so that the device can repeat its request", () => {
+    const reports = [2, 3, 1, 1, 1, 1, 1].map((byte) => [record(1, byte)]);
+    expect(inheritedSerials(reports, 2)).to.deep.equal([record(1, 1)]);
+  });
+
+  it("lets no later committee sign a device's rival request for a serial, whatever f members of each report", () => {
+    const { n, t, f } = quorumOf(7);
+    const [SIGNED, RIVAL] = [2, 1];
+    const honest = Array.from({ length: n - f }, (_, i) => i);
+    // Each new member stays from the previous committee, or hears some of its honest members and any lies.
+    const hearing = fc.record({
+      stays: fc.boolean(),
+      heard: fc.shuffledSubarray(honest, { minLength: n - f - 1 }),
+      lies: fc.array(fc.constantFrom(RIVAL, RIVAL, SIGNED, 0), { minLength: f, maxLength: f }),
+    });
+    const handovers = fc.array(fc.array(hearing, { minLength: n - f, maxLength: n - f }), {
+      minLength: 1,
+      maxLength: 3,
+    });
+    fc.assert(
+      fc.property(handovers, (all) => {
+        let held: (number | undefined)[] = honest.map((i) => (i < t - f ? SIGNED : RIVAL));
+        for (const members of all) {
+          const previous = held.map((byte) => (byte === undefined ? [] : [record(1, byte)]));
+          held = members.map(({ stays, heard, lies }, i) => {
+            const reports = [...heard.map((member) => previous[member] ?? []), ...lies.map((lie) => [record(1, lie)])];
+            return stays ? held[i] : inheritedSerials(reports, f, n)[0]?.digest[0];
+          });
+          const willing = held.filter((byte) => byte === RIVAL || byte === undefined).length;
+          expect(willing + f).to.be.below(t);
+        }
+      }),
+      { numRuns: 1_000 },
     );
   });
 

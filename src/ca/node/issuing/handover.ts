@@ -30,7 +30,7 @@ import {
   type RecordSource,
   type Report,
   beginningOf,
-  confirmed,
+  confirmedClaims,
   confirmedCertificates,
   countsOf,
   witnessesOf,
@@ -237,7 +237,7 @@ export class Handover {
    * Merges the members' reports for one page, and stores the result.
    * @param outdated the number of members without `certificate-record`, which report no details of certificates
    */
-  async #store(table: Table, reports: readonly Report[], { t, f }: Quorum, outdated: number): Promise<void> {
+  async #store(table: Table, reports: readonly Report[], { n, t, f }: Quorum, outdated: number): Promise<void> {
     const isOutdated = outdated > f;
     const { issued, account, clock, time, periodSeconds } = this.#options;
     const stored = new Set(reports.find(({ name }) => name === account)?.entries);
@@ -246,7 +246,7 @@ export class Handover {
       // Ignore claims for future periods. A dishonest committee could otherwise use up quotas beyond the recovery that
       // replaces it.
       const lastPeriod = Math.floor((time + CLOCK_SKEW_SECONDS) / periodSeconds) + 1;
-      const claims = confirmed(reports, f).filter(
+      const claims = confirmedClaims(reports, { n, f }).filter(
         (entry) =>
           periodOfClaim(entry) <= lastPeriod ||
           isBegunLongPeriod(this.#options.signingStatus.projection, claimOf(entry), time),

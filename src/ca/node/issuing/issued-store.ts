@@ -13,7 +13,7 @@ import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { SqliteStore } from "../../../base/runtime/sqlite-store.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type DeviceSerial, firstKeptPeriod } from "../../core/issuance-rules.js";
-import { type Entry, byDevice, bytesOf, claimOf, digits, hexOf } from "../../record/entries.js";
+import { type Entry, SERIAL_DIGITS, byDevice, bytesOf, claimOf, digits, hexOf } from "../../record/entries.js";
 import type { DeviceRange } from "../../record/pages.js";
 import { addBareSerials } from "../compat/bare-serials.js";
 import { type CertificateFacts, CertificateLog, entryOfFacts } from "../record/certificate-log.js";
@@ -33,8 +33,6 @@ export const MEMBER_SERIALS = 2 ** 47;
 
 /** Stored claims use the highest bit of k for the form. The bit is free, because quotas are below 2^16. */
 const X509_BIT = 2 ** 31;
-/** The number of hex digits in a claim that identify the serial. The digest of the signed bytes follows them. */
-const SERIAL_DIGITS = 32;
 /** Seconds between two passes that delete old certificates and refusals. */
 const SWEEP_SECONDS = 6 * 3_600;
 
@@ -258,13 +256,12 @@ export class IssuedStore {
 
   /**
    * Takes over claims of the previous committee, durably. Serials that are already claimed do not change.
-   * @param entries ascending
+   * @param entries ascending, one for each serial
    */
   inherit(entries: readonly Entry[]): Promise<void> {
-    const firsts = entries.filter((entry, i) => !entries[i - 1]?.startsWith(entry.slice(0, SERIAL_DIGITS)));
     const next = "(SELECT substr(entry, 1, 16) FROM claims WHERE entry > substr(one, 1, 16) ORDER BY entry LIMIT 1)";
     const sql = `${given("claims")} INSERT INTO claims (entry) SELECT one FROM given WHERE ${next} IS NOT substr(one, 1, 16)`;
-    return inSlices(this.store, firsts, (slice) => void this.store.statement(sql).run(bytesOf(slice.join(""))));
+    return inSlices(this.store, entries, (slice) => void this.store.statement(sql).run(bytesOf(slice.join(""))));
   }
 
   /**

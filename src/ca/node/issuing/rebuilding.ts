@@ -10,7 +10,7 @@ import { backoff, retry } from "../../../base/runtime/retry.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { officeName } from "../../../committee/node/published.js";
 import { END_OF_INDEXES } from "../../record/entries.js";
-import { beginningOf, confirmed, confirmedCertificates, countsOf, witnessesOf } from "../../record/merging.js";
+import { beginningOf, confirmedCertificates, confirmedClaims, countsOf, witnessesOf } from "../../record/merging.js";
 import type { DeviceRange } from "../../record/pages.js";
 import { FellowMembers, type FellowOptions } from "./fellow-members.js";
 import type { IssuedStore } from "./issued-store.js";
@@ -114,7 +114,7 @@ export class Rebuilding {
     // is over.
     if (isTooFew && members !== this.#current && (table !== "claims" || firstPeriod > lostPeriod)) return range.to;
     if (isTooFew || (lost > f && firstPeriod <= lostPeriod)) throw stillRebuilding();
-    if (table === "claims") await issued.inherit(confirmed(reports, liars));
+    if (table === "claims") await issued.inherit(confirmedClaims(reports, { n, f: liars }));
     else {
       const witnesses = witnessesOf(reports);
       // A certificate that too few members report may have been completed by this member's own forgotten signature, or

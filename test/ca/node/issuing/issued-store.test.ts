@@ -88,9 +88,8 @@ describe("records of a validator's certificates", () => {
     const book = await open();
     await book.claim(serial, message("own"));
     const second = { ...serial, k: 1 };
-    const rivals = [entryOf(second, "theirs"), entryOf(second, "rival")].sort();
-    await book.inherit([entryOf(serial, "theirs"), ...rivals]);
-    expect(book.after("", 9, 0)).to.deep.equal([entryOf(serial, "own"), rivals[0]]);
+    await book.inherit([entryOf(serial, "theirs"), entryOf(second, "rival")]);
+    expect(book.after("", 9, 0)).to.deep.equal([entryOf(serial, "own"), entryOf(second, "rival")]);
     expect(await codeOf(book.claim(second, message("other")))).to.equal("serial-taken");
     expect([book.count, book.hasSigned(5, message("theirs")), book.hasSigned(5, message("rival"))]).to.deep.equal([
       1,
