@@ -15,6 +15,7 @@ export {
   expectCertifiedDevice,
   expectClientKey,
   expectMember,
+  expectRecentRevocations,
   expectValidator,
 } from "./network/caller.js";
 export { type MemberChannel, type Peers, registeredPeers } from "./network/peers.js";

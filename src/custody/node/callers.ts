@@ -14,7 +14,7 @@ import { tlsKeyPin } from "../../base/net/tls-identity.js";
 import { type Caller, idsOf } from "../core/caller.js";
 import { accountUser, decodeGrant, deviceUser, expectValidGrant, grantText, invalidGrant } from "../core/users.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import { type CallerOptions, expectClientKey } from "../../committee/node/published.js";
+import { type CallerOptions, expectClientKey, expectRecentRevocations } from "../../committee/node/published.js";
 import { callerOf } from "../../ca/node/published.js";
 
 /** Returns the ids for a certificate. The caller must check that the client holds the certificate's private key. */
@@ -29,7 +29,9 @@ export function identifier(calling?: CallerOptions): Identify {
   return (certificate) => {
     const caller = calling && callerOf(calling, { certificate, pskIdentity: undefined });
     const pin = pinOf(certificate);
-    return caller?.kind === "device" ? { user: deviceUser(caller.index), aliases: [pin] } : { user: pin };
+    if (calling === undefined || caller?.kind !== "device") return { user: pin };
+    expectRecentRevocations(calling);
+    return { user: deviceUser(caller.index), aliases: [pin] };
   };
 }
 

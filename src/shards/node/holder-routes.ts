@@ -10,6 +10,7 @@ import {
   type Caller,
   type CallerOptions,
   expectCertifiedDevice,
+  expectRecentRevocations,
 } from "../../committee/node/published.js";
 import { callerOf } from "../../ca/node/published.js";
 import type { Holding } from "./holding.js";
@@ -19,20 +20,23 @@ const DELIVERY_BODY_BYTES = 1 << 20;
 
 /** Devices are identified by the handshake or their signature; the registrar signs its requests. */
 export function holderRoutes(holding: Holding, calling: CallerOptions): CalledRoute[] {
+  const give = async (request: Uint8Array, caller: Caller): Promise<{ readonly body: Uint8Array }> => {
+    const device = expectCertifiedDevice(caller);
+    expectRecentRevocations(calling);
+    return { body: encodeShardAnswer(await holding.give(request, device)) };
+  };
   return [
     {
       method: "POST",
       path: SHARD_PATH.shards,
-      handle: async ({ body }, caller) => ({
-        body: encodeShardAnswer(await holding.give(body, expectCertifiedDevice(caller))),
-      }),
+      handle: ({ body }, caller) => give(body, caller),
     },
     {
       method: "POST",
       path: SHARD_PATH.signed,
       handle: async ({ body, peer }) => {
         const { request, caller } = signedBy(calling, body, peer.channelBinding);
-        return { body: encodeShardAnswer(await holding.give(request, expectCertifiedDevice(caller))) };
+        return give(request, caller);
       },
     },
     {

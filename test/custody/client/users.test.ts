@@ -51,6 +51,7 @@ describe("users of a key in custody", () => {
   let servers: CustodianServer[] = [];
   let record: KeyRecord;
   const projection = new Projection();
+  const finalised = { number: 9, timestamp: NOW };
   const opened: CustodianClient[] = [];
 
   function clientAs(settings: ClientSettings, { folder } = other): CustodianClient {
@@ -104,7 +105,7 @@ describe("users of a key in custody", () => {
     servers = await startCustodians(path, 3, [owner.pin]);
     const ledger = {
       projection,
-      finalised: { number: 9, timestamp: NOW },
+      finalised,
       committee: { generation: 1, keys: trust.keys },
     };
     for (const one of servers) {
@@ -152,6 +153,20 @@ describe("users of a key in custody", () => {
     projection.apply(ledgerEvent("revocations", "Held", { entries }, { blockNumber: 2 }));
     expect(await signsAs({ device })).to.equal("revoked");
     expect(codeOfCall(() => clientAs({ device: path }))).to.equal("device-files");
+  });
+
+  it("are no devices while the custodians' revocation list is older than a head's lifetime", async () => {
+    const device = await deviceFolder(DEVICE);
+    Object.assign(projection, { genesis: { parameters: { headLifetimeSeconds: 600n } } });
+    try {
+      expect(await signsAs({ device })).to.equal(WORKED);
+      finalised.timestamp = NOW - 661;
+      expect(await codeOf(clientAs({ device }).sign(record, MESSAGE))).not.to.equal(WORKED);
+      expect(await signsAs({}, owner)).to.equal(WORKED);
+    } finally {
+      Object.assign(projection, { genesis: undefined });
+      finalised.timestamp = NOW;
+    }
   });
 
   it("are accounts, through the one client for which they have signed a grant, until it ends", async () => {

@@ -23,7 +23,7 @@ const binding = seed("connection");
 /** Returns the index of the device that gets shards, or the code of the refusal. */
 async function askAs(
   signer: typeof device,
-  { expires = NOW + 60, signed = binding, projection = new Projection().register(ShardMapState) } = {},
+  { expires = NOW + 60, signed = binding, projection = new Projection().register(ShardMapState), age = 0 } = {},
 ): Promise<number | string> {
   const certified = certificateFields({ index: INDEX, key: device.key, notBefore: NOW - 100, expires });
   const certificate = signX509(deviceCertificateToSign(certified, [], authority));
@@ -37,8 +37,8 @@ async function askAs(
     },
   } as unknown as Holding;
   const ledger = {
-    projection,
-    finalised: undefined,
+    projection: Object.assign(projection, { genesis: { parameters: { headLifetimeSeconds: 600n } } }),
+    finalised: { number: 0, timestamp: NOW - age } as never,
     committee: { generation: 1, keys: trust.keys },
   };
   const calling = { context, ledger, signatures: nativeSignatures, nowSeconds: () => NOW };
@@ -67,6 +67,11 @@ describe("a signed request for shards", () => {
       projection.bitmap.change(0, entries, (word, mask) => ({ ...word, [listing]: mask }));
       expect(await askAs(device, { projection }), listing).to.equal("revoked");
     }
+  });
+
+  it("serves no shards once the holder may have missed a revocation for longer than a head is valid", async () => {
+    expect(await askAs(device, { age: 660 })).to.equal(INDEX);
+    expect(await askAs(device, { age: 661 })).to.equal("ledger-away");
   });
 
   it("refuses a shard request with an expired certificate", async () => {

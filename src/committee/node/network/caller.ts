@@ -5,6 +5,7 @@
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import type { GroupKeys } from "../../../base/crypto/outcome.js";
 import type { Exchange, Peer, Route } from "../../../base/net/server.js";
+import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { MeshContext } from "../mesh-context.js";
 import type { SigningStatus } from "../signing-status.js";
@@ -85,6 +86,22 @@ export function expectCertifiedDevice(caller: Caller): CertifiedDevice {
     kind: "refused",
     code: "certificate-needed",
     advice: "Enrol the device with an X.509 certificate, and connect with it.",
+  });
+}
+
+/**
+ * Checks that the revocation list by which devices are identified is no older than a valid head. Call it before a device
+ * gets a secret, or the use of a key, from a process that goes on serving while it cannot read the ledger.
+ * @throws SwarmkeepError `ledger-away`
+ */
+export function expectRecentRevocations({ ledger: { finalised, projection }, nowSeconds }: CallerOptions): void {
+  const limit = Number(projection.genesis?.parameters.headLifetimeSeconds ?? Infinity) + CLOCK_SKEW_SECONDS;
+  const age = nowSeconds() - (finalised?.timestamp ?? 0);
+  if (age <= limit) return;
+  throw new SwarmkeepError(`this server's revocation list is ${age} s old, but the limit is ${limit} s`, {
+    kind: "network",
+    code: "ledger-away",
+    advice: "Use another server, or try again when this one has a correct clock and can read the ledger.",
   });
 }
 
