@@ -316,6 +316,33 @@ describe("a device with the P-256 issuer", () => {
     expect(socket.destroyed, "also while no twins are signed").to.equal(true);
   });
 
+  it("refuses in the handshake a peer that only the Ed25519 list shows as revoked", async () => {
+    const other = await enrolled(512);
+    cleanUp.push(() => other.agent.close());
+    const [own, theirs] = [
+      await DeviceTls.open({ ...device, issuer: "p256" }),
+      await DeviceTls.open({ ...other, issuer: "p256" }),
+    ];
+    const server = own.protect(createServer()).listen(0, "127.0.0.1");
+    cleanUp.push(() => server.close());
+    await once(server, "listening");
+    const outcome = (): Promise<unknown> => {
+      const client = theirs.connect({ host: "127.0.0.1", port: (server.address() as AddressInfo).port });
+      cleanUp.push(() => client.destroy());
+      client.on("error", () => undefined);
+      return new Promise((resolve) => {
+        server.once("secureConnection", () => resolve("accepted"));
+        server.once("tlsClientError", ({ code }: NodeJS.ErrnoException) => resolve(code));
+      });
+    };
+    expect(await outcome()).to.equal("accepted");
+    twins.signsTwins = false;
+    mesh.revoked.add(513);
+    mesh.headNumber++;
+    await own.refresh();
+    expect(await outcome()).to.equal("CERT_REVOKED");
+  });
+
   for (const issuer of ["ed25519", "p256"] as const) {
     it(`checks for a list of ${issuer} before the last one expires, and at its interval afterwards`, async () => {
       const [stop, pauses] = [new AbortController(), [] as number[]];

@@ -28,6 +28,10 @@ export interface PeerRefusal extends Error {
   readonly code: string;
 }
 
+function refusal(code: keyof typeof REFUSALS, cause?: unknown): PeerRefusal {
+  return Object.assign(new Error(REFUSALS[code], { cause }), { code });
+}
+
 interface Leaf {
   readonly serial: Uint8Array;
   readonly notAfter: number;
@@ -75,14 +79,23 @@ export class TlsList {
     return this.#serials.has(nameOf(serial));
   }
 
+  /** Checks only the serial, for a P-256 twin whose own CRLs OpenSSL has checked. Twins have their originals' serials. */
+  listingOf(twin: Uint8Array): PeerRefusal | undefined {
+    try {
+      return this.has(decodeX509Certificate(Uint8Array.from(twin), "peer").serial)
+        ? refusal("CERT_REVOKED")
+        : undefined;
+    } catch (error) {
+      return refusal("UNABLE_TO_GET_CRL", error);
+    }
+  }
+
   /**
    * Makes the checks of RFC 5280, section 6.3.3, in the place of OpenSSL.
    * @param certificate DER of a leaf whose chain OpenSSL has verified
    * @param now seconds since 1970
    */
   refusalOf(certificate: Uint8Array, now: number): PeerRefusal | undefined {
-    const refusal = (code: keyof typeof REFUSALS, cause?: unknown): PeerRefusal =>
-      Object.assign(new Error(REFUSALS[code], { cause }), { code });
     try {
       const code = this.#judge(leafOf(certificate), now);
       return code === undefined ? undefined : refusal(code);

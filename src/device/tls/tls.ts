@@ -279,12 +279,10 @@ export class DeviceTls {
     this.#use({ ...this.#material, ca: pem("CERTIFICATE", derOfPem(Buffer.from(chain)) as Uint8Array) });
   }
 
-  /**
-   * Looks up a peer in the CRL. Skipped with `p256`, where OpenSSL has already checked the CRLs (see `lookupOptions`).
-   */
+  /** Looks up a peer in the CRL. With `p256`, OpenSSL has checked the CRLs' twins, but those may be older. */
   readonly #refusalOf = (certificate: Uint8Array): PeerRefusal | undefined => {
     const { issuer, clock = systemClock } = this.#options;
-    return issuer === "p256" ? undefined : this.#list.refusalOf(certificate, seconds(clock));
+    return issuer === "p256" ? this.#list.listingOf(certificate) : this.#list.refusalOf(certificate, seconds(clock));
   };
 
   readonly #add = (socket: TLSSocket): void => {
