@@ -12,8 +12,11 @@ import type { CommitteeMember } from "./committee-list.js";
 export const TIME_NONCE_LENGTH = 32;
 export const TIME_LIMITS = { maximumLength: 128, maximumDepth: 1 } as const;
 
-/** Maximum round trip in milliseconds. The resulting error is at most half of it, too little to change a correct clock. */
-const MAXIMUM_ROUND_TRIP = 30_000;
+/**
+ * Maximum round trip in milliseconds. A delay falsifies an answer by at most half of it, and rounding by 0.5 s. That
+ * leaves 9 s of `TIME_TOLERANCE` for the difference between a correct clock and an honest member's.
+ */
+const MAXIMUM_ROUND_TRIP = 20_000;
 
 export interface SignedTime {
   /** Seconds since 1970. */

@@ -20,7 +20,7 @@ describe("the time that members agree on", () => {
     });
 
   it("is a correct clock's own or none, whatever t - 1 members answer and however the others are delayed", () => {
-    const holds = fc.property(answers("t - 1", 15_500), ({ n, times }) => {
+    const holds = fc.property(answers("t - 1", 19_500), ({ n, times }) => {
       expect(agreedTime(TRUE_TIME, times, n)).to.be.oneOf([TRUE_TIME, undefined]);
     });
     fc.assert(holds, { numRuns: 1_000 });

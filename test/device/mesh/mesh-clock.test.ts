@@ -1,4 +1,6 @@
 /** The agent's clock against members that sign any time, and a network that delays and replays their answers. */
+import { setImmediate } from "node:timers/promises";
+
 import { expect } from "chai";
 
 import type { ClientAnswer } from "../../../src/base/net/client.js";
@@ -100,6 +102,27 @@ for (const n of [4, 7]) {
         const dead = mesh.validators.slice(t).map(({ seat }) => seat);
         const errors = liars(t - 1, -Math.ceil(seconds / 2) - 15);
         expect((await outcome({ errors, dead, network: delay })).error, `${seconds} s`).to.equal(0);
+      }
+    });
+
+    it("keeps both bounds against t - 1 members that delay the only honest answer as long as they can", async () => {
+      const [last, dead] = [mesh.validator(t).endpoint, mesh.validators.slice(t).map(({ seat }) => seat)];
+      for (const seconds of [20, 30]) {
+        const network =
+          (transport: Transport): Transport =>
+          (endpoint, pin) => ({
+            close: () => undefined,
+            async request(request) {
+              const answer = await transport(endpoint, pin).request(request);
+              // The other answers arrive first, and without a delay.
+              if (endpoint === last) await setImmediate().then(() => (delayed += 1000 * seconds));
+              return answer;
+            },
+          });
+        const errors = [...liars(t - 1, -9 - seconds / 2 - 20), -9];
+        expect((await outcome({ errors, dead, network })).error, "with an honest member 9 s slow").to.equal(0);
+        const { error } = await outcome({ errors, dead, network, ahead: 3_600 });
+        if (error !== 3_600) expect(error).to.be.closeTo(-9, 31);
       }
     });
 

@@ -59,11 +59,11 @@ const cases = [
     clock: TRUE_TIME - 20_001,
     ...setTo(NOW + 6),
   }),
-  sequence("a round trip of 30 s adds 15 s", answers([NOW, NOW, NOW]), { roundTrip: 30_000, ...setTo(NOW + 15.5) }),
+  sequence("a round trip of 20 s adds 10 s", answers([NOW, NOW, NOW]), { roundTrip: 20_000, ...setTo(NOW + 10.5) }),
   sequence("four of seven members", answers([NOW, NOW, NOW, NOW]), { bundle: SEVEN, ...keptAt(BOOTED, false) }),
   sequence("five of seven members", answers([NOW, NOW, NOW, NOW, NOW]), { bundle: SEVEN, ...setTo(NOW + 1) }),
 
-  dropped("message-stale", "a round trip of 30.001 s", { answer: answerOf(1, NOW), roundTrip: 30_001 }),
+  dropped("message-stale", "a round trip of 20.001 s", { answer: answerOf(1, NOW), roundTrip: 20_001 }),
   dropped("malformed", "a byte after the answer", { answer: Uint8Array.of(...answerOf(1, NOW), 0) }),
   dropped("malformed", "a signature of 95 bytes", { answer: encodeCbor([NOW, new Uint8Array(95)]) }),
   dropped("bad-signature", "an answer to another nonce", signed(memberKey(1), NOW, seed("other nonce"))),
